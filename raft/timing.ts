@@ -69,11 +69,11 @@ function roleDeadline(config: Config, state: State): Millis {
 const applyMs = 0.1;
 
 /**
- * A full election timeout from now, and up to half of one more. Two that stand at the same time settle
+ * A full election timeout from now, and up to a quarter of one more. Two that stand at the same time settle
  * it between themselves before anything is promised, so the spread can be small.
  */
 export function electionTimer(config: Config, state: Common, at: Millis): [number, Millis] {
-  const [seed, wait] = spread(state.seed, config.electionMs, config.electionMs / 2);
+  const [seed, wait] = spread(state.seed, config.electionMs, config.electionMs / 4);
   return [seed, at + wait + deferenceMs(config, state)];
 }
 

@@ -62,7 +62,8 @@ export class AwayEstimate {
     const handing = others.filter((id) => handsOn(config, state, id))
       .map((id) => this.#handing(id, state));
     const rest = [receiving, applying, ...handing].toSorted(byMs).at(-1) ?? idle;
-    const electionMs = 1.25 * config.electionMs;
+    // The first of the timers, which are spread over a quarter of it.
+    const electionMs = 1.1 * config.electionMs;
     const ms = Math.max(electionMs, rest.ms) + openingMs;
     const because = rest.ms > electionMs + untoldMs ? `: ${rest.what}` : "";
     return { ms: Math.round(ms), sentence: `${durationOf(ms)}${because}` };

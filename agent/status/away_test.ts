@@ -59,7 +59,7 @@ Deno.test("followers in step cost an election", () => {
     const held = 1_000 + 1_000 * second;
     return [{ held, unapplied: 3 }, { held: held - 200 }];
   };
-  assert.equal(saidOf(inStep), "about 1.7 s");
+  assert.equal(saidOf(inStep), "about 1.5 s");
 });
 
 Deno.test("what both followers have to apply is counted at their own pace", () => {
@@ -84,7 +84,7 @@ Deno.test("a node with priority 0 that lags is waited for, as it alone may hold 
     const held = 1_000 + 1_000 * second;
     return [{ held }, { held, unapplied: 3, closed: true }];
   };
-  assert.equal(saidOf(inStep), "about 1.7 s");
+  assert.equal(saidOf(inStep), "about 1.5 s");
 });
 
 Deno.test("a follower that has much to receive keeps the new leader waiting", () => {

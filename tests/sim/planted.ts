@@ -121,7 +121,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     seedsMax: 1000,
     aim: slowFreeze,
   }),
-  flawed("fenceReleasesFirst", ["acknowledgedIsKept"], { seedsMax: 1000 }),
+  flawed("fenceReleasesFirst", ["oneAcknowledger", "acknowledgedIsKept"], { seedsMax: 1000 }),
   flawed("fenceStopsCleanly", ["acknowledgedIsKept"], { seedsMax: 1000 }),
   flawed("fenceForgetsLate", ["oneAcknowledger", "acknowledgedIsKept", "liveness"], {
     seedsMax: 1000,
