@@ -133,6 +133,8 @@ export interface Database {
   fence(deadlineMs: number): Promise<FenceResult>;
   /** Planned close; gives the executed set. When it fails it has reopened the server, or says so. */
   close(deadlineMs: number, scope: Scope): Promise<string>;
+  /** Slows commits down for a successor that is behind, or ends that. */
+  brake(wanted: boolean, facts: ServerFacts): Promise<void>;
   /** Behind a planned close: semi-sync goes off while the candidate still reads here. Never rejects. */
   release(): Promise<void>;
   /**
@@ -226,6 +228,8 @@ export interface Server {
   stranger?(): string | null;
   /** Synchronous and cheap (well under a millisecond); meant for every 20 ms. */
   glance(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
+  /** True where the kernel tells of its death: then `mayBeDead` is called, and glances may be rare. */
+  tellsDeath?(identity: ServerIdentity, mayBeDead: () => void): boolean;
   start(): Promise<unknown>;
   /** SIGKILL; the only end for a server that may be an unfenced leader. */
   kill(identity: ServerIdentity): void;

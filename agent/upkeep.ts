@@ -5,6 +5,7 @@
 import { enoughNudges } from "../mysql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts } from "../mysql/facts.ts";
 import { messageOf } from "../mysql/message_of.ts";
+import { brake } from "../mysql/plans/plan_brake.ts";
 import { purposeUuid } from "../mysql/purpose_uuid.ts";
 import { quorum, replicas } from "../raft/quorum.ts";
 import { mayForget } from "../raft/receipt.ts";
@@ -20,6 +21,8 @@ const nudgeMs = 2_000;
 const roomsMax = 8;
 /** Between two attempts of an applier that stopped for want of something. */
 const resumeMs = 10_000;
+/** So many transactions a successor applies in a moment: nobody is slowed down for them. */
+const unbrakedMax = 16;
 
 export interface UpkeepOptions {
   readonly clock: Clock;
@@ -61,6 +64,8 @@ export class Upkeep {
   }
 
   async #round(view: ServerView, facts: ServerFacts): Promise<string | null> {
+    const braking = this.#brakeDue(facts);
+    if (braking !== null) await this.#brake(braking, facts);
     const state = this.#options.state();
     if (state.role === "leader") return await this.#leads(state, { view, facts });
     if (this.#options.interpreter.busy || state.role !== "follower" || view.open) return null;
@@ -70,6 +75,24 @@ export class Upkeep {
       this.#prepared = run;
     }
     return await this.#follows(facts);
+  }
+
+  /** On, off, or null where it stays. Once on it stays for the hand-over, or the backlog would come back. */
+  #brakeDue(facts: ServerFacts): boolean | null {
+    if (this.#options.interpreter.busy) return null;
+    const state = this.#options.state();
+    const wanted = state.role === "leader" && state.handover !== null;
+    if (brake(facts, wanted).length === 0) return null;
+    return wanted && !isSuccessorBehind(state) ? null : wanted;
+  }
+
+  async #brake(wanted: boolean, facts: ServerFacts): Promise<void> {
+    const { database, log } = this.#options;
+    await database.brake(wanted, facts);
+    const sentence = wanted
+      ? "Slowing commits down for this hand-over, so that the successor catches up"
+      : "Commits go at full speed again";
+    log.write("info", sentence, {});
   }
 
   async #follows(facts: ServerFacts): Promise<string | null> {
@@ -169,6 +192,10 @@ export class Upkeep {
     this.#because = because;
     if (because !== "") this.#options.log.write("warning", `The server waits: ${because}`, {});
   }
+}
+
+function isSuccessorBehind({ handover, replies }: Leader): boolean {
+  return handover !== null && (replies[handover.candidate]?.unapplied ?? 0) > unbrakedMax;
 }
 
 /**

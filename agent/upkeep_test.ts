@@ -1,6 +1,7 @@
 /** What a leader does for commits that wait, and where it stops. */
 import assert from "node:assert/strict";
 import { followerWith } from "../mysql/fake_server.ts";
+import { brakeMicros } from "../mysql/plans/plan_brake.ts";
 import { purposeUuid } from "../mysql/purpose_uuid.ts";
 import { FakeClock, settle } from "./fake_clock.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
@@ -20,6 +21,9 @@ class Stage {
   exhausted = false;
   mended = "";
   stage = "leading";
+  handover: { readonly candidate: string } | null = null;
+  unapplied = 0;
+  commitDelayMicros = 0;
   readonly wishes: unknown[] = [];
   readonly upkeep = new Upkeep({
     clock: this.clock,
@@ -27,6 +31,10 @@ class Stage {
       nudge: () => {
         this.waiting++;
         return Promise.reject(new Error("Cannot release commits: no answer"));
+      },
+      brake: (wanted: boolean) => {
+        this.commitDelayMicros = wanted ? brakeMicros : 0;
+        return Promise.resolve();
       },
       makeRoom: (more: number) => {
         if (!this.exhausted) return Promise.resolve(null);
@@ -44,7 +52,8 @@ class Stage {
       role: "leader",
       stage: this.stage,
       change: null,
-      handover: null,
+      handover: this.handover,
+      replies: { b: { unapplied: this.unapplied } },
       durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
     }),
     repair: () => true,
@@ -59,7 +68,7 @@ class Stage {
       const { clients, waitForCount } = this;
       const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
       const view = { health: this.blocked ? "blocked" : "alive", open: true };
-      const facts = { ...base, owned, semiSyncSource };
+      const facts = { ...base, owned, semiSyncSource, commitDelayMicros: this.commitDelayMicros };
       this.upkeep.seen(view as Parameters<Upkeep["seen"]>[0], facts);
       await settle();
     }
@@ -139,4 +148,18 @@ Deno.test("a leader that only hands on looks after the accounts, and one that op
     await stage.pass(lookMs / 1_000);
     assert.deepEqual(stage.wishes, wishes, name);
   }
+});
+
+Deno.test("commits are slowed down from when a successor is behind until the hand-over ends", async () => {
+  const stage = Object.assign(new Stage(), { blocked: false });
+  const delay = async (how: Partial<Stage>) => {
+    await Object.assign(stage, how).pass(1);
+    return stage.commitDelayMicros;
+  };
+  assert.equal(await delay({ unapplied: 5_000 }), 0, "nobody takes over");
+  assert.equal(await delay({ handover: { candidate: "b" }, unapplied: 16 }), 0);
+  assert.equal(await delay({ unapplied: 17 }), brakeMicros);
+  assert.equal(await delay({ unapplied: 0 }), brakeMicros);
+  assert.equal(await delay({ handover: null }), 0);
+  assert.equal(stage.lines.length, 2);
 });

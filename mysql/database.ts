@@ -5,12 +5,12 @@
  * changes go through one queue, a fence ends whatever is in it, and nothing given up is forgotten.
  */
 import { Administration } from "./administration.ts";
+import { type Arrangement, runArrangement } from "./arranging.ts";
 import { Channel } from "./channel.ts";
 import { Cloning, type CloningParts } from "./cloning.ts";
 import { closePlanned, ClosingRequest } from "./closing.ts";
 import { isEntering, whyBlind } from "./client/blind_look.ts";
 import { BinaryLogEnd } from "./binary_log/binary_log_end.ts";
-import { type CutOff, cutOff } from "./cut_off.ts";
 import type {
   DatabaseSettings,
   FenceResult,
@@ -21,19 +21,15 @@ import type {
   Round,
   Upkeep,
 } from "./database_types.ts";
-import { emptyTransaction } from "./empty_transaction.ts";
 import type { ServerFacts } from "./facts.ts";
 import { runFence } from "./fence_runner.ts";
 import { freezeOnce, type Freezing } from "./freezing.ts";
-import { lastOf, parse, union } from "./gtid.ts";
 import { semiSync } from "./leader_settings.ts";
 import { Logins } from "./client/logins.ts";
 import { endOtherAgents, endStrays } from "./other_sessions.ts";
-import type { Statement } from "./plans/plan.ts";
-import { arrangeLeader } from "./plans/plan_arrange.ts";
+import { brake, brakeMicros } from "./plans/plan_brake.ts";
 import { preparePlan } from "./plans/plan_prepare.ts";
 import { missingPrivileges } from "./privileges.ts";
-import { purposeUuid } from "./purpose_uuid.ts";
 import { EventKeeper } from "./event_keeper.ts";
 import { runPromotion } from "./promotion.ts";
 import { ReplicaAccounts } from "./replica_accounts.ts";
@@ -43,7 +39,7 @@ import { replicasEnter } from "./client/slow_logins.ts";
 import { type Patience, type RunnerOptions, StatementRunner } from "./statement_runner.ts";
 import { sqlOf } from "./sysvars.ts";
 import { closedButForUs, lateLook, takeLook } from "./take_look.ts";
-import { within } from "./time_left.ts";
+import { endOf, within } from "./time_left.ts";
 import { TrialAccounts, type TrialParts } from "./trial_accounts.ts";
 import { commitNudge, raiseConnections } from "./unblocking.ts";
 import { busy, settledRound, WorkQueue } from "./work_queue.ts";
@@ -51,6 +47,8 @@ export type { DatabaseSettings } from "./database_types.ts";
 
 /** A marker of upkeep that is not acknowledged by then goes on waiting without the queue. */
 const upkeepMs = 1_000;
+/** Longer than it takes to switch semi-sync off, which may have its turn before. */
+const unbrakeMs = 2_000;
 
 /** The database port over real connections. */
 export function createDatabase(settings: DatabaseSettings): MysqlDatabase {
@@ -80,6 +78,7 @@ export class MysqlDatabase implements AsyncDisposable {
   /** The last look that was asked for. */
   #told: ServerFacts | null = null;
   #followerSysvars: string | null = null;
+  #brakes = false;
   #fencing: Promise<FenceResult> | null = null;
   /** Aborted by the next fence, for what goes beside the queue. */
   #unfenced = new AbortController();
@@ -260,30 +259,21 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Changes how many acknowledgements commits need and cuts off a replica, then proves it by a commit.
    */
-  async arrange(
-    wish: { readonly k: number; readonly cutOff: CutOff | null },
-    scope: Leadership,
-  ): Promise<void> {
+  async arrange(wish: Arrangement, scope: Leadership): Promise<void> {
     const patience: Patience = { kind: "unbounded", progress: () => {} };
     await this.#change("arrange", { patience, scope }, async (runner) => {
       const facts = await this.#lookOver("work");
-      const plan = arrangeLeader(facts, wish.k);
-      if (plan.kind === "refuse") throw new Error(`Cannot arrange: ${plan.because}`);
       const work = await this.#sessions.get("work");
-      const whom = wish.cutOff;
-      if (whom !== null) {
-        this.#accounts.forget();
-        const { statementMs: deadlineMs, replication: { user } } = this.#settings;
-        const run = (statements: readonly Statement[]) => runner.run(statements);
-        const parts = { connection: work, user, k: wish.k, deadlineMs, run };
-        const shutOut = () => cutOff(parts, whom);
-        await runner.guarded(work, { what: "shut a replica out", run: shutOut });
-      }
-      if (plan.kind === "run") await runner.run(plan.statements);
-      const purpose = purposeUuid(facts.serverUuid);
-      const number = lastOf(union(parse(facts.executed), parse(facts.owned)), purpose) + 1n;
-      await runner.run(emptyTransaction(purpose, number, "prove that commits are acknowledged"));
+      if (wish.cutOff !== null) this.#accounts.forget();
+      await runArrangement({ ...this.#settings, runner, work, facts }, wish);
     });
+  }
+
+  /** Slows commits down for a successor that is behind, or ends that. */
+  async brake(wanted: boolean, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
+    this.#brakes ||= wanted;
+    await this.#change("brake", {}, (runner) => runner.run(brake(facts, wanted)));
+    this.#brakes = wanted;
   }
 
   /** Ends other agents' work, and makes a server that does not lead ready; once for each of its runs. */
@@ -322,6 +312,8 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    // An agent that handed over in order to end takes no further look.
+    if (this.#brakes) await endOf(this.brake(false, { commitDelayMicros: brakeMicros }), unbrakeMs);
     this.#queue.pause(new Error("Cannot go on as the agent ends"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();

@@ -1,7 +1,7 @@
 /**
  * What one look at a server found, as one snapshot: the only thing that plans and decisions see.
  *
- * `factQueries` gives the SQL texts, `readFacts` turns their rows, of which nothing is believed, into
+ * `fact_queries.ts` has the SQL texts, `readFacts` turns their rows, of which nothing is believed, into
  * `ServerFacts`. The four queries together take about 4 ms on an idle server.
  */
 
@@ -52,6 +52,8 @@ export interface ServerFacts {
   readonly initConnect: string;
   /** 1 for errors only, 2 with warnings, 3 with notes. */
   readonly logErrorVerbosity: number;
+  /** How long each group of commits waits before its sync. */
+  readonly commitDelayMicros: number;
   readonly privileges: PrivilegeFacts;
   /** The end of the binary log, null when it is off or not known now. */
   readonly binlogEnd: { readonly file: string; readonly position: number } | null;
@@ -154,67 +156,10 @@ export interface DurabilityFacts {
   readonly skipReplicaStart: boolean | null;
 }
 
-/** SQL texts of one look, to be run in this order on one connection. */
-export interface FactQueries {
-  readonly settings: string;
-  readonly semiSync: string;
-  readonly replication: string;
-  readonly binaryLog: string;
-}
-
 /** Rows of one look as the driver gave them. A binary log query refused (1381, log off) counts as no rows. */
-export type FactRows = { readonly [name in keyof FactQueries]: unknown };
-
-/** The queries of one look. They change nothing, and none fails where a plugin is missing. */
-export function factQueries(dialect: Dialect): FactQueries {
-  const skip = dialect.variables.skipReplicaStart;
-  const columns = [
-    ...plainVariables.map((name) => `@@GLOBAL.${name} AS ${name}`),
-    `@@GLOBAL.${dialect.variables.logReplicaUpdates} AS log_replica_updates`,
-    `${skip === undefined ? "NULL" : `@@GLOBAL.${skip}`} AS skip_replica_start`,
-    `${dialect.hasFilterTables ? filterCount : "0"} AS filter_count`,
-  ];
-  return {
-    settings: `SELECT ${columns.join(", ")}`,
-    semiSync: "SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value " +
-      "FROM performance_schema.global_variables WHERE VARIABLE_NAME LIKE 'rpl|_semi|_sync|_%' ESCAPE '|' " +
-      "UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status " +
-      "WHERE VARIABLE_NAME LIKE 'Rpl|_semi|_sync|_%' ESCAPE '|' OR VARIABLE_NAME = 'Uptime'",
-    replication: dialect.showReplicaStatus,
-    binaryLog: dialect.showBinaryLogStatus,
-  };
-}
-
-const plainVariables = [
-  "version",
-  "version_comment",
-  "server_uuid",
-  "server_id",
-  "gtid_executed",
-  "gtid_owned",
-  "gtid_purged",
-  "read_only",
-  "super_read_only",
-  "offline_mode",
-  "gtid_mode",
-  "enforce_gtid_consistency",
-  "log_bin",
-  "log_bin_basename",
-  "sync_binlog",
-  "innodb_flush_log_at_trx_commit",
-  "relay_log_recovery",
-  "relay_log_basename",
-  "sync_relay_log",
-  "performance_schema",
-  "performance_schema_session_connect_attrs_size",
-  "datadir",
-  "lower_case_table_names",
-  "init_connect",
-  "log_error_verbosity",
-] as const;
-
-const filterCount = "(SELECT COUNT(*) FROM performance_schema.replication_applier_filters) + " +
-  "(SELECT COUNT(*) FROM performance_schema.replication_applier_global_filters)";
+export type FactRows = Readonly<
+  Record<"settings" | "semiSync" | "replication" | "binaryLog", unknown>
+>;
 
 /**
  * Decodes one look.
@@ -265,6 +210,7 @@ export function readFacts(rows: FactRows): ServerFacts {
     lowerCaseTableNames: integer(settings, "lower_case_table_names"),
     initConnect: text(settings, "init_connect", "").trim(),
     logErrorVerbosity: integer(settings, "log_error_verbosity"),
+    commitDelayMicros: integer(settings, "binlog_group_commit_sync_delay"),
     privileges: allPrivileges,
     binlogEnd: binaryLog === undefined || binaryLog["File"] === null
       ? null

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { dialectOf } from "./dialect.ts";
-import { dialectOfFacts, factQueries, type FactRows, heldSet, readFacts } from "./facts.ts";
+import { factQueries } from "./fact_queries.ts";
+import { dialectOfFacts, type FactRows, heldSet, readFacts } from "./facts.ts";
 import { formatLine } from "./gtid.ts";
 import { parseVersion } from "./version.ts";
 
@@ -24,6 +25,7 @@ const settings = {
   sync_binlog: 1,
   innodb_flush_log_at_trx_commit: 2,
   log_error_verbosity: 2,
+  binlog_group_commit_sync_delay: 0,
   relay_log_recovery: 0,
   sync_relay_log: 10000,
   performance_schema: 1,

@@ -108,6 +108,7 @@ export const followerFacts: ServerFacts = {
   lowerCaseTableNames: 0,
   initConnect: "",
   logErrorVerbosity: 2,
+  commitDelayMicros: 0,
   privileges: { account: "", missing: [] },
   binlogEnd: { file: "binlog.000001", position: 4 },
   binlogHeld: null,

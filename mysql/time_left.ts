@@ -1,5 +1,7 @@
 /** Monotonic time for the operations on a server: how much of a limit is left, and short pauses. */
 
+import { timers } from "./timers.ts";
+
 /** A limit that began when this was made. */
 export class TimeLeft {
   readonly #endsAt: number;
@@ -26,13 +28,13 @@ export function pause(milliseconds: number): Promise<void> {
 /** Waits for the end of `work`, however that is, and no longer than the limit. */
 export async function endOf(work: Promise<unknown>, milliseconds: number): Promise<void> {
   const { promise: late, resolve } = Promise.withResolvers<void>();
-  const timer = setTimeout(resolve, milliseconds);
+  const cancel = timers.after(milliseconds, resolve);
   try {
     await Promise.race([work, late]);
   } catch {
     // Its error reaches whoever asked for the work.
   } finally {
-    clearTimeout(timer);
+    cancel();
   }
 }
 
@@ -66,11 +68,11 @@ export async function within<T>(
   late: () => Error,
 ): Promise<T> {
   const { promise: rejected, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(late()), milliseconds);
+  const cancel = timers.after(milliseconds, () => reject(late()));
   try {
     return await Promise.race([promise, rejected]);
   } finally {
-    clearTimeout(timer);
+    cancel();
   }
 }
 

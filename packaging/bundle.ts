@@ -7,7 +7,7 @@
  * It must not minify: the bundler's minifier drops "using" declarations whose variable nobody reads, and with
  * them the release.
  */
-import { lightened } from "./lighter.ts";
+import { inAscii, lightened } from "./lighter.ts";
 import { closure, merged } from "./merge.ts";
 
 const [folder = ""] = Deno.args;
@@ -19,7 +19,9 @@ try {
   Deno.mkdirSync(folder, { recursive: true });
   const names = namesOf(filesFrom(entry));
   const files = new Map([...names].map(([from, to]) => [to, rewritten(from, names)]));
-  for (const [name, text] of together(files)) Deno.writeTextFileSync(`${folder}/${name}`, text);
+  for (const [name, text] of together(files)) {
+    Deno.writeTextFileSync(`${folder}/${name}`, inAscii(text));
+  }
 } finally {
   Deno.removeSync(made, { recursive: true });
 }

@@ -1,6 +1,9 @@
 #!/bin/sh
 # xenon: starts the program on the Deno runtime that comes with it. XENON_HOME chooses its cache.
 v8_flags=--max-old-space-size=96
+# A small heap keeps an agent beside a database small. A command that ends at once is slower with it. To collect so
+# little is less work than to wake other threads for it, and the best compiler keeps megabytes for code that waits.
+agent_flags=--max-semi-space-size=1,--single-threaded-gc,--no-turbofan,--optimize-for-size,--heap-growing-percent=10
 options="--quiet --no-config --no-lock --no-remote --no-npm"
 
 die() {
@@ -34,9 +37,7 @@ unset RUST_BACKTRACE
 
 case " $* " in
   *" agent "*)
-    # A small heap keeps an agent beside a database small. A command that ends at once is slower with it. What is
-    # left to collect there is less work than to wake other threads for it, and each of them keeps memory.
-    v8_flags=$v8_flags,--max-semi-space-size=1,--single-threaded-gc
+    v8_flags=$v8_flags,$agent_flags
     # Compiled code is kept for one set of flags only.
     DENO_DIR=$cache/agent-$user
     # Whoever reads a program for the first time needs 30 MB for that, which an agent would keep for ever.

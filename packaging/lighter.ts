@@ -55,3 +55,14 @@ function emitter(): string {
   }
 }`;
 }
+
+/**
+ * One letter beyond ASCII, and the runtime copies a whole file with two bytes for each. The bundler leaves such
+ * letters in comments and regular expressions, where an escape means the same.
+ */
+export function inAscii(text: string): string {
+  return text.replaceAll(
+    /[\x80-\uffff]/g,
+    (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}

@@ -9,6 +9,7 @@ import {
   type RunningServer,
   runningServers,
 } from "../../mysql/server/running_servers.ts";
+import { DeathNotice } from "../../mysql/server/death_notice.ts";
 import { livenessOf } from "../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../mysql/server/server.ts";
 import { ProcessGlance, readPidFile } from "../../mysql/server/server_process.ts";
@@ -122,6 +123,7 @@ function exists(path: string): boolean {
 
 export function serverPort(server: MysqlServer): NodeOptions["server"] {
   const glance = new ProcessGlance();
+  const notice = new DeathNotice();
   const folderIf = async (is: (folder: string) => Promise<boolean>) => {
     const { dataFolder } = await server.paths();
     return await is(dataFolder) ? dataFolder : null;
@@ -130,6 +132,7 @@ export function serverPort(server: MysqlServer): NodeOptions["server"] {
     identify: () => server.identify(),
     stranger: () => server.stranger,
     glance: ({ pid, startTime }) => livenessOf(glance.read(pid), startTime),
+    tellsDeath: ({ pid }, mayBeDead) => notice.covers(pid, mayBeDead),
     start: () => server.start(),
     kill: (identity) => server.kill(identity),
     terminate: (identity) => server.terminate(identity),

@@ -5,7 +5,7 @@
  * cannot see at all stays invisible: there the votes protect, not the lease.
  */
 
-import { Timers } from "./timers.ts";
+import { timers } from "../../mysql/timers.ts";
 
 /** The uptime file counts hundredths of a second; a smaller jump is only its rounding. */
 const JUMP_MS_MIN = 100;
@@ -39,7 +39,6 @@ export function createClock(sources: ClockSources = hostSources): RealClock {
   let lastMs = Number.NEGATIVE_INFINITY;
   let comparedMs = Number.NEGATIVE_INFINITY;
   let wallLagMs = Number.NEGATIVE_INFINITY;
-  const timers = new Timers();
   const originMs = lagMs(sources);
   function now(): number {
     const awakeMs = sources.monotonicMs();

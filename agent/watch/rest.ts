@@ -8,14 +8,18 @@ import type { LeaderEnd } from "./view.ts";
 const restingEveryMs = 1_000;
 /** A killed server's sockets stay open for a tenth of a second and more; its process tells at once. */
 const leaderGlanceMs = 20;
+/** Where the kernel tells of a death, only a SIGSTOP is left to see. */
+const toldGlanceMs = 100;
 /** Nobody waits for the death of a follower's. */
 const followerGlanceMs = 200;
 /** How often a server is looked for that is not there. */
 export const seekEveryMs = 100;
 
 /** How often the process of a server is glanced at. Each time costs a sleeping agent a fifth of a millisecond. */
-export function glanceEveryMs(follows: boolean, runs: boolean): number {
-  if (!follows) return leaderGlanceMs;
+export function glanceEveryMs(
+  { follows, runs, told }: Readonly<Record<"follows" | "runs" | "told", boolean>>,
+): number {
+  if (!follows) return told ? toldGlanceMs : leaderGlanceMs;
   return runs ? followerGlanceMs : seekEveryMs;
 }
 

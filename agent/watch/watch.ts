@@ -1,5 +1,5 @@
 /**
- * Watches the server beside the agent: a glance at its process every 20 ms, a look inside it a few
+ * Watches the server beside the agent: glances at its process, a look inside it a few
  * times a second, and a restart when it died. Reports views; decides nothing.
  */
 import type { ServerFacts } from "../../mysql/facts.ts";
@@ -40,7 +40,7 @@ import {
 import type { WatchOptions } from "./watch_options.ts";
 
 /** A process that somebody stopped is hung at once; this much is forgiven. */
-const stoppedMaxMs = 300;
+const stoppedMaxMs = 260;
 /** A dead server is started again after the hand-over, not beside it: both want the processor. */
 const restartAfterMs = 500;
 /** Replicas that have not got in after so long never will. */
@@ -120,8 +120,7 @@ export class Watch {
     this.#findNow = this.#repeated.repeat(() => this.#findProcess(), null);
     this.#lookNow = this.#repeated.repeat(() => this.#look(), () => this.#rest.everyMs);
     this.#repeated.repeat(() => this.#checkData(), () => dataEveryMs);
-    const glanceMs = () => glanceEveryMs(this.#options.following(), this.#identity !== null);
-    this.#repeated.often(glanceMs, () => this.#glance());
+    this.#repeated.often(() => this.#glanceMs(), () => this.#glance());
   }
 
   stop(): void {
@@ -159,7 +158,16 @@ export class Watch {
     if (this.#rest.ends(this.#options.leaderEnd())) this.#lookNow();
   }
 
+  #glanceMs(): number {
+    const { server, following } = this.#options;
+    const identity = this.#identity;
+    const told = identity !== null && this.#stoppedSince === null &&
+      server.tellsDeath?.(identity, () => this.#glance()) === true;
+    return glanceEveryMs({ follows: following(), runs: identity !== null, told });
+  }
+
   #glance(): void {
+    if (this.#stopped) return;
     const identity = this.#identity;
     const { clock, server } = this.#options;
     if (identity === null) {

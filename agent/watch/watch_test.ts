@@ -15,6 +15,11 @@ class Stage {
   readonly done: string[] = [];
   readonly conditions: (string | null)[] = [];
   runs = true;
+  follows = true;
+  frozen = false;
+  kernelTells = false;
+  glances = 0;
+  tell = () => {};
   startable = true;
   startError: string | null = null;
   emptyFolder: string | null = null;
@@ -40,7 +45,14 @@ class Stage {
     } as Partial<Database> as Database,
     server: {
       identify: () => Promise.resolve(this.runs ? identity : null),
-      glance: () => this.runs ? "running" : "dead",
+      glance: () => {
+        this.glances++;
+        return !this.runs ? "dead" : this.frozen ? "stopped" : "running";
+      },
+      tellsDeath: (_, tell) => {
+        this.tell = tell;
+        return this.kernelTells;
+      },
       start: () => {
         this.done.push("start");
         if (this.startError !== null) return Promise.reject(new Error(this.startError));
@@ -62,7 +74,7 @@ class Stage {
     unwanted: () => null,
     apart: () => this.apart,
     errant: { get: () => "", set: () => {} },
-    following: () => true,
+    following: () => this.follows,
     leaderEnd: () => null,
     takesConnections: () => Promise.resolve(true),
     report: ({ unfit }) => void this.conditions.push(unfit === null ? null : say(unfit)),
@@ -296,3 +308,25 @@ Deno.test("a leader whose replicas are still logging in is not held up, for a mi
   assert.equal(stage.watch.condition, "blocked");
   stage.watch.stop();
 });
+
+for (const [kernelTells, glances, deathMs] of [[false, 50, 20], [true, 10, 0]] as const) {
+  Deno.test(`${glances} glances a second see a leader's server stop and die`, async () => {
+    const look = { kind: "seen", facts: followerFacts };
+    const stage = Object.assign(new Stage(), { follows: false, kernelTells, look });
+    stage.watch.start();
+    await stage.clock.advance(1_000);
+    stage.glances = 0;
+    await stage.clock.advance(1_000);
+    assert.equal(stage.glances, glances);
+    Object.assign(stage, { frozen: true, lookMs: 5_000 });
+    await stage.clock.advance(250);
+    assert.equal(stage.watch.condition, "alive");
+    await stage.clock.advance(110);
+    assert.match(stage.watch.condition, /SIGSTOP/);
+    stage.runs = false;
+    if (kernelTells) stage.tell();
+    await stage.clock.advance(deathMs);
+    assert.equal(stage.watch.condition, "dead: the server process is gone");
+    stage.watch.stop();
+  });
+}

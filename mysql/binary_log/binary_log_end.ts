@@ -56,7 +56,7 @@ export class BinaryLogEnd {
     // An error leaves the end unknown: whether the server is there, the rest of the look says.
     const heard = asking.then((rows) => void (answered.rows = rows), () => {});
     await endOf(rest, askMs);
-    await endOf(heard, graceMs);
+    if (answered.rows === undefined) await endOf(heard, graceMs);
     return answered.rows ?? withoutEnd(known);
   }
 

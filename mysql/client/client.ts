@@ -11,6 +11,7 @@ import type { Connection as WireConnection, QueryError } from "mysql2";
 import { DatabaseError, detailsOf, shownMessage, shownSql } from "./client_error.ts";
 import { type ConnectOptions, openWire, type Wire } from "./client_wire.ts";
 import { pause } from "../time_left.ts";
+import { timers } from "../timers.ts";
 
 export type { ConnectOptions, Endpoint } from "./client_wire.ts";
 
@@ -121,16 +122,16 @@ export class Connection implements AsyncDisposable {
       reject(new RangeError(`Cannot run "${shownSql(sql)}" as ${reason}`));
       return promise;
     }
-    const timer = setTimeout(() => this.#late(sql, options.deadlineMs), options.deadlineMs);
+    const cancel = timers.after(options.deadlineMs, () => this.#late(sql, options.deadlineMs));
     const fail = (reason: DatabaseError) => {
-      clearTimeout(timer);
+      cancel();
       this.#waiting.delete(fail);
       reject(reason);
     };
     this.#waiting.add(fail);
     this.#wire.query({ sql, values: [...options.values ?? []] }, (error, answer) => {
       if (error !== null) return fail(this.#failure(sql, error));
-      clearTimeout(timer);
+      cancel();
       this.#waiting.delete(fail);
       resolve(answer);
     });

@@ -196,6 +196,8 @@ class Opening {
         : { host: this.#address.host }),
       ...(encrypted ? { ssl: driverTls(this.#transport) } : {}),
       connectTimeout: 0,
+      // None is prepared, and room for the usual 16,000 costs each connection half a megabyte.
+      maxPreparedStatements: 1,
       charset: "utf8mb4",
       supportBigNumbers: true,
       bigNumberStrings: true,

@@ -31,6 +31,10 @@ export interface HostNodeOptions {
 const root = new URL("../../", import.meta.url).pathname;
 const deno = [Deno.execPath(), "run", "--quiet", "-A"];
 const program = [...deno, `${root}main.ts`];
+/** Agents have as little memory as those that users start. */
+const agentFlags = `--v8-flags=${
+  Deno.readTextFileSync(`${root}packaging/launch.sh`).match(/(?<=^\w+_flags=).*/gm)?.join(",")
+}`;
 /**
  * A program of a host sees the host's boot id, which tells a lost host from a lost process, and no
  * other host's disk, which could not be mounted anew while anybody sees it.
@@ -111,7 +115,14 @@ export class HostNode extends Member {
 
   /** Starts the agent in its host; it finds its server running, or starts it. */
   async startAgent(): Promise<void> {
-    const words = [...deno, this.agentModule, "agent", "--config", `${this.#base}.toml`];
+    const words = [
+      ...deno,
+      agentFlags,
+      this.agentModule,
+      "agent",
+      "--config",
+      `${this.#base}.toml`,
+    ];
     const own = [this.#bootFile(), this.disk?.folder ?? ""];
     const boot = ["unshare", "--mount", "sh", "-c", bootScript, "sh", ...own];
     const command = this.host.command([...boot, "env", ...this.#variables(), ...words]);

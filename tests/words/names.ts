@@ -42,7 +42,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     max_join_size offline_mode performance_schema_session_connect_attrs_size pid_file port read_only
     relay_log_basename relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects
     sql_log_bin sql_mode sql_select_limit super_read_only sync_binlog sync_relay_log version_comment
-    wait_timeout`),
+    binlog_group_commit_sync_delay wait_timeout`),
 ]);
 
 /** Options of the server program, which are no variables. */

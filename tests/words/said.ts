@@ -9,7 +9,8 @@ import { plainSql } from "../../mysql/client/sessions.ts";
 import { waitLonger } from "../../mysql/client/slow_logins.ts";
 import { changeSource, type Dialect, dialectOf } from "../../mysql/dialect.ts";
 import { notesQuery } from "../../mysql/events.ts";
-import { factQueries, type ServerFacts } from "../../mysql/facts.ts";
+import { factQueries, namedSemiSyncQuery } from "../../mysql/fact_queries.ts";
+import type { ServerFacts } from "../../mysql/facts.ts";
 import { followerWith, statementsOf } from "../../mysql/fake_server.ts";
 import { endHalfApplied } from "../../mysql/half_applied.ts";
 import { installSource, semiSync, sourceOff } from "../../mysql/leader_settings.ts";
@@ -19,7 +20,6 @@ import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
 import { givePassword } from "../../mysql/replication_account.ts";
 import { sandboxOptionFile } from "../../mysql/sandbox_options.ts";
 import { closedStartOptions } from "../../mysql/server/start_options.ts";
-import { namedSemiSyncQuery } from "../../mysql/semi_sync_query.ts";
 import { originsQuery } from "../../mysql/survey.ts";
 import type { Version } from "../../mysql/version.ts";
 
@@ -43,7 +43,10 @@ export async function saidTo(
       .map(({ sql }) => sql),
     "mysql/dialect.ts": ownWords(dialect),
     "mysql/events.ts": [notesQuery(version)].filter((sql) => sql !== null),
-    "mysql/facts.ts": Object.values(factQueries(dialect)),
+    "mysql/fact_queries.ts": [
+      ...Object.values(factQueries(dialect)),
+      namedSemiSyncQuery(whole(facts)) ?? "",
+    ],
     "mysql/half_applied.ts": await heard((ask) => {
       const connection = { query: ask } as unknown as Connection;
       return endHalfApplied(connection, { version, deadlineMs: 1 });
@@ -57,7 +60,6 @@ export async function saidTo(
     "mysql/plans/plan_held_up.ts": [rowWaitsQuery(version)],
     "mysql/plans/plan_prepare.ts": statementsOf(preparePlan(facts)).map(({ sql }) => sql),
     "mysql/replication_account.ts": givePassword(account, "p", version).map(({ sql }) => sql),
-    "mysql/semi_sync_query.ts": [namedSemiSyncQuery(whole(facts)) ?? ""],
     "mysql/survey.ts": [originsQuery(version)].filter((sql) => sql !== null),
   };
 }

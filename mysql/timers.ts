@@ -132,3 +132,6 @@ const runtime: TimerSources = {
     return () => clearInterval(timer);
   },
 };
+
+/** Those of this process. */
+export const timers: Timers = new Timers();
