@@ -124,8 +124,9 @@ dist/xenon.rpm: $(PACKAGED) | $(DENO)
 
 # Only where it is absent: a fresh checkout has new file times, and npm ci would pull the runtime away
 # under whatever is running. After a change of package-lock.json say `make clean` first.
+# Without warnings: they are about versions of Node, on which nothing here runs.
 $(DENO):
-	npm ci --no-audit --no-fund
+	npm ci --no-audit --no-fund --loglevel=error
 
 clean: ## Remove what make made, except the downloaded MySQL server.
 	rm -rf dist node_modules

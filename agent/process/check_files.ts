@@ -72,7 +72,9 @@ async function serverFiles(config: Config): Promise<readonly string[]> {
   const warnings: string[] = [];
   for (const [key = "", path = ""] of named) {
     const absent = await Deno.stat(path).then(() => false, isNotFound);
-    if (absent) warnings.push(`${key}: ${JSON.stringify(path)} does not exist`);
+    if (absent) {
+      warnings.push(`${key}: ${JSON.stringify(path)} does not exist; set this key to where it is`);
+    }
   }
   return warnings;
 }

@@ -10,8 +10,8 @@ Deno.test("checkFiles() warns of a server that is not where the configuration sa
     };
     const absent = 'defaults-file = "/absent/my.cnf"\nmysqld = "/absent/mysqld"\n';
     assert.deepEqual(await check(absent), [
-      'mysql.defaults-file: "/absent/my.cnf" does not exist',
-      'mysql.mysqld: "/absent/mysqld" does not exist',
+      'mysql.defaults-file: "/absent/my.cnf" does not exist; set this key to where it is',
+      'mysql.mysqld: "/absent/mysqld" does not exist; set this key to where it is',
     ]);
     const present = `defaults-file = "${path}"\nmysqld = "${path}"\n`;
     assert.deepEqual(await check(present), []);

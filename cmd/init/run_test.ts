@@ -248,3 +248,9 @@ Deno.test("init refuses an account of replicas without a name", async () => {
   assert.match(stderr, /--repluser.*empty/);
   assert.deepEqual(written, {});
 });
+
+Deno.test("init without a terminal blames no password where MySQL does not answer", async () => {
+  const { stdout } = await init(flags);
+  assert.match(stdout, /could not be tried: .*\nStart MySQL/);
+  assert.doesNotMatch(stdout, /Write the password/);
+});

@@ -86,7 +86,9 @@ async function tryLogin(wish: InitWish, { setup, world, place }: Trying): Promis
     return { settings: {}, told };
   }
   if (!setup.interactive) {
-    const next = `Write the password of "${user}" as mysql.passwd or mysql.passwd-file`;
+    const next = bare.kind === "silent"
+      ? "Start MySQL: xenon doctor then says whether it lets the agent in"
+      : `Write the password of "${user}" as mysql.passwd or mysql.passwd-file`;
     return { settings: {}, told: [refusal(bare.because, place), next] };
   }
   // Whoever types a password for a server that is down should know that.

@@ -176,6 +176,8 @@ export class Lab implements AsyncDisposable {
     await this.#form(first, names);
     const leader = await this.waitForLeader(leaderMs);
     if (leader === null) throw new Error(await this.#noLeader());
+    // Its status says so from the next look at the server on.
+    await poll(leaderMs, async () => (await leader.status())?.mysql.option === "READWRITE" || null);
     say(`${leader.id} leads and its server ${leader.mysql} is open for writes`);
     await this.#createTable(leader);
     this.#stillWanted();

@@ -6,8 +6,8 @@ Summary: High availability for MySQL: one agent beside each server
 License: Apache-2.0
 # The runtime needs only the C library, and finds no others by itself.
 AutoReqProv: no
-Requires: glibc >= 2.27, libgcc, /bin/sh
-Recommends: iproute, iputils, nftables, logrotate
+Requires: glibc >= 2.27, libgcc, iproute, /bin/sh
+Recommends: iputils, nftables, logrotate
 
 # Nothing may change the runtime's file, and the same sources give the same bytes.
 %global debug_package %{nil}
