@@ -4,6 +4,7 @@
  */
 import type { Acknowledger } from "../mysql/acknowledgers.ts";
 import type { AccountWish } from "../mysql/accounts.ts";
+import type { Arrangement } from "../mysql/arranging.ts";
 import type { FenceResult, PromoteWish } from "../mysql/database_types.ts";
 import type { ServerFacts } from "../mysql/facts.ts";
 import type { ReplicaLogin } from "../mysql/client/logins.ts";
@@ -177,16 +178,7 @@ export interface Database {
     readonly mended?: string;
   }>;
   /** Acknowledgement settings before or after a vote moves, proven by a commit (see raft effect). */
-  arrange(
-    wish: {
-      readonly k: number;
-      /** The replica that is shut out, and those that go on. */
-      readonly cutOff:
-        | { readonly replica: ReplicaName; readonly staying: readonly ReplicaName[] }
-        | null;
-    },
-    scope: Scope,
-  ): Promise<void>;
+  arrange(wish: Arrangement, scope: Scope): Promise<void>;
   /**
    * Once for each run of the server: ends what other agents left there. Where it does not lead, plugins and
    * boot-closed settings too.

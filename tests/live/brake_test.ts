@@ -1,11 +1,11 @@
 /** A leader slows its commits down for a successor that is behind, and never stays slow, however that ends. */
 import assert from "node:assert/strict";
+import { poll } from "../../cmd/lab/lab.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { FixedLocator } from "../../cmd/lab/locator.ts";
 import { tableName, Workload } from "../../cmd/lab/workload.ts";
 import { brakeMicros } from "../../mysql/plans/plan_brake.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
-import { pause, TimeLeft } from "../../mysql/time_left.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
@@ -90,7 +90,5 @@ async function delayBecomes(node: HostNode, micros: number): Promise<void> {
 }
 
 async function until(what: string, seen: () => boolean | Promise<boolean>): Promise<void> {
-  for (const time = new TimeLeft(deadlineMs); !await seen(); await pause(20)) {
-    assert.ok(!time.over, `${what} did not come`);
-  }
+  assert.ok(await poll(deadlineMs, async () => await seen() || null), `${what} did not come`);
 }

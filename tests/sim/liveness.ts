@@ -6,7 +6,7 @@ import { compactPositions } from "./transactions.ts";
 import { nameOf } from "./view.ts";
 import { closedBy } from "../../raft/priority.ts";
 import { say } from "../../raft/reason_words.ts";
-import { canVote, memberOf, votesNeeded } from "../../raft/quorum.ts";
+import { memberOf, quorum, voters, votesNeeded } from "../../raft/quorum.ts";
 import type { Member, NodeId } from "../../raft/types.ts";
 
 /** How fresh the newest acknowledged write must be at the end. */
@@ -112,10 +112,10 @@ function onlyAStrayCouldDecide(
   servers: readonly FakeServer[],
 ): boolean {
   const membership = agents.map(({ disk }) => disk.membership).find((one) => one !== null);
-  if (membership === undefined) return false;
+  if (membership === undefined || quorum(membership).k < 2) return false;
   const { markerTerm, contains, union } = compactPositions;
   const voting = agents.filter(({ config }) =>
-    membership.members.some((member) => member.id === config.id && canVote(member))
+    voters(membership).some(({ id }) => id === config.id)
   ).map(({ disk, index }) => {
     const promised = union(disk.promised, servers[index]?.held.text() ?? disk.promised);
     return { ...disk, promised, marker: markerTerm(promised, membership.cluster) };
