@@ -22,6 +22,7 @@ import { pauseRefusal, pauseWord } from "./pause.ts";
 import { policyWord } from "./priority.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
+import { checkedWord } from "./stray.ts";
 import { electionTimer, retryTimer } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
 import { isFrozen } from "./restart.ts";
@@ -75,6 +76,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     membership,
     held: state.server.held,
     unapplied: candidate.unapplied,
+    ...checkedWord(state.durable),
     ...policyWord(config),
     ...pauseWord(state, how.at),
   } as const;
@@ -174,6 +176,7 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     held,
     errant: state.server.errant,
     lastLeader: durable.lastLeader,
+    ...checkedWord(durable),
     consented: state.consented,
     source: config.source,
   } as const;

@@ -162,7 +162,7 @@ export function judge(config: Config, state: Follower, heard: HeardHeartbeat): S
   if (invalid?.kind === "lost") {
     return giveUpCopy(config, state, invalid.set);
   }
-  const durable: Durable = { ...state.durable, lastLeader: { term: heartbeat.term, id: from } };
+  const durable = withLeader(state.durable, heard);
   const [next, effects] = followLeader(config, { ...state, durable, invalid: null }, heard);
   return [next, [persisting(durable), ...effects]];
 }
@@ -179,9 +179,16 @@ function followLeader(config: Config, state: Follower, heard: HeardHeartbeat): S
   }
   const to = { source: heartbeat.source, term: heartbeat.term };
   const [next, effects] = pointAt(config, state, to);
-  if (state.durable.lastLeader?.id === from) return [next, effects];
-  const durable: Durable = { ...state.durable, lastLeader: { term: heartbeat.term, id: from } };
+  const { lastLeader, checked } = state.durable;
+  // The state of an earlier version has the one without the other.
+  if (lastLeader?.id === from && checked !== undefined) return [next, effects];
+  const durable = withLeader(state.durable, heard);
   return [{ ...next, durable }, [persisting(durable), ...effects]];
+}
+
+function withLeader(durable: Durable, { heartbeat, from }: HeardHeartbeat): Durable {
+  const lastLeader = { term: heartbeat.term, id: from };
+  return { ...durable, lastLeader, checked: { ...lastLeader, origin: heartbeat.base.origin } };
 }
 
 function heartbeatAnswer(

@@ -42,6 +42,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const durable: Durable = {
     ...state.durable,
     lastLeader: { term: state.term, id: config.id },
+    checked: { term: state.term, id: config.id, origin: state.server.origin },
     uncertain: null,
     // All that it received is promised, and it receives no more.
     relayLog: null,

@@ -16,6 +16,8 @@ import { memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
 import type { Reason, ReasonName } from "./reason.ts";
 import { toldUnfit } from "./reason_words.ts";
 import { electionTimer } from "./timing.ts";
+import { EMPTY_POSITION } from "./types.ts";
+import { checkedWord, copyRefusal, strayPart } from "./stray.ts";
 import { dataRefusal, liveLeader, voterRefusal } from "./vote.ts";
 
 /** What this node knows, for whoever considers to give a majority up. */
@@ -32,6 +34,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
     leader: state.role === "leader" ? config.id : follows ? state.leader?.id ?? null : null,
     leaderSilentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
     lastLeader: durable.lastLeader,
+    ...checkedWord(durable),
     held: server.held,
     promised: durable.promised,
     uncertain: durable.uncertain !== null,
@@ -104,8 +107,8 @@ function isElectable(config: Judge, id: NodeId, { membership, surveyed }: Known)
     const reply = voter.id === id ? undefined : surveyed.get(voter.id);
     if (reply?.votes !== true) return [];
     const promised = config.positions.union(reply.promised, reply.held);
-    const sets = { candidate: own.held, promised };
-    return dataRefusal(config, membership.cluster, sets) === null ? [reply] : [];
+    const copies = { candidate: own, voter: { ...reply, promised, held: promised } };
+    return copyRefusal(config, membership.cluster, copies) === null ? [reply] : [];
   });
   const led = own.lastLeader?.id === id;
   const full = grants.filter(({ uncertain, lastLeader }) =>
@@ -131,13 +134,32 @@ function unableToGoOn(config: Judge, id: NodeId, { membership, surveyed }: Known
   if (because !== null && reason !== lostPromise) {
     return { name: "successor_unfit", node: id, because, reason };
   }
-  for (const [node, { held }] of surveyed) {
-    const sets = { candidate: own.held, promised: held };
-    if (dataRefusal(config, membership.cluster, sets) === null) continue;
-    const transactions = config.positions.subtract(held, own.held);
-    return { name: "survivor_ahead", node, transactions };
+  for (const [node, other] of surveyed) {
+    const refused = besideSurvivor(config, membership.cluster, { id, own, node, other });
+    if (refused !== null) return refused;
   }
   return null;
+}
+
+/** Would something of `node` be lost if `id` led? What makes a stray one was given up long ago. */
+function besideSurvivor(
+  config: Judge,
+  cluster: string,
+  { id, own, node, other }: Readonly<
+    Record<"id" | "node", NodeId> & Record<"own" | "other", SurveyReply>
+  >,
+): Reason | null {
+  const { subtract } = config.positions;
+  const mine = strayPart(config, cluster, { copy: own, sound: other });
+  if (mine !== EMPTY_POSITION) return { name: "survivor_stray", node: id, transactions: mine };
+  const theirs = strayPart(config, cluster, { copy: other, sound: own });
+  const promised = subtract(other.held, theirs);
+  if (dataRefusal(config, cluster, { candidate: own.held, promised }) !== null) {
+    return { name: "survivor_ahead", node, transactions: subtract(promised, own.held) };
+  }
+  const voter = { ...other, promised: other.held };
+  const votes = copyRefusal(config, cluster, { candidate: own, voter }) === null;
+  return votes ? null : { name: "survivor_stray", node, transactions: theirs };
 }
 
 /**

@@ -121,6 +121,7 @@ export interface Facts {
   candidate_without_vote: { readonly kind: MemberKind };
   candidate_outdated: Term & { readonly candidateTerm: number };
   candidate_lacks: Transactions;
+  candidate_stray: Transactions;
   standing: Term;
   leading: Term;
   // Other refused messages.
@@ -139,6 +140,7 @@ export interface Facts {
   survivor_unready: Node & Told;
   survivors_changed: { readonly nodes: readonly NodeId[] };
   survivor_ahead: Node & Transactions;
+  survivor_stray: Node & Transactions;
   /** `self` is out, and `node` leads the others. Null: no leader is known, or not what the server holds. */
   left_out: {
     readonly self: NodeId;

@@ -100,6 +100,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   candidate_without_vote: ({ kind }) => `the candidate is ${kind}`,
   candidate_outdated: ({ term, candidateTerm }) =>
     `my data is of term ${term}, the candidate's of term ${candidateTerm}`,
+  candidate_stray: ({ transactions }) =>
+    `the candidate holds ${transactions}, which the cluster went on without`,
   candidate_lacks: ({ transactions }) =>
     `I may have acknowledged ${transactions}, which the candidate lacks`,
   standing: ({ term }) => `I stand myself for term ${term}`,
@@ -128,6 +130,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
       : `${node} answers and cannot take part: ${because}`,
   survivors_changed: ({ nodes }) =>
     `${nodes.join(", ")} ${nodes.length === 1 ? "has" : "have"} come or gone meanwhile: look again`,
+  survivor_stray: ({ node, transactions }) =>
+    `${node} holds ${transactions}, which the cluster went on without`,
   survivor_ahead: ({ node, transactions }) => `${node} holds ${transactions}, which would be lost`,
   left_out: ({ self, node, transactions }) => {
     const said = "the cluster went on without me, as an operator gave its lost majority up";

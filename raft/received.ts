@@ -26,6 +26,7 @@ import { comparePreference, policyWord } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { toldRefusal } from "./reason_words.ts";
+import { asVoter, isStray } from "./stray.ts";
 import { resignAnswered } from "./succession.ts";
 import { dataRefusal } from "./vote.ts";
 import { answerPreVote, followerVote, standSoonIfAhead } from "./voting.ts";
@@ -187,6 +188,9 @@ function givesWay(
   if (list !== null && isNewer(list, message.membership)) return false;
   const cluster = envelope.cluster ?? "";
   const mine = state.server.held;
+  const own = asVoter(config, state.durable, mine);
+  if (isStray(config, cluster, { copy: message, sound: own })) return false;
+  if (isStray(config, cluster, { copy: own, sound: message })) return true;
   if (dataRefusal(config, cluster, { candidate: mine, promised: message.held }) !== null) {
     return true;
   }

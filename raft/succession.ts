@@ -84,7 +84,9 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
     const candidate = succession.replies[id]?.held ?? EMPTY_POSITION;
     // As voters compare: what a copy of an earlier term has beyond stands in nobody's way.
     return answered.every((other) => {
-      const promised = succession.replies[other]?.held ?? EMPTY_POSITION;
+      const { held: promised = EMPTY_POSITION, unfitName } = succession.replies[other] ?? {};
+      // Nor does a stray, though it has the marker.
+      if (succession.opened && unfitName === "transactions_extra") return true;
       return dataRefusal(config, membership.cluster, { candidate, promised }) === null;
     });
   });

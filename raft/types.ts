@@ -217,6 +217,8 @@ export interface Durable {
   readonly promised: Position;
   /** The leader that the receiver was last pointed at for its term; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
+  /** The last leader that was seen to lack nothing of this server, see `stray.ts`. A vote leaves it alone. */
+  readonly checked?: Leadership;
   /** The last term in which this node led and gave up for good. */
   readonly resigned: number;
   /** Switched off by an operator: neither votes nor acknowledges. */
@@ -234,6 +236,13 @@ export interface Durable {
   readonly origin: string;
   /** A founding that this fresh node promised itself to. */
   readonly founding: Founding | null;
+}
+
+/** Who led a term, and the UUID that its transactions carry. */
+export interface Leadership {
+  readonly term: number;
+  readonly id: NodeId;
+  readonly origin: string;
 }
 
 /** Until then no node takes the leadership over by itself. */

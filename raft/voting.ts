@@ -15,8 +15,9 @@ import {
 } from "./common.ts";
 import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
+import { asVoter, copyRefusal, isStray } from "./stray.ts";
 import { electionTimer } from "./timing.ts";
-import { candidateRefusal, dataRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
+import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./list_version.ts";
 
 /** Answers a pre-vote: stops nothing, promises nothing. */
@@ -34,7 +35,10 @@ export function answerPreVote(
     candidateRefusal(durable, candidate) ??
     liveLeader(config, state, at) ??
     pauseUnknown(state, ask) ??
-    dataRefusal(config, cluster, { candidate: ask.held, promised: durable.promised });
+    copyRefusal(config, cluster, {
+      candidate: ask,
+      voter: asVoter(config, durable, state.server.held),
+    });
 }
 
 /**
@@ -123,9 +127,9 @@ function voteRefusal(
     candidateRefusal(durable, candidate) ??
     (handedOver(state, vote) ? null : liveLeader(config, state, at)) ??
     // Known already to be hopeless: do not freeze for it.
-    dataRefusal(config, envelope.cluster ?? "", {
-      candidate: vote.held,
-      promised: durable.promised,
+    copyRefusal(config, envelope.cluster ?? "", {
+      candidate: vote,
+      voter: asVoter(config, durable, state.server.held),
     });
 }
 
@@ -163,10 +167,13 @@ export function decideVote(
   }
   const held = config.witness ? termed.promised : state.frozen?.held ?? state.server.held;
   const promised = positions.union(termed.promised, held);
-  const refused = dataRefusal(config, vote.membership.cluster, { candidate: vote.held, promised });
+  const { cluster } = vote.membership;
+  const voter = { ...termed, promised, held: promised };
+  const refused = copyRefusal(config, cluster, { candidate: vote, voter });
+  const stray = isStray(config, cluster, { copy: voter, sound: vote });
   const [seed, electionAt] = electionTimer(config, state, at);
   if (refused !== null) {
-    const ahead = positions.contains(promised, vote.held);
+    const ahead = !stray && positions.contains(promised, vote.held);
     const durable: Durable = { ...termed, promised };
     const next: Follower = { ...state, durable, seed, electionAt, leader: null, why: refused };
     const effects: Effect[] = [
@@ -178,7 +185,13 @@ export function decideVote(
     const [after, more] = campaign(config, next, { at, ask: false });
     return [after, [...effects, ...more]];
   }
-  return grant(config, { ...state, seed, electionAt }, { ...ask, durable: termed, promised, held });
+  return grant(config, { ...state, seed, electionAt }, {
+    ...ask,
+    durable: termed,
+    promised,
+    held,
+    stray,
+  });
 }
 
 function grant(
@@ -192,16 +205,18 @@ function grant(
     readonly durable: Durable;
     readonly promised: Durable["promised"];
     readonly held: Durable["promised"];
+    /** Its receiver stays where it is, which its next vote needs to know. */
+    readonly stray: boolean;
   },
 ): Step {
-  const { vote, from, request, at, held } = ask;
+  const { vote, from, request, at, held, stray } = ask;
   const granted = grantOf(ask.durable, from, vote);
   const durable: Durable = {
     ...withList(ask.durable, vote.membership),
     votedFor: from,
     promised: ask.promised,
     // The receiver may follow the candidate from now on: until a leader speaks, this is ambiguous.
-    lastLeader: null,
+    lastLeader: stray ? ask.durable.lastLeader : null,
   };
   const leaderSilentMs = state.leaderHeardAt === null ? null : silence(state, at);
   const message = {
@@ -222,7 +237,7 @@ function grant(
     why: { name: "voted", node: from },
   };
   const effects: Effect[] = [persisting(durable), { kind: "reply", request, message }];
-  const early = !vote.errant && config.positions.contains(vote.held, held);
+  const early = !stray && !vote.errant && config.positions.contains(vote.held, held);
   if (config.witness || !early) return [voted, effects];
   // Begun now, the connection is up before the winner needs its first acknowledgement.
   const [pointed, more] = pointAt(config, voted, { source: vote.source, term: vote.term });

@@ -128,3 +128,18 @@ Deno.test("an idle node that is all that is left gets a vote, and another accoun
   ]);
   assert.deepEqual(next.override?.former.map(({ id }) => id), ["a", "b", "r"]);
 });
+
+Deno.test("a stray does not go on, and stands in the way only with what may count", () => {
+  const five = listOf("a", "b", "c", "d", "e");
+  const led = (id: string, term: number) => ({ id: id as NodeId, term, origin: id });
+  const c = { ...held("m4,m5,a1,b1"), checked: led("b", 5) };
+  const d = { ...held("m4,m5,a1,a2,b1"), checked: led("a", 4) };
+  const stray = { name: "survivor_stray", node: "d", transactions: "a2" };
+  assert.equal(refusedFor("c", { c, d }, five), null);
+  assert.deepEqual(refusedFor("d", { c, d }, five), stray);
+  // Nobody knows whom its receiver read from: it would give no vote.
+  assert.deepEqual(refusedFor("c", { c, d: { ...d, lastLeader: null } }, five), stray);
+  const further = { c, d: { ...d, ...held("m4,m5,a1,a2,b1,b2") } };
+  const ahead = { name: "survivor_ahead", node: "d", transactions: "b2" };
+  assert.deepEqual(refusedFor("c", further, five), ahead);
+});

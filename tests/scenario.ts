@@ -110,6 +110,9 @@ function opening({ name, at, given }: Words): readonly string[] {
 function begin(config: Config, words: Words): readonly [State, readonly Effect[]] {
   const voted = words.given.get("voted");
   const last = words.given.get("last");
+  const lastLeader = last === undefined
+    ? null
+    : { id: last as NodeId, term: number(words, "lastTerm", number(words, "term", 0)) };
   const durable = {
     ...freshDurable("member-a"),
     membership: words.given.has("fresh") ? null : members(words),
@@ -120,9 +123,10 @@ function begin(config: Config, words: Words): readonly [State, readonly Effect[]
       ? { number: 1, until: number(words, "pauseUntil", 0), reason: "" }
       : null,
     uncertain: words.given.has("uncertain") ? "relay_log_recovery is ON" : null,
-    lastLeader: last === undefined
-      ? null
-      : { id: last as NodeId, term: number(words, "lastTerm", number(words, "term", 0)) },
+    lastLeader,
+    ...lastLeader === null || words.given.has("unchecked")
+      ? {}
+      : { checked: { ...lastLeader, origin: lastLeader.id } },
     incarnation: { boot: text(words, "boot", "1"), process: text(words, "run", "1") },
   };
   return start(config, durable, { at: words.at, date: words.at, seed: number(words, "seed", 7) });

@@ -12,6 +12,7 @@ import {
 } from "../raft/types.ts";
 import type { Reason, ReasonName } from "../raft/reason.ts";
 import { say } from "../raft/reason_words.ts";
+import { copyRefusal } from "../raft/stray.ts";
 import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/vote.ts";
 
 const cluster = "cluster";
@@ -127,4 +128,31 @@ Deno.test("an uncertain voter votes fully only for the leader that it followed l
   assert.equal(grantOf(uncertain, id("c"), vote({ term: 4, id: id("c") })), "conditional");
   const ambiguous = durable({ uncertain: "this copy was just rebuilt", lastLeader: null });
   assert.equal(grantOf(ambiguous, id("b"), vote(followed)), "conditional");
+});
+
+Deno.test("a stray gets no vote, and gives one only where it acknowledged nothing", () => {
+  const copy = (held: string, leader: string, term: number) => {
+    const lastLeader = { id: id(leader), term };
+    const checked = { ...lastLeader, origin: term === 1 ? "a" : "b" };
+    return { held: held as Position, promised: held as Position, lastLeader, checked };
+  };
+  const sound = copy("m1,m2,a1,b1", "b", 2);
+  const stray = copy("m1,m2,a1,a2,b1,b2", "a", 1);
+  const cases = [
+    [stray, sound, "candidate_stray"],
+    [sound, stray, null],
+    [sound, { ...stray, lastLeader: null }, "candidate_lacks"],
+    // The same node led again, with another UUID.
+    [copy("m1,m2,a1,b1", "a", 2), stray, "candidate_lacks"],
+    [copy("m1,a1", "b", 2), stray, "candidate_outdated"],
+    // At second hand too, but nothing besides.
+    [copy("m1,m2,a1,b1,b2", "a", 1), sound, null],
+    // Its leader was given transactions of other servers.
+    [copy("m1,m2,a1,b1,x1", "b", 2), sound, null],
+    [sound, copy("m1,m2,a1,b1,x1", "b", 2), "candidate_lacks"],
+  ] as const;
+  for (const [index, [candidate, voter, expected]] of cases.entries()) {
+    const refused = copyRefusal({ positions: listPositions }, cluster, { candidate, voter });
+    assert.equal(refused?.name ?? null, expected, `case ${index}`);
+  }
 });

@@ -25,6 +25,7 @@ const zone = v.exactOptional(text);
 const trouble = v.optional(v.nullable(id), null);
 const sourceSchema = v.object({ id, host: id, port: count });
 const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
+const checked = v.exactOptional(v.object({ term: count, id, origin: text }));
 const foundingSchema = v.object({
   cluster: id,
   // Agents of the first version do not say it.
@@ -46,6 +47,7 @@ export const durableSchema = v.object({
   member: id,
   promised: stored,
   lastLeader: lastLeaderSchema,
+  checked,
   resigned: count,
   disabled: v.boolean(),
   pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),
@@ -125,6 +127,7 @@ const messageSchema = v.variant("kind", [
     term: count,
     membership: membershipSchema,
     held: text,
+    checked,
     unapplied,
     priority,
     zone,
@@ -148,6 +151,7 @@ const messageSchema = v.variant("kind", [
     held: text,
     errant: v.optional(v.boolean(), false),
     lastLeader: lastLeaderSchema,
+    checked,
     source: sourceSchema,
   }),
   voteReplySchema,
@@ -187,6 +191,7 @@ const messageSchema = v.variant("kind", [
     leader: v.nullable(id),
     leaderSilentMs: v.nullable(number),
     lastLeader: lastLeaderSchema,
+    checked,
     held: text,
     promised: text,
     uncertain: v.boolean(),

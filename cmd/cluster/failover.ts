@@ -156,6 +156,8 @@ function nextAfter({ reasons }: NonNullable<FailoverSurvey["refused"]>, to: stri
       return `see its agent, and hand over: xenon cluster switchover --to ${to}`;
     case "survivor_ahead":
       return `let that one lead: xenon cluster failover --to ${node} --allow-data-loss`;
+    case "survivor_stray":
+      return `stop the agent of ${node}, which gives its data up, and go on with another node`;
     case "survivor_unready":
       return `${
         cures[String(first.reason)] ?? "mend that"

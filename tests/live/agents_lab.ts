@@ -11,7 +11,7 @@ export const program: readonly string[] = [Deno.execPath(), "run", "--quiet", "-
 /** Opens it and waits until it is whole; on the way to that nothing stays behind. */
 export async function openAgents(
   patienceMs: number,
-  options: Partial<Pick<LabOptions, "mysqld" | "timing" | "edit" | "serverLines">> = {},
+  options: Partial<Pick<LabOptions, "mysqld" | "timing" | "voters" | "edit" | "serverLines">> = {},
 ): Promise<Lab> {
   const { mysqld = await findMysqld(), ...rest } = options;
   const say = () => {};

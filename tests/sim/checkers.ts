@@ -7,7 +7,7 @@ import type { Observer } from "./surroundings.ts";
 import type { Clock } from "./clock.ts";
 import type { FakeServer, Session } from "./fake_mysql.ts";
 import type { Connection } from "./replication.ts";
-import { compactPositions, type Transaction } from "./transactions.ts";
+import { compactPositions, type Transaction, type TransactionSet } from "./transactions.ts";
 import { nameOf } from "./view.ts";
 import { isNewer } from "../../raft/list_version.ts";
 
@@ -22,6 +22,7 @@ export type CheckerName =
   | "oneCluster"
   | "offIsOff"
   | "numberedOnce"
+  | "neverMixed"
   | "oneAddress"
   | "leaseEnds"
   | "closedStays"
@@ -55,6 +56,8 @@ export class Checkers implements Observer {
   readonly #numbered = new Map<string, number>();
   /** Every acknowledged write, newest of each origin: sets have no gaps. */
   readonly #acknowledged = new Map<string, number>();
+  /** Of the newest leader: the origin of its writes, and what it opened with. */
+  #began: { readonly origin: string; readonly held: TransactionSet } | null = null;
   readonly #tookBack = new Set<number>();
   acknowledgedCount = 0;
   lastAcknowledgedAt = 0;
@@ -174,7 +177,10 @@ export class Checkers implements Observer {
     this.#openings.push({ index, term, at: this.#clock.now });
     const newest = this.newestOpening;
     // One that opens late, after a newer one, can acknowledge nothing: that is checked elsewhere.
-    if (newest?.term === term) this.#demandAll(server, `leader ${nameOf(index)} of term ${term}`);
+    if (newest?.term === term) {
+      this.#demandAll(server, `leader ${nameOf(index)} of term ${term}`);
+      this.#demandUnmixed(server);
+    }
     for (const other of this.#servers) this.#demandStarved(other);
     this.onOpened(index, term);
   };
@@ -191,6 +197,7 @@ export class Checkers implements Observer {
 
   /** An operator gave a lost majority up: what none of these servers holds may be lost, and no more. */
   givenUp(left: readonly FakeServer[]): void {
+    this.#began = null;
     for (const [origin, number] of this.#acknowledged) {
       const kept = Math.max(...left.map(({ held }) => held.count(origin)));
       this.#acknowledged.set(origin, Math.min(number, kept));
@@ -256,6 +263,20 @@ export class Checkers implements Observer {
         "acknowledgedIsKept",
         `${origin}${number} was acknowledged, but ${who} holds only ${origin}${held}`,
       );
+    }
+  }
+
+  /** What a leader opened without stays out: it would be applied after writes that never saw it. */
+  #demandUnmixed(server: FakeServer): void {
+    const before = this.#began;
+    this.#began = { origin: server.origin, held: server.held.clone() };
+    if (before === null) return;
+    for (const origin of this.#acknowledged.keys()) {
+      const number = server.held.count(origin);
+      // A server that still has this name may commit something by itself.
+      const writes = [before, ...this.#servers].some((one) => one.origin === origin);
+      if (writes || number <= before.held.count(origin)) continue;
+      throw new Violation("neverMixed", `${nameOf(server.index)} brings ${origin}${number} back`);
     }
   }
 

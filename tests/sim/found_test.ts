@@ -83,3 +83,9 @@ for (const [seed, story, options] of all) {
     assert.equal(violation, null, violation === null ? "" : shortStory(seed, options).join("\n"));
   });
 }
+
+for (const seed of [2063, 7663, 9820]) {
+  Deno.test(`seed ${seed}: a follower kept what was taken back, and voted for nobody`, () => {
+    assert.equal(run(seed, {}).violation, null);
+  });
+}

@@ -6,7 +6,7 @@ import { compactPositions } from "./transactions.ts";
 import { nameOf } from "./view.ts";
 import { closedBy } from "../../raft/priority.ts";
 import { say } from "../../raft/reason_words.ts";
-import { memberOf, quorum, voters, votesNeeded } from "../../raft/quorum.ts";
+import { memberOf } from "../../raft/quorum.ts";
 import type { Member, NodeId } from "../../raft/types.ts";
 
 /** How fresh the newest acknowledged write must be at the end. */
@@ -28,7 +28,6 @@ export function demandLife(
   const states = agents.map((agent) => sentence(agent)).join("; ");
   if (leader === undefined && nobodyMayWrite(agents)) return;
   if (leader === undefined && onlyTheLeavingKnows(agents, servers)) return;
-  if (leader === undefined && onlyAStrayCouldDecide(agents, servers)) return;
   if (leader === undefined) {
     throw new Violation("liveness", `nobody leads after healing: ${states}`);
   }
@@ -101,34 +100,6 @@ function onlyTheLeavingKnows(
     others.every((other) =>
       other.disk.uncertain !== null && !compactPositions.contains(heldBy(other), heldBy(leaving))
     );
-}
-
-/**
- * A known limit, see docs/safety.md: a node that holds what a former leader took back, and got the next leader's marker
- * through that one, votes for nobody. That passes only where the other voters are too few without it.
- */
-function onlyAStrayCouldDecide(
-  agents: readonly SimAgent[],
-  servers: readonly FakeServer[],
-): boolean {
-  const membership = agents.map(({ disk }) => disk.membership).find((one) => one !== null);
-  if (membership === undefined || quorum(membership).k < 2) return false;
-  const { markerTerm, contains, union } = compactPositions;
-  const voting = agents.filter(({ config }) =>
-    voters(membership).some(({ id }) => id === config.id)
-  ).map(({ disk, index }) => {
-    const promised = union(disk.promised, servers[index]?.held.text() ?? disk.promised);
-    return { ...disk, promised, marker: markerTerm(promised, membership.cluster) };
-  });
-  const others = voting.filter(({ lastLeader, marker, promised }) =>
-    lastLeader === null || lastLeader.term >= marker ||
-    !voting.some((other) =>
-      other.marker === marker && !contains(other.promised, promised) &&
-      !contains(promised, other.promised)
-    )
-  );
-  const certain = others.filter(({ uncertain }) => uncertain === null);
-  return others.length < voting.length && certain.length < votesNeeded(membership);
 }
 
 /** Follows the leader, is a witness, or says why it does not. */

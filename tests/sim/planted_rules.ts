@@ -44,7 +44,8 @@ export const plantedRules: readonly PlantedBug[] = [
   {
     name: "a former leader takes its last writes back before another one is known",
     plant: { takesBack: true, flaws: { takesBackUnasked: true } },
-    foundBy: ["acknowledgedIsKept"],
+    // What InnoDB has committed survives a cut. It harms those that received the rest, and cannot follow.
+    foundBy: ["acknowledgedIsKept", "liveness"],
     leavesGap: true,
     seedsMax: 300,
   },

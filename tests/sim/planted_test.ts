@@ -2,10 +2,13 @@ import assert from "node:assert/strict";
 import { type PlantedBug, plantedBugs } from "./planted.ts";
 import { plantedGivenUp } from "./planted_given_up.ts";
 import { plantedRules } from "./planted_rules.ts";
+import { plantedStray } from "./planted_stray.ts";
 import { plantedTime } from "./planted_time.ts";
 import { run } from "./world.ts";
 
-for (const bug of [...plantedBugs, ...plantedRules, ...plantedTime, ...plantedGivenUp]) {
+for (
+  const bug of [...plantedBugs, ...plantedRules, ...plantedTime, ...plantedGivenUp, ...plantedStray]
+) {
   Deno.test(`the simulator finds the planted bug: ${bug.name}`, () => {
     for (let seed = 1; seed <= bug.seedsMax; seed++) {
       const found = planted(bug, seed);
