@@ -2,6 +2,7 @@
 import { poll } from "../../cmd/lab/lab.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import type { Member } from "../live/hosts_member.ts";
+import { contains, parse, union } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
 
 /** A server that waits for space on its disk looks for some once a minute. */
@@ -23,10 +24,11 @@ export async function converge(lab: Cluster): Promise<Convergence> {
   const said: string[] = [];
   const endsAt = performance.now() + wholeMs;
   const since = new Map<Member, number>();
+  const caughtUp = catchingUp(lab);
   let wholeSince = Infinity;
   const whole = await poll(wholeMs * 2, async () => {
     const now = performance.now();
-    wholeSince = await lab.whole(0) ? Math.min(wholeSince, now) : Infinity;
+    wholeSince = await lab.whole(0) && await caughtUp() ? Math.min(wholeSince, now) : Infinity;
     // An answer may be a moment old, from before a member noticed what it cannot follow.
     if (now - wholeSince >= stableMs) return true;
     for (const { node, sentence } of await invalidOf(lab, since)) {
@@ -45,6 +47,23 @@ export async function converge(lab: Cluster): Promise<Convergence> {
     `The cluster is not whole after ${wholeMs / 1000} s: ${await lab.sentences()}; ` +
       replication.join("; "),
   );
+}
+
+/**
+ * Have all received what the leader had when this was first asked? A receiver that runs may stand still, as on a
+ * disk that was full.
+ */
+function catchingUp(lab: Cluster): () => Promise<boolean> {
+  let written: string | undefined;
+  return async () => {
+    const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+    written ??= statuses.find((status) => status?.role === "LEADER")?.mysql.executed;
+    return statuses.every((status) => {
+      if (status === null || written === undefined) return false;
+      const { executed, received } = status.mysql;
+      return contains(union(parse(executed), parse(received)), parse(written));
+    });
+  };
 }
 
 /** As an operator does it who has read which transactions go. */
