@@ -36,9 +36,9 @@ main() {
 # Compressing the runtime takes much longer than all the rest, so its result is kept.
 compress_runtime() {
   runtime_sum=$(sum_of "$1")
-  runtime_gz=.cache/deno-$runtime_sum.gz
+  runtime_gz=.cache/deno-$runtime_sum.9.gz
   [ -s "$runtime_gz" ] && return
-  gzip -6n <"$1" >"$scratch/runtime.gz"
+  gzip -9n <"$1" >"$scratch/runtime.gz"
   mv -f "$scratch/runtime.gz" "$runtime_gz"
 }
 

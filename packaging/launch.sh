@@ -16,7 +16,12 @@ case $0 in
   # Started as `sh xenon` or through PATH.
   *) if [ -f "$0" ]; then self=./$0; else self=$(command -v -- "$0"); fi ;;
 esac
-self=$(readlink -f -- "$self") && [ -r "$self" ] || die "Cannot read its own file \"$0\""
+# Each program that is started here costs every command more than a millisecond.
+case $self in
+  /*) [ ! -L "$self" ] ;;
+  *) false ;;
+esac || self=$(readlink -f -- "$self")
+[ -r "$self" ] || die "Cannot read its own file \"$0\""
 
 user=$(id -u)
 cache=${XENON_HOME:-${CACHE_DIRECTORY:-}}
@@ -46,7 +51,7 @@ case " $* " in
   *)
     # Compiled code is kept whole, not only what runs while a file is loaded, which is a third of a command's
     # time. It has ended before faster code or a tidy memory would be worth their making.
-    v8_flags=$v8_flags,--no-lazy,--no-sparkplug,--min-semi-space-size=8
+    v8_flags=$v8_flags,--no-lazy,--no-sparkplug,--regexp-interpret-all,--min-semi-space-size=8
     ;;
 esac
 exec "$runtime" run $options --cached-only --v8-flags=$v8_flags -A "$program" "$@"

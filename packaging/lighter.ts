@@ -10,6 +10,8 @@ const replacements: readonly (readonly [string, string])[] = [
   ['import fs from "node:fs";', "const fs = {};"],
   // Deno has it under this name anyway, and loads it when it is first asked for something.
   ['import process from "node:process";', ""],
+  // Names of options are ASCII here, and the table of all letters takes a millisecond to build.
+  ["/\\p{ID_Continue}\\.", "/\\w\\."],
   ['import { EventEmitter } from "node:events";', emitter()],
   [
     'import { stripVTControlCharacters as stripVTControlCharacters2 } from "node:util";',
