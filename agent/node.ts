@@ -138,7 +138,6 @@ export class Node {
   /** Runs until `stop`; rejects when the protocol's promises or the disk broke. */
   async run(): Promise<void> {
     if (!this.#options.config.witness) this.#watch.start();
-    this.#silence.start();
     this.#rounds.start();
     this.#operations.start();
     try {

@@ -19,7 +19,7 @@ export interface SilenceOptions {
   readonly gone: (peer: NodeId) => void;
 }
 
-/** Knocks until `stop`. */
+/** Knocks from the first word of a leader until `stop`. */
 export class SilenceProbe {
   readonly #options: SilenceOptions;
   #cancel: () => void = () => {};
@@ -30,29 +30,30 @@ export class SilenceProbe {
     this.#options = options;
   }
 
-  start(): void {
-    if (this.#stopped) return;
+  /** The leader spoke: nobody has to wake before it could be late again. */
+  heard(): void {
+    if (this.#knocking) return;
+    this.#cancel();
+    this.#wait();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancel();
+  }
+
+  #wait(): void {
+    // Without a leader it sleeps until one is heard.
+    if (this.#stopped || this.#leader() === null) return;
     // Nothing to do before the leader could be late.
     const waitMs = Math.max(knockEveryMs, this.#quietMs());
     this.#cancel = this.#options.clock.after(waitMs, () => {
       this.#knocking = true;
       this.#knock().finally(() => {
         this.#knocking = false;
-        this.start();
+        this.#wait();
       });
     });
-  }
-
-  /** The leader spoke: nobody has to wake before it could be late again. */
-  heard(): void {
-    if (this.#knocking) return;
-    this.#cancel();
-    this.start();
-  }
-
-  stop(): void {
-    this.#stopped = true;
-    this.#cancel();
   }
 
   /** How long the silence of the leader is still ordinary. */
@@ -62,11 +63,15 @@ export class SilenceProbe {
     return leaderHeardAt === null ? 0 : leaderHeardAt + 1.5 * heartbeatMs - clock.now();
   }
 
+  #leader(): NodeId | null {
+    const state = this.#options.state();
+    return state.role === "follower" ? state.leader?.id ?? null : null;
+  }
+
   async #knock(): Promise<void> {
-    const { peers, state, gone } = this.#options;
-    const now = state();
-    if (now.role !== "follower" || now.leader === null || this.#quietMs() > 0) return;
-    const { id } = now.leader;
+    const { peers, gone } = this.#options;
+    const id = this.#leader();
+    if (id === null || this.#quietMs() > 0) return;
     const question = { method: "node.ping", params: {} };
     const answer = await peers.call(id, question, { deadlineMs: knockMs });
     if ("failed" in answer && answer.failed.kind === "refused" && !this.#stopped) gone(id);
