@@ -27,7 +27,7 @@ import { freezeOnce, type Freezing } from "./freezing.ts";
 import { semiSync } from "./leader_settings.ts";
 import { Logins } from "./client/logins.ts";
 import { endOtherAgents, endStrays } from "./other_sessions.ts";
-import { brake, brakeMicros } from "./plans/plan_brake.ts";
+import { brake } from "./plans/plan_brake.ts";
 import { preparePlan } from "./plans/plan_prepare.ts";
 import { missingPrivileges } from "./privileges.ts";
 import { EventKeeper } from "./event_keeper.ts";
@@ -313,7 +313,8 @@ export class MysqlDatabase implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     // An agent that handed over in order to end takes no further look.
-    if (this.#brakes) await endOf(this.brake(false, { commitDelayMicros: brakeMicros }), unbrakeMs);
+    const unbrake = async () => await this.brake(false, await this.#lookOver("look"));
+    if (this.#brakes) await endOf(unbrake(), unbrakeMs);
     this.#queue.pause(new Error("Cannot go on as the agent ends"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();
