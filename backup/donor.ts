@@ -12,6 +12,8 @@ export interface DonorCandidate {
     readonly alive: boolean;
     /** Both replication threads run. */
     readonly replicates: boolean;
+    /** Its agent knows no leader. */
+    readonly unled?: boolean;
     /** Null while unknown. */
     readonly secondsBehind: number | null;
     /** The original's word of its backup state; a donor sends to one joiner at a time. */
@@ -44,7 +46,10 @@ export function chooseDonor(
   if (from === self) return none([`The node ${self} cannot be copied from itself: name another`]);
   const others = candidates.filter(({ id }) => id !== self && (from === null || id === from));
   if (others.length === 0) return none([nobody(from)]);
-  const judged = others.map((candidate) => ({ candidate, problem: problemOf(candidate) }));
+  const judged = others.map((candidate) => ({
+    candidate,
+    problem: problemOf(candidate) ?? unheard(candidate, candidates),
+  }));
   const fit = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
   const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);
@@ -74,6 +79,14 @@ export function problemOf(
   if (!seen.replicates) return say("it does not replicate now");
   const behind = seen.secondsBehind ?? 0;
   return behind > secondsBehindMax ? say(`it is ${behind} s behind the leader`) : null;
+}
+
+/** Who has not heard the leader may hold what that one lacks, and not know that it is INVALID. */
+function unheard({ id, seen }: DonorCandidate, all: readonly DonorCandidate[]): string | null {
+  const led = all.some((one) => one.seen?.role === "LEADER");
+  return led && seen?.unled === true
+    ? `${id} cannot be copied as it does not hear the leader`
+    : null;
 }
 
 /** Voters before idle ones and learners, then the least behind, then the first by name. */

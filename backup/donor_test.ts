@@ -70,3 +70,10 @@ Deno.test("problemOf() takes a busy donor only where it may be busy with our cop
   const gone = member("b:1", { backup: "BACKUPING", alive: false });
   assert.match(problemOf(gone, { maySend: true }) ?? "", /its MySQL does not answer/);
 });
+
+Deno.test("chooseDonor() passes over a follower that does not hear the leader, if there is one", () => {
+  const deaf = member("b:1", { unled: true });
+  assert.equal(chosen([leader, deaf]), "l:1");
+  assert.match(chosen([leader, deaf], "b:1"), /does not hear the leader/);
+  assert.equal(chosen([deaf]), "b:1");
+});

@@ -22,7 +22,6 @@ import { pauseRefusal, pauseWord } from "./pause.ts";
 import { policyWord } from "./priority.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { checkedWord } from "./stray.ts";
 import { electionTimer, retryTimer } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
 import { isFrozen } from "./restart.ts";
@@ -76,7 +75,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     membership,
     held: state.server.held,
     unapplied: candidate.unapplied,
-    ...checkedWord(state.durable),
+    checked: state.durable.checked,
     ...policyWord(config),
     ...pauseWord(state, how.at),
   } as const;
@@ -176,7 +175,7 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     held,
     errant: state.server.errant,
     lastLeader: durable.lastLeader,
-    ...checkedWord(durable),
+    checked: durable.checked,
     consented: state.consented,
     source: config.source,
   } as const;

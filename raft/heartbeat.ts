@@ -13,6 +13,7 @@ import { policyWord } from "./priority.ts";
 import { memberOf, wasLeftOut } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { toldRefusal, toldUnfit } from "./reason_words.ts";
+import { checkedBy } from "./stray.ts";
 import { electionTimer } from "./timing.ts";
 import { isNewer, isSame } from "./list_version.ts";
 
@@ -162,7 +163,7 @@ export function judge(config: Config, state: Follower, heard: HeardHeartbeat): S
   if (invalid?.kind === "lost") {
     return giveUpCopy(config, state, invalid.set);
   }
-  const durable = withLeader(state.durable, heard);
+  const durable = withLeader(config, state, heard);
   const [next, effects] = followLeader(config, { ...state, durable, invalid: null }, heard);
   return [next, [persisting(durable), ...effects]];
 }
@@ -181,14 +182,19 @@ function followLeader(config: Config, state: Follower, heard: HeardHeartbeat): S
   const [next, effects] = pointAt(config, state, to);
   const { lastLeader, checked } = state.durable;
   // The state of an earlier version has the one without the other.
-  if (lastLeader?.id === from && checked !== undefined) return [next, effects];
-  const durable = withLeader(state.durable, heard);
+  if (lastLeader?.id === from && checked.length > 0) return [next, effects];
+  const durable = withLeader(config, state, heard);
   return [{ ...next, durable }, [persisting(durable), ...effects]];
 }
 
-function withLeader(durable: Durable, { heartbeat, from }: HeardHeartbeat): Durable {
+function withLeader(
+  config: Config,
+  { durable, server: { held } }: Follower,
+  { heartbeat, from }: HeardHeartbeat,
+): Durable {
   const lastLeader = { term: heartbeat.term, id: from };
-  return { ...durable, lastLeader, checked: { ...lastLeader, origin: heartbeat.base.origin } };
+  const leader = { ...lastLeader, origin: heartbeat.base.origin };
+  return { ...durable, lastLeader, checked: checkedBy(config, durable, { leader, held }) };
 }
 
 function heartbeatAnswer(

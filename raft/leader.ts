@@ -26,6 +26,7 @@ import type { Reason } from "./reason.ts";
 import { say } from "./reason_words.ts";
 import { looseSeen } from "./restart.ts";
 import { hasMarker, takesWrites } from "./stage.ts";
+import { checkedBy } from "./stray.ts";
 import { leaseEnd, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
 import { watchDeafness } from "./deaf.ts";
@@ -39,10 +40,11 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   );
   const held = state.frozen?.held ?? EMPTY_POSITION;
   const op = state.op + 1;
+  const self = { term: state.term, id: config.id, origin: state.server.origin };
   const durable: Durable = {
     ...state.durable,
     lastLeader: { term: state.term, id: config.id },
-    checked: { term: state.term, id: config.id, origin: state.server.origin },
+    checked: checkedBy(config, state.durable, { leader: self, held }),
     uncertain: null,
     // All that it received is promised, and it receives no more.
     relayLog: null,

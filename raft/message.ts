@@ -107,7 +107,7 @@ export interface HeartbeatReply {
 }
 
 /** "Would you vote for me in this term?" Stops nothing and promises nothing. */
-export interface PreVote extends Pick<Durable, "checked"> {
+export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "preVote";
   readonly term: number;
   readonly membership: Membership;
@@ -131,7 +131,7 @@ export interface PreVoteReply {
   readonly pause?: PauseWord;
 }
 
-export interface Vote extends Pick<Durable, "checked"> {
+export interface Vote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "vote";
   readonly term: number;
   /** The leader of the term before closed its server for this candidate. */
@@ -220,7 +220,7 @@ export interface Survey {
   readonly kind: "survey";
 }
 
-export interface SurveyReply extends Pick<Durable, "checked"> {
+export interface SurveyReply extends Partial<Pick<Durable, "checked">> {
   readonly kind: "surveyReply";
   readonly term: number;
   readonly membership: Membership | null;

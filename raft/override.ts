@@ -17,7 +17,7 @@ import type { Reason, ReasonName } from "./reason.ts";
 import { toldUnfit } from "./reason_words.ts";
 import { electionTimer } from "./timing.ts";
 import { EMPTY_POSITION } from "./types.ts";
-import { checkedWord, copyRefusal, strayPart } from "./stray.ts";
+import { copyRefusal, strayPart } from "./stray.ts";
 import { dataRefusal, liveLeader, voterRefusal } from "./vote.ts";
 
 /** What this node knows, for whoever considers to give a majority up. */
@@ -34,7 +34,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
     leader: state.role === "leader" ? config.id : follows ? state.leader?.id ?? null : null,
     leaderSilentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
     lastLeader: durable.lastLeader,
-    ...checkedWord(durable),
+    checked: durable.checked,
     held: server.held,
     promised: durable.promised,
     uncertain: durable.uncertain !== null,

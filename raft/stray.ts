@@ -4,29 +4,60 @@
  * those commits. Such a stray looks like the best candidate, and would bring them back after later writes.
  */
 import type { Reason } from "./reason.ts";
-import type { Config, Durable, Position } from "./types.ts";
+import type { Config, Durable, Leadership, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { dataRefusal } from "./vote.ts";
 
 type Judge = Pick<Config, "positions">;
 
-/** What a node has, and what its agent knows of the way that this came. */
-export interface Copy extends Pick<Durable, "checked"> {
+/** What a node has, and what its agent knows of the way that this came. Earlier versions do not tell that. */
+export interface Copy extends Partial<Pick<Durable, "checked">> {
   readonly held: Position;
 }
 
-/** What `copy` has that the leader of its marker neither began with nor wrote, as `sound` shows, which knew that one. */
-export function strayPart(
+/** So many leaders are remembered, besides that of the own marker. */
+const checkedMax = 8;
+
+/** With one more leader. Many may be elected and never open: that of the marker in `held` stays. */
+export function checkedBy(
   { positions }: Judge,
+  { checked, membership }: Durable,
+  { leader, held }: { readonly leader: Leadership; readonly held: Position },
+): readonly Leadership[] {
+  const marker = positions.markerTerm(held, membership?.cluster ?? "");
+  const all = [...checked.filter(({ term }) => term < leader.term), leader];
+  return all.filter(({ term }, index) => term === marker || index >= all.length - checkedMax);
+}
+
+/** Did its marker come without its agent hearing of that leader? */
+export function isUnchecked(
+  { positions }: Judge,
+  cluster: string,
+  { held, checked }: Copy,
+): boolean {
+  return checked !== undefined && (checked.at(-1)?.term ?? 0) < positions.markerTerm(held, cluster);
+}
+
+/**
+ * What `copy` has of former leaders that the leader of its marker began without, as `sound` shows, which followed
+ * that one. Errant transactions, and those of servers outside, are no sign of it.
+ */
+export function strayPart(
+  config: Judge,
   cluster: string,
   { copy, sound }: { readonly copy: Copy; readonly sound: Copy },
 ): Position {
-  const [earlier, later] = [copy.checked, sound.checked];
-  if (earlier === undefined || later === undefined) return EMPTY_POSITION;
-  if (earlier.term >= later.term) return EMPTY_POSITION;
-  const marked = ({ held }: Copy) => positions.markerTerm(held, cluster) === later.term;
-  if (!marked(copy) || !marked(sound)) return EMPTY_POSITION;
-  return positions.withoutOrigin(positions.subtract(copy.held, sound.held), later.origin, cluster);
+  const { markerTerm, subtract, withoutOrigin } = config.positions;
+  const leader = markerLeader(config, cluster, sound);
+  if (leader?.term !== markerTerm(copy.held, cluster) || !isUnchecked(config, cluster, copy)) {
+    return EMPTY_POSITION;
+  }
+  const since = copy.checked?.at(-1)?.term ?? 0;
+  const former = [...copy.checked ?? [], ...sound.checked ?? []]
+    .filter(({ term }) => term >= since && term < leader.term);
+  const beyond = withoutOrigin(subtract(copy.held, sound.held), leader.origin, cluster);
+  const rest = former.reduce((left, { origin }) => withoutOrigin(left, origin, cluster), beyond);
+  return subtract(beyond, rest);
 }
 
 /** Is `copy` a stray, as `sound` shows? */
@@ -49,7 +80,8 @@ export function copyRefusal(
   const transactions = strayPart(config, cluster, { copy: candidate, sound: voter });
   if (transactions !== EMPTY_POSITION) return { name: "candidate_stray", transactions };
   const { lastLeader, promised } = voter;
-  const secondHand = lastLeader !== null && lastLeader.id !== candidate.checked?.id;
+  const secondHand = lastLeader !== null &&
+    lastLeader.id !== markerLeader(config, cluster, candidate)?.id;
   if (secondHand && isStray(config, cluster, { copy: voter, sound: candidate })) return null;
   return dataRefusal(config, cluster, { candidate: candidate.held, promised });
 }
@@ -63,7 +95,11 @@ export function asVoter<Known extends Pick<Durable, "promised">>(
   return { ...known, held: positions.union(known.promised, held) };
 }
 
-/** For a message; earlier versions do not say it. */
-export function checkedWord({ checked }: Durable): Pick<Durable, "checked"> {
-  return checked === undefined ? {} : { checked };
+function markerLeader(
+  { positions }: Judge,
+  cluster: string,
+  { held, checked }: Copy,
+): Leadership | undefined {
+  const marker = positions.markerTerm(held, cluster);
+  return checked?.find(({ term }) => term === marker);
 }

@@ -217,8 +217,8 @@ export interface Durable {
   readonly promised: Position;
   /** The leader that the receiver was last pointed at for its term; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
-  /** The last leader that was seen to lack nothing of this server, see `stray.ts`. A vote leaves it alone. */
-  readonly checked?: Leadership;
+  /** The last leaders that were seen to lack nothing of this server, the newest last; see `stray.ts`. */
+  readonly checked: readonly Leadership[];
   /** The last term in which this node led and gave up for good. */
   readonly resigned: number;
   /** Switched off by an operator: neither votes nor acknowledges. */
@@ -270,6 +270,7 @@ export function freshDurable(member: string): Durable {
     member,
     promised: EMPTY_POSITION,
     lastLeader: null,
+    checked: [],
     resigned: 0,
     disabled: false,
     pause: null,

@@ -15,7 +15,7 @@ import {
 } from "./common.ts";
 import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
-import { asVoter, copyRefusal, isStray } from "./stray.ts";
+import { asVoter, copyRefusal, isStray, isUnchecked } from "./stray.ts";
 import { electionTimer } from "./timing.ts";
 import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./list_version.ts";
@@ -237,7 +237,9 @@ function grant(
     why: { name: "voted", node: from },
   };
   const effects: Effect[] = [persisting(durable), { kind: "reply", request, message }];
-  const early = !stray && !vote.errant && config.positions.contains(vote.held, held);
+  // What a candidate should not have must not spread before it has won.
+  const doubtful = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
+  const early = !stray && !doubtful && config.positions.contains(vote.held, held);
   if (config.witness || !early) return [voted, effects];
   // Begun now, the connection is up before the winner needs its first acknowledgement.
   const [pointed, more] = pointAt(config, voted, { source: vote.source, term: vote.term });

@@ -131,7 +131,7 @@ Deno.test("an idle node that is all that is left gets a vote, and another accoun
 
 Deno.test("a stray does not go on, and stands in the way only with what may count", () => {
   const five = listOf("a", "b", "c", "d", "e");
-  const led = (id: string, term: number) => ({ id: id as NodeId, term, origin: id });
+  const led = (id: string, term: number) => [{ id: id as NodeId, term, origin: id }];
   const c = { ...held("m4,m5,a1,b1"), checked: led("b", 5) };
   const d = { ...held("m4,m5,a1,a2,b1"), checked: led("a", 4) };
   const stray = { name: "survivor_stray", node: "d", transactions: "a2" };

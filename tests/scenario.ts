@@ -126,7 +126,7 @@ function begin(config: Config, words: Words): readonly [State, readonly Effect[]
     lastLeader,
     ...lastLeader === null || words.given.has("unchecked")
       ? {}
-      : { checked: { ...lastLeader, origin: lastLeader.id } },
+      : { checked: [{ ...lastLeader, origin: lastLeader.id }] },
     incarnation: { boot: text(words, "boot", "1"), process: text(words, "run", "1") },
   };
   return start(config, durable, { at: words.at, date: words.at, seed: number(words, "seed", 7) });

@@ -12,7 +12,7 @@ import {
 } from "../raft/types.ts";
 import type { Reason, ReasonName } from "../raft/reason.ts";
 import { say } from "../raft/reason_words.ts";
-import { copyRefusal } from "../raft/stray.ts";
+import { checkedBy, copyRefusal } from "../raft/stray.ts";
 import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/vote.ts";
 
 const cluster = "cluster";
@@ -133,14 +133,30 @@ Deno.test("an uncertain voter votes fully only for the leader that it followed l
 Deno.test("a stray gets no vote, and gives one only where it acknowledged nothing", () => {
   const copy = (held: string, leader: string, term: number) => {
     const lastLeader = { id: id(leader), term };
-    const checked = { ...lastLeader, origin: term === 1 ? "a" : "b" };
+    const checked = [{ ...lastLeader, origin: term === 1 ? "a" : "b" }];
     return { held: held as Position, promised: held as Position, lastLeader, checked };
   };
   const sound = copy("m1,m2,a1,b1", "b", 2);
   const stray = copy("m1,m2,a1,a2,b1,b2", "a", 1);
+  // Since then twenty were elected, and none of them opened.
+  const afterVain = Array.from({ length: 20 }, (_, index) => index + 3).reduce((known, term) => {
+    const by = { leader: { id: id("c"), term, origin: "c" }, held: known.held };
+    return { ...known, checked: [...checkedBy({ positions: listPositions }, durable(known), by)] };
+  }, sound);
+  assert.equal(afterVain.checked.length, 9);
   const cases = [
     [stray, sound, "candidate_stray"],
     [sound, stray, null],
+    [stray, afterVain, "candidate_stray"],
+    [afterVain, stray, null],
+    // Its state is of an earlier version.
+    [
+      { ...stray, checked: [] },
+      { ...sound, checked: [...stray.checked, ...sound.checked] },
+      "candidate_stray",
+    ],
+    // It committed something by itself while its agent was away.
+    [copy("m1,m2,a1,b1,e1", "a", 1), sound, null],
     [sound, { ...stray, lastLeader: null }, "candidate_lacks"],
     // The same node led again, with another UUID.
     [copy("m1,m2,a1,b1", "a", 2), stray, "candidate_lacks"],

@@ -126,6 +126,7 @@ function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
       role,
       alive: mysql.state === "ALIVE",
       replicates: mysql.receiverRunning && mysql.applierRunning,
+      unled: status.leader === "",
       secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,
       backup: backup.state,
       mysql: endpoint,

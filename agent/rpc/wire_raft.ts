@@ -25,7 +25,8 @@ const zone = v.exactOptional(text);
 const trouble = v.optional(v.nullable(id), null);
 const sourceSchema = v.object({ id, host: id, port: count });
 const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
-const checked = v.exactOptional(v.object({ term: count, id, origin: text }));
+const leaderships = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
+const checked = v.exactOptional(leaderships);
 const foundingSchema = v.object({
   cluster: id,
   // Agents of the first version do not say it.
@@ -47,7 +48,7 @@ export const durableSchema = v.object({
   member: id,
   promised: stored,
   lastLeader: lastLeaderSchema,
-  checked,
+  checked: v.optional(leaderships, []),
   resigned: count,
   disabled: v.boolean(),
   pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),

@@ -3,7 +3,7 @@ import type { Dice } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./planted.ts";
 import { withEvents } from "./planted_core.ts";
-import { fault } from "./planted_faults.ts";
+import { fault, passing } from "./planted_faults.ts";
 import { threeVoters } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 
@@ -17,6 +17,10 @@ function strayFollower(dice: Dice): readonly Fault[] {
     ...[2, 3, 4].map((node) => fault("isolate", { at, node, forMs: 300 })),
     fault("serverCrash", { at: at + 200, node: 0, forMs: 500 }),
     fault(dice.pick(["bothCrash", "powerLoss"]), { at: second, node: "leader", forMs: 3000 }),
+    // Often before its marker.
+    ...dice.chance(0.5)
+      ? [passing("serverCrash", { on: "promoteStep", at: second, count: 1 + dice.below(3) }, 2000)]
+      : [],
   ];
 }
 
