@@ -161,6 +161,8 @@ async function runFiles(
     args: [
       "test",
       "--quiet",
+      // `make check` has done it for all files at once; for each live file alone it takes seconds.
+      "--no-check",
       "--no-prompt",
       "--sanitize-ops",
       "--sanitize-resources",
