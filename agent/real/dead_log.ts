@@ -25,7 +25,10 @@ export interface DeadLogOptions {
   readonly keepIn: string;
   /** Local time in ISO form, for people. */
   readonly date: () => string;
-  /** Why nothing may be cut off after all; null when it may. Asked right before the server's files change. */
+  /**
+   * Why nothing may be cut off after all; null when it may. Asked before anything is put on record, and again
+   * right before the server's files change.
+   */
   readonly refusal: () => Promise<string | null>;
 }
 
@@ -52,10 +55,15 @@ export async function openDeadLog(
   const path = await newestFile(folders);
   const scan = await scanFile(path);
   const { headEnd } = scan;
+  const mayCut = async () => {
+    const refused = await refusal();
+    if (refused !== null) throw new Error(refused);
+  };
   return {
     held: scan.held(),
     end: (transactions) => readEnd(path, { scan, transactions }),
     cut: async (cut) => {
+      await mayCut();
       const folder = await makeFolder(`${keepIn}/${folderName}`);
       try {
         await keepEnd({ path, folder, headEnd, at: cut.at });
@@ -63,8 +71,7 @@ export async function openDeadLog(
         await copyUuid(folders.data, folder);
         await syncFolder(folder, { deep: true });
         await syncFolder(keepIn, { deep: false });
-        const refused = await refusal();
-        if (refused !== null) throw new Error(refused);
+        await mayCut();
         await forgetUuid(folders.data);
       } catch (error) {
         // Its server keeps all of it, so nothing here may say otherwise, or take up a full disk.

@@ -54,9 +54,22 @@ Deno.test("where the end cannot be kept, nothing is cut and nothing says so", as
   assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
 });
 
+Deno.test("a cut that is refused is at no moment on record as taken back", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  const seen: unknown[] = [];
+  const refusal = () => {
+    seen.push(...Deno.readDirSync(place.keepIn));
+    return Promise.resolve("the server was stopped while commits waited");
+  };
+  await assert.rejects(cutTail({ ...place.options, refusal }, `${uuid}:3`), /was stopped/);
+  assert.deepEqual(seen, []);
+  assert.equal(await heldIn(place.options), `${uuid}:1-3`);
+});
+
 Deno.test("a refusal that comes after all leaves the server as it was", async () => {
   using place = new Place(fakeBinaryLog({ transactions }));
-  const refusal = () => Promise.resolve("somebody started the server meanwhile");
+  const answers = [null, "somebody started the server meanwhile"];
+  const refusal = () => Promise.resolve(answers.shift() ?? null);
   await assert.rejects(cutTail({ ...place.options, refusal }, `${uuid}:3`), /somebody started/);
   assert.equal(await heldIn(place.options), `${uuid}:1-3`);
   assert.match(Deno.readTextFileSync(`${place.data}/auto.cnf`), /server-uuid/);
