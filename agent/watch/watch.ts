@@ -6,6 +6,7 @@ import type { ServerFacts } from "../../mysql/facts.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import {
   noRestarts,
+  noteAnswer,
   noteStart,
   type RestartHistory,
   restartWaitMs,
@@ -328,6 +329,7 @@ export class Watch {
     this.#facts = facts;
     if (this.#identity !== null) this.run.answers();
     this.#starting = false;
+    this.#restarts = noteAnswer(this.#restarts, this.#factsAt);
     const before = errant.get();
     const found = watchErrant({ baseline: this.#baseline, errant: before }, facts, following());
     this.#baseline = found.baseline;

@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
-import { noRestarts, noteStart, type RestartHistory, restartWaitMs } from "./restart.ts";
+import {
+  noRestarts,
+  noteAnswer,
+  noteStart,
+  type RestartHistory,
+  restartWaitMs,
+} from "./restart.ts";
 
 function startedTimes(count: number, at: number): RestartHistory {
   let history = noRestarts;
@@ -23,9 +29,17 @@ Deno.test("restartWaitMs() counts the time that has passed since the start", () 
   assert.equal(restartWaitMs(startedTimes(3, 10_000), 14_000), 0);
 });
 
-Deno.test("a server that stayed up for a minute is started at once when it dies", () => {
-  const history = startedTimes(9, 0);
-  assert.equal(restartWaitMs(history, 60_000), 0);
-  assert.equal(noteStart(history, 60_000).failures, 1);
-  assert.equal(noteStart(history, 59_999).failures, 10);
+Deno.test("a server that answered for five seconds is started at once when it dies", () => {
+  const answering = noteAnswer(startedTimes(9, 0), 3_000);
+  assert.equal(restartWaitMs(noteAnswer(answering, 8_000), 8_000), 0);
+  assert.equal(restartWaitMs(noteAnswer(answering, 7_999), 8_000), 52_000);
+});
+
+Deno.test("answers of an earlier run do not count for the next one", () => {
+  const again = noteStart(noteAnswer(startedTimes(9, 0), 3_000), 60_000);
+  assert.equal(restartWaitMs(noteAnswer(again, 63_000), 63_000), 57_000);
+});
+
+Deno.test("a server that never comes up is tried once a minute, and no more often again", () => {
+  assert.equal(restartWaitMs(noteStart(startedTimes(9, 0), 60_000), 60_000), 60_000);
 });
