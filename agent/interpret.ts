@@ -152,6 +152,8 @@ export class Interpreter {
       // Looks that began before the end of the operation are not believed.
       watch.changed();
       post(event);
+      // Or the status would call a leader closed that takes writes.
+      if (event.kind === "promoted") watch.hurry();
     });
   }
 

@@ -176,7 +176,7 @@ export class Lab implements AsyncDisposable {
     await this.#form(first, names);
     const leader = await this.waitForLeader(leaderMs);
     if (leader === null) throw new Error(await this.#noLeader());
-    // Its status says so from the next look at the server on.
+    // Its status says so once the look behind the opening is answered.
     await poll(leaderMs, async () => (await leader.status())?.mysql.option === "READWRITE" || null);
     say(`${leader.id} leads and its server ${leader.mysql} is open for writes`);
     await this.#createTable(leader);
