@@ -23,7 +23,12 @@ case $self in
 esac || self=$(readlink -f -- "$self")
 [ -r "$self" ] || die "Cannot read its own file \"$0\""
 
-user=$(id -u)
+# "Uid:", the real one, the effective one.
+user=
+[ -r /proc/self/status ] && while read -r key _ value _; do
+  [ "$key" = Uid: ] && user=$value && break
+done </proc/self/status
+[ -n "$user" ] || user=$(id -u)
 cache=${XENON_HOME:-${CACHE_DIRECTORY:-}}
 if [ -z "$cache" ]; then
   if [ "$user" = 0 ]; then
@@ -51,7 +56,7 @@ case " $* " in
   *)
     # Compiled code is kept whole, not only what runs while a file is loaded, which is a third of a command's
     # time. It has ended before faster code or a tidy memory would be worth their making.
-    v8_flags=$v8_flags,--no-lazy,--no-sparkplug,--regexp-interpret-all,--min-semi-space-size=8
+    v8_flags=$v8_flags,--no-lazy,--no-sparkplug,--no-maglev,--no-turbofan,--regexp-interpret-all,--min-semi-space-size=8
     ;;
 esac
 exec "$runtime" run $options --cached-only --v8-flags=$v8_flags -A "$program" "$@"
