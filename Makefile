@@ -30,7 +30,8 @@ CALM ?= 0.5
 MIXED ?=
 
 .PHONY: help build deb rpm try-deb demo test ok sim check tidy clean proof soak bench-settings \
-	bench-faults bench-beside bench-rate bench-rest bench-rebuild bench-rebuild-ssh bench-start
+	bench-faults bench-beside bench-rate bench-rest bench-rest-address bench-rebuild \
+	bench-rebuild-ssh bench-start
 
 help: ## Show the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 16
@@ -92,6 +93,10 @@ bench-rate: dist/xenon ## What the agents cost the write rate of their servers; 
 bench-rest: dist/xenon ## What agents need while nothing happens; BENCH='--commit 4012f69' shows it beside.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/rest.ts $(BENCH)
+
+bench-rest-address: $(DENO) ## The same on hosts with a virtual address; needs root.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	$(DENO) run -A tests/live/rest_bench.ts
 
 bench-rebuild: $(DENO) ## Measure a rebuild against CLONE by hand; BENCH='--gigabytes 4 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

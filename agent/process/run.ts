@@ -8,6 +8,7 @@ import type { NodeOptions } from "../node_options.ts";
 import { gtidPositions } from "../positions.ts";
 import { VirtualAddress } from "../real/address.ts";
 import { LastWill } from "../real/last_will.ts";
+import { StandingIp } from "../real/standing_ip.ts";
 import { createClock, type RealClock } from "../real/clock.ts";
 import { read, writeDurably } from "../real/files.ts";
 import { judgeCommands } from "../real/command_syntax.ts";
@@ -282,6 +283,7 @@ function createAddress({ config, clock, logger, node }: Parts): VirtualIp {
   return new VirtualAddress({
     vip: config.vip,
     will: new LastWill(config.vip),
+    standingIp: new StandingIp(config.vip),
     clock,
     log: logger,
     leadershipMs: config.raft.leaseMs,

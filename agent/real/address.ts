@@ -25,6 +25,7 @@ import { KernelAddress } from "./kernel_address.ts";
 import { MovedClients, type MovedClientsOptions } from "./moved_clients.ts";
 import { Neighbours, whyFailed } from "./neighbours.ts";
 import { type Kernel, lookWhoHas, prepareLooks, silenceMs, whyNotFree } from "./occupancy.ts";
+import type { StandingIp } from "./standing_ip.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 
 export interface VirtualAddressOptions {
@@ -41,6 +42,8 @@ export interface VirtualAddressOptions {
   /** How commands are run; tests bring a kernel of their own. */
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
+  /** Without one, each renewal is a command. */
+  readonly standingIp?: StandingIp;
   readonly will: MovedClientsOptions["will"];
 }
 
@@ -81,7 +84,7 @@ export class VirtualAddress implements VirtualIp {
     this.#options = options;
     this.#lifeMs = options.vip.leaseMs;
     this.#run = options.runCommand ?? run;
-    this.#here = new KernelAddress(options.vip, this.#run);
+    this.#here = new KernelAddress(options.vip, this.#run, options.standingIp);
     this.#neighbours = new Neighbours({ ...options, runCommand: this.#run });
     this.#moved = new MovedClients({ ...options, runCommand: this.#run });
   }
@@ -287,6 +290,7 @@ export class VirtualAddress implements VirtualIp {
       this.#complaint = "";
       this.#moved.renewed(this.#options.paused());
       if (lapsed) this.#lapsed();
+      this.#here.standBy();
     } else if (this.#complaint !== whyFailed(result)) {
       this.#complaint = whyFailed(result);
       log.write("warning", this.#here.cannot("renew", this.#complaint).message, {});

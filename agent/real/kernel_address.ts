@@ -15,6 +15,7 @@ import {
   sameAddress,
 } from "../vip/vip_commands.ts";
 import { fixOf, whyFailed } from "./neighbours.ts";
+import type { StandingIp } from "./standing_ip.ts";
 
 /** A command of ip(8) takes some milliseconds; a host where it takes longer is in trouble. */
 const commandMs = 1_000;
@@ -23,19 +24,28 @@ const removeTriesMax = 3;
 export class KernelAddress {
   readonly #vip: VipConfig;
   readonly #run: typeof run;
+  readonly #standing: StandingIp | undefined;
 
-  constructor(vip: VipConfig, runCommand: typeof run) {
+  constructor(vip: VipConfig, runCommand: typeof run, standing?: StandingIp) {
+    this.#standing = standing;
     this.#vip = vip;
     this.#run = runCommand;
   }
 
   /** Adds the address or lengthens its life. */
   add(leaseMs: number, signal: AbortSignal): Promise<ProcessResult> {
-    return this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
+    return this.#standing?.add(leaseMs, { deadlineMs: commandMs, signal }) ??
+      this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
+  }
+
+  /** More renewals will come. */
+  standBy(): void {
+    this.#standing?.standBy();
   }
 
   /** Removes the address wherever on this host it is, and looks that it is gone. */
   async remove(): Promise<void> {
+    this.#standing?.end();
     let last = await this.#instruct(removeAndList(placed(this.#vip)));
     let found = last.stdoutTail === "" ? await this.#list() : this.#ours(last);
     for (let tries = 1; found.length > 0; tries++) {

@@ -42,22 +42,39 @@ export function placed<T extends { readonly address: string; readonly prefix: nu
 
 /** Adds the address, or lengthens its life: one instruction for both, safe to repeat. */
 export function addCommand(vip: VipConfig): Instruction {
+  const [first = [], ...more] = addWords(vip);
+  const ip = ["ip", family(vip.address)];
+  if (more.length === 0) return { command: [...ip, ...first] };
+  return { command: [...ip, "-batch", "-"], stdin: `${addLines(vip).join("\n")}\n` };
+}
+
+/** The same for an ip(8) that reads its instructions. */
+export function addLines(vip: VipConfig): readonly string[] {
+  return addWords(vip).map((words) => words.join(" "));
+}
+
+function addWords(vip: VipConfig): readonly Command[] {
   const { address, prefix, leaseMs, interface: name } = vip;
   const seconds = String(Math.ceil(leaseMs / 1000));
   const place = ["addr", "replace", `${address}/${placed(vip).prefix}`, "dev", name];
-  if (isIpv6(address)) {
-    // A deprecated address is served but never chosen for connections that this host opens, which
-    // would break when the address moves. The kernel's own probe would hold it back for seconds.
-    const life = ["valid_lft", seconds, "preferred_lft", "0", "nodad"];
-    return { command: ["ip", "-6", ...place, ...life] };
-  }
-  const life = ["valid_lft", seconds, "preferred_lft", seconds];
-  if (prefix === wholeIpv4) return { command: ["ip", "-4", ...place, ...life] };
+  // A deprecated address is served but never chosen for connections that this host opens, which
+  // would break when the address moves. The kernel's own probe would hold it back for seconds.
+  if (isIpv6(address)) return [[...place, "valid_lft", seconds, "preferred_lft", "0", "nodad"]];
+  const add = [...place, "valid_lft", seconds, "preferred_lft", seconds];
+  if (prefix === wholeIpv4) return [add];
   // Its network is reached by a route, which goes with the address.
-  const route = `route replace ${networkOf(address, prefix)}/${prefix} dev ${name} ` +
-    `scope link src ${address} metric ${routeMetric}`;
-  const stdin = `${[...place, ...life].join(" ")}\n${route}\n`;
-  return { command: ["ip", "-4", "-batch", "-"], stdin };
+  const route = ["route", "replace", `${networkOf(address, prefix)}/${prefix}`, "dev", name];
+  return [add, [...route, "scope", "link", "src", address, "metric", String(routeMetric)]];
+}
+
+/** Reads instructions until one fails. */
+export function batchCommand(address: string): Command {
+  return ["ip", family(address), "-oneline", "-batch", "-"];
+}
+
+/** Changes nothing, and is answered with one line: all instructions before it are done then. */
+export function receiptLine({ interface: name }: VipConfig): string {
+  return `link show dev ${name}`;
 }
 
 /** The first address of an IPv4 network. */

@@ -8,6 +8,7 @@
 import { createClock } from "../../agent/real/clock.ts";
 import { VirtualAddress } from "../../agent/real/address.ts";
 import { LastWill } from "../../agent/real/last_will.ts";
+import { StandingIp } from "../../agent/real/standing_ip.ts";
 
 export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
 /** A quorum that always answers is asked so often. */
@@ -24,6 +25,7 @@ async function hold(words: readonly string[]): Promise<void> {
   const virtual = new VirtualAddress({
     vip,
     will: mute === "mute" ? noWill : new LastWill(vip),
+    standingIp: new StandingIp(vip),
     clock,
     log: { write: (_level, sentence) => say(sentence) },
     leadershipMs,
