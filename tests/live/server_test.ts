@@ -21,11 +21,17 @@ import { installServiceManager, serviceName } from "./service_manager.ts";
 
 const startMs = 60_000;
 
+/** A server that runs waits for its disk now and then, at any moment. */
+function stateOf(process: ServerProcess): string {
+  const state = look(process);
+  return state === "uninterruptible" ? "running" : state;
+}
+
 /** Looks as often as it can until the server is not `state` any more, or for too long. */
 function untilNot(state: string, process: ServerProcess): string {
   const startedAt = performance.now();
   while (true) {
-    const now = look(process);
+    const now = stateOf(process);
     if (now !== state || performance.now() - startedAt > startMs) return now;
   }
 }
@@ -140,7 +146,7 @@ Deno.test({
     assert.equal(await server.waitGone(own, startMs), true);
     assert.equal(await server.identify(), null);
     assert.deepEqual(await server.shutdown({ termMs: 0 }), { kind: "notRunning" });
-    assert.equal(look(container), "running");
+    assert.equal(stateOf(container), "running");
     await leavesAlone(lab.sandbox, container);
   },
 });
@@ -174,7 +180,7 @@ async function leavesAlone(
   assert.match(server.stranger ?? "", said);
   await assert.rejects(() => server.start(), said);
   assert.deepEqual(await server.shutdown({ termMs: 0 }), { kind: "notRunning" });
-  assert.equal(look(container), "running");
+  assert.equal(stateOf(container), "running");
 }
 
 /** Another server with the same paths, which are other folders in the namespace that it lives in. */
@@ -246,7 +252,7 @@ Deno.test("a server outlives the kill -9 of the agent that started it", async ()
     await agent.status;
     const found = await sandbox.server.identify();
     assert.equal(found?.incarnation, started);
-    assert.equal(found === null ? "dead" : look(found), "running");
+    assert.equal(found === null ? "dead" : stateOf(found), "running");
     await startSandbox(sandbox, { deadlineMs: startMs });
     assert.equal((await sandbox.server.identify())?.incarnation, started);
   } finally {
