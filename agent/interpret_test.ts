@@ -147,6 +147,7 @@ class Stage {
     this.interpreter.interpret({ kind: "promote", op: 1, promotion });
     await settle();
     assert.deepEqual(this.kinds, ["promoted"]);
+    assert.equal(this.done.pop(), "look", "the status need not wait for the next one");
     this.posted.length = 0;
   }
 }
