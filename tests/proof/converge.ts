@@ -22,11 +22,11 @@ export interface Convergence {
 /** Who cannot follow is rebuilt; everything else must mend itself. */
 export async function converge(lab: Cluster): Promise<Convergence> {
   const said: string[] = [];
-  const endsAt = performance.now() + wholeMs;
+  let endsAt = performance.now() + wholeMs;
   const since = new Map<Member, number>();
   const caughtUp = catchingUp(lab);
   let wholeSince = Infinity;
-  const whole = await poll(wholeMs * 2, async () => {
+  const whole = await poll(wholeMs + rebuildMs, async () => {
     const now = performance.now();
     wholeSince = await lab.whole(0) && await caughtUp() ? Math.min(wholeSince, now) : Infinity;
     // An answer may be a moment old, from before a member noticed what it cannot follow.
@@ -34,6 +34,8 @@ export async function converge(lab: Cluster): Promise<Convergence> {
     for (const { node, sentence } of await invalidOf(lab, since)) {
       said.push(sentence);
       await rebuild(node);
+      // A copy has a limit of its own, and the time to catch up begins behind it.
+      endsAt = performance.now() + wholeMs;
     }
     return performance.now() > endsAt ? false : null;
   });
