@@ -194,8 +194,10 @@ export interface Database {
    * there may be then; null where there was room.
    */
   makeRoom(more: number): Promise<number | null>;
-  /** Closes the connections of the moment: a server that is told to stop waits for them. */
-  letGo(): Promise<void>;
+  /** Lets what is under way come to its end, within seconds. */
+  finish(): Promise<void>;
+  /** Has the server told to stop between two operations, and closes the connections that it would wait for. */
+  letGo(stop: () => Promise<void>): Promise<void>;
   /** Closes all connections. */
   [Symbol.asyncDispose](): Promise<void>;
 }

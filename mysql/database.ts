@@ -47,8 +47,8 @@ export type { DatabaseSettings } from "./database_types.ts";
 
 /** A marker of upkeep that is not acknowledged by then goes on waiting without the queue. */
 const upkeepMs = 1_000;
-/** Longer than it takes to switch semi-sync off, which may have its turn before. */
-const unbrakeMs = 2_000;
+/** Longer than it takes to switch semi-sync off and to begin following, as a leader does that handed over. */
+const finishMs = 3_000;
 
 /** The database port over real connections. */
 export function createDatabase(settings: DatabaseSettings): MysqlDatabase {
@@ -306,15 +306,21 @@ export class MysqlDatabase implements AsyncDisposable {
     return raiseConnections(this.#sessions, { more, deadlineMs: this.#settings.statementMs });
   }
 
-  /** Closes the connections of the moment: a server that is told to stop waits for them. */
-  letGo(): Promise<void> {
-    return this.#sessions.letGo();
+  /** Lets what is under way come to its end: a server that is stopped during START REPLICA never ends. */
+  finish(): Promise<void> {
+    return endOf(this.#queue.run("finish", () => Promise.resolve()), finishMs);
+  }
+
+  /** Has the server told to stop between two operations, and closes the connections that it would wait for. */
+  letGo(stop: () => Promise<void>): Promise<void> {
+    return this.#queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     // An agent that handed over in order to end takes no further look.
     const unbrake = async () => await this.brake(false, await this.#lookOver("look"));
-    if (this.#brakes) await endOf(unbrake(), unbrakeMs);
+    if (this.#brakes) await endOf(unbrake(), finishMs);
+    await this.finish();
     this.#queue.pause(new Error("Cannot go on as the agent ends"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();

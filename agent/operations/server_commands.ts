@@ -202,6 +202,8 @@ export class ServerCommands {
     say: (sentence: string) => void,
   ): Promise<void> {
     const { database, server, fenceMs } = this.#options;
+    // The fence would leave it half done.
+    await database.finish();
     const fenced = await database.fence(Math.max(fenceMs, fenceMsMin));
     await this.#refuseLeading();
     if (fenced.kind === "mustKill") {
@@ -209,8 +211,7 @@ export class ServerCommands {
       server.kill(identity);
     } else {
       say(`Stopping mysqld ${identity.pid}`);
-      await server.terminate(identity);
-      await database.letGo();
+      await database.letGo(() => server.terminate(identity));
     }
     const gone = await this.#until(
       workMs,

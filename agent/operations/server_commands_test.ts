@@ -90,7 +90,8 @@ class World {
         this.fenced();
         return Promise.resolve(this.closes);
       },
-      letGo: () => Promise.resolve(),
+      finish: () => Promise.resolve(),
+      letGo: (stop: () => Promise<void>) => stop(),
     } as Partial<Database> as Database;
   }
 

@@ -1,0 +1,46 @@
+/**
+ * A server that is asked to stop while START REPLICA runs never ends. That is the very moment of a reboot, and of
+ * `xenon mysql shutdown`, at a leader: it has just handed over, and begins to follow.
+ */
+import assert from "node:assert/strict";
+import { TimeLeft } from "../../mysql/time_left.ts";
+import { DatabaseNode } from "./database_node.ts";
+import { LabServer } from "./lab.ts";
+
+const patienceMs = 30_000;
+
+const stops: Record<string, (node: DatabaseNode, stop: () => Promise<void>) => Promise<void>> = {
+  async "after its agent has ended"({ database }, stop) {
+    await database[Symbol.asyncDispose]();
+    await stop();
+  },
+  "by its agent": ({ database }, stop) => database.letGo(stop),
+};
+
+for (const [how, stopIt] of Object.entries(stops)) {
+  Deno.test(`a server that begins to follow is stopped ${how}, and ends`, async () => {
+    await using node = new DatabaseNode(await LabServer.start());
+    const { server } = node.lab.sandbox;
+    const process = await server.identify();
+    assert.ok(process !== null);
+    await node.database.prepare();
+    // The threads start whether or not they get in.
+    const source = { host: "127.0.0.1", port: node.address.port };
+    const wish = { source, acknowledge: true, replica: node.replica };
+    await using watcher = await node.client();
+    const following = node.database.follow(wish, await node.facts());
+    const sql = "SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE 'START %'";
+    const started = () => node.costs.some((one) => one.startsWith("start receiver and applier"));
+    const underWay = async () => (await watcher.query(sql, { deadlineMs: patienceMs })).length > 0;
+    // Without a pause, as it is over in some milliseconds.
+    const time = new TimeLeft(patienceMs);
+    while (!started() && !await underWay()) assert.ok(!time.over, node.costs.join("\n"));
+    watcher.destroy();
+    await stopIt(node, () => {
+      assert.ok(started(), node.costs.join("\n"));
+      return server.terminate(process);
+    });
+    await following;
+    assert.ok(await server.waitGone(process, patienceMs));
+  });
+}
