@@ -1,6 +1,6 @@
 /**
  * An ip(8) that stays and reads one renewal after the other: to start a process five times a second would cost
- * an idle leader a third of all that it needs. It acts only when it is told to, and ends with its agent.
+ * an idle leader more than a third of all that it needs. It acts only when it is told to, and ends with its agent.
  */
 import type { ProcessEnd, ProcessResult } from "../../mysql/process.ts";
 import { timers } from "../../mysql/timers.ts";
