@@ -194,7 +194,8 @@ function stopRequest(options: RunOptions) {
   return { requested: promise, cancel };
 }
 
-function endFromStatus(status: Deno.CommandStatus): ProcessEnd {
+/** How a child ended that nobody stopped. */
+export function endFromStatus(status: Deno.CommandStatus): ProcessEnd {
   return status.signal === null
     ? { how: "exit", code: status.code }
     : { how: "signal", signal: status.signal };

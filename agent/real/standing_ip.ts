@@ -2,7 +2,7 @@
  * An ip(8) that stays and reads one renewal after the other: to start a process five times a second would cost
  * an idle leader more than a third of all that it needs. It acts only when it is told to, and ends with its agent.
  */
-import type { ProcessEnd, ProcessResult } from "../../mysql/process.ts";
+import { endFromStatus, type ProcessEnd, type ProcessResult } from "../../mysql/process.ts";
 import { timers } from "../../mysql/timers.ts";
 import type { VipConfig } from "../config/config_shape.ts";
 import { addLines, batchCommand, type Command, receiptLine } from "../vip/vip_commands.ts";
@@ -129,9 +129,9 @@ class Batch {
     for await (const bytes of this.#child.stdout) {
       if (bytes.includes(0x0a)) this.#heard({ how: "exit", code: 0 }, "");
     }
-    const { code, signal } = await status;
+    const ended = endFromStatus(await status);
     this.kill();
-    this.#heard(signal === null ? { how: "exit", code } : { how: "signal", signal }, await errors);
+    this.#heard(ended, await errors);
   }
 
   #heard(ended: ProcessEnd, said: string): void {
