@@ -28,7 +28,7 @@ import { semiSync } from "./leader_settings.ts";
 import { Logins } from "./client/logins.ts";
 import { endOtherAgents, endStrays } from "./other_sessions.ts";
 import { brake } from "./plans/plan_brake.ts";
-import { preparePlan } from "./plans/plan_prepare.ts";
+import { runPreparation } from "./preparing.ts";
 import { missingPrivileges } from "./privileges.ts";
 import { EventKeeper } from "./event_keeper.ts";
 import { runPromotion } from "./promotion.ts";
@@ -284,9 +284,9 @@ export class MysqlDatabase implements AsyncDisposable {
       await endOtherAgents(this.#sessions, this.#settings.statementMs);
       if (leads) return;
       await this.trials.sweep(runner);
-      const plan = preparePlan(await this.#lookOver("work"));
-      if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.because}`);
-      if (plan.kind === "run") await runner.run(plan.statements);
+      const facts = await this.#lookOver("work");
+      const work = await this.#sessions.get("work");
+      await runPreparation({ ...this.#settings, runner, work }, facts);
       this.#channel.prepared();
     });
   }

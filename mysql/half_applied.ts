@@ -15,7 +15,8 @@ const unknownThread = 1094;
 const helpEveryMs = 200;
 
 /** Appliers and coordinators that are in the middle of a transaction. */
-const inTransaction = "SELECT t.PROCESSLIST_ID AS id FROM performance_schema.threads t JOIN (" +
+export const halfAppliedQuery =
+  "SELECT t.PROCESSLIST_ID AS id FROM performance_schema.threads t JOIN (" +
   "SELECT THREAD_ID FROM performance_schema.replication_applier_status_by_coordinator " +
   "WHERE CHANNEL_NAME = '' AND PROCESSING_TRANSACTION <> '' UNION " +
   "SELECT THREAD_ID FROM performance_schema.replication_applier_status_by_worker " +
@@ -33,7 +34,7 @@ export async function endHalfApplied(
   const { version, deadlineMs } = how;
   // Older versions do not tell what an applier is doing; there the stop has to wait.
   if (!has(version, "what an applier applies")) return 0;
-  const rows = await connection.query(inTransaction, { deadlineMs });
+  const rows = await connection.query(halfAppliedQuery, { deadlineMs });
   for (const { id } of rows) {
     try {
       await connection.query(`KILL CONNECTION ${BigInt(String(id))}`, { deadlineMs });

@@ -5,7 +5,7 @@ import type { Connection, QueryOptions, Row } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
 import { type Dialect, dialectOf } from "./dialect.ts";
 import type { EndedAppliers } from "./ended_appliers.ts";
-import { applierGaveUp, readFacts, type ServerFacts } from "./facts.ts";
+import { applierGaveUp, dialectOfFacts, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
 import { factQueries, namedSemiSyncQuery } from "./fact_queries.ts";
 import { parse } from "./gtid.ts";
 import { flag, rowsOf, text } from "./rows.ts";
@@ -15,8 +15,6 @@ import { parseVersion } from "./version.ts";
 const dialects = new WeakMap<Connection, Dialect>();
 /** How the settings of semi-sync are asked for by name; only where both halves were seen. */
 const namedQueries = new WeakMap<Connection, string>();
-/** A plugin was removed: its variables are unknown. */
-const unknownVariable = 1193;
 
 /** Over what a look is taken. */
 export interface Viewpoint {
@@ -65,10 +63,15 @@ async function askSemiSync(
   try {
     return await connection.query(named, limits);
   } catch (error) {
-    if (!(error instanceof DatabaseError) || error.errno !== unknownVariable) throw error;
+    if (!isUnknownVariable(error)) throw error;
     namedQueries.delete(connection);
     return await connection.query(all, limits);
   }
+}
+
+/** A plugin was removed. */
+function isUnknownVariable(error: unknown): boolean {
+  return error instanceof DatabaseError && error.errno === 1193;
 }
 
 const workerQuery = "SELECT LAST_ERROR_MESSAGE AS message FROM " +
@@ -115,31 +118,43 @@ async function askDialect(connection: Connection, deadlineMs: number): Promise<D
   return dialect;
 }
 
-const shortLook = "SELECT @@GLOBAL.super_read_only AS super_read_only, " +
-  "@@GLOBAL.read_only AS read_only, @@GLOBAL.gtid_executed AS gtid_executed, " +
-  "@@GLOBAL.gtid_owned AS gtid_owned, channel.CHANNEL_NAME IS NOT NULL AS configured, " +
-  "channel.SERVICE_STATE AS receiver, " +
-  "channel.RECEIVED_TRANSACTION_SET AS received FROM (SELECT 1 AS one) AS always LEFT JOIN " +
-  "performance_schema.replication_connection_status AS channel ON channel.CHANNEL_NAME = ''";
+/** What `refresh` asks. Where the source half of semi-sync was not seen, it may be there and on by now. */
+export function shortLook(base: ServerFacts): string {
+  const { enabled } = dialectOfFacts(base).semiSyncSource;
+  return "SELECT @@GLOBAL.super_read_only AS super_read_only, " +
+    "@@GLOBAL.read_only AS read_only, @@GLOBAL.gtid_executed AS gtid_executed, " +
+    "@@GLOBAL.gtid_owned AS gtid_owned, " +
+    `${base.semiSyncSource.installed ? `@@GLOBAL.${enabled}` : "1"} AS commits_may_wait, ` +
+    "channel.CHANNEL_NAME IS NOT NULL AS configured, channel.SERVICE_STATE AS receiver, " +
+    "channel.RECEIVED_TRANSACTION_SET AS received FROM (SELECT 1 AS one) AS always LEFT JOIN " +
+    "performance_schema.replication_connection_status AS channel ON channel.CHANNEL_NAME = ''";
+}
 
 const receiverWords = { ON: "running", CONNECTING: "connecting", OFF: "stopped" } as const;
 
 /**
  * Brings the parts of `base` up to date that a freeze decides by: closed, positions, receiver. It takes a
  * quarter of the time of a whole look. Where `base` does not fit, as the server was pointed at a source or
- * forgot it since, or commits are under way, it looks anew.
+ * forgot it since, or commits may wait for acknowledgements, it looks anew.
  */
 export async function refresh(
   from: Viewpoint,
   base: ServerFacts,
   deadlineMs: number,
 ): Promise<ServerFacts> {
-  const [row] = await from.connection.query(shortLook, { deadlineMs });
+  const rows = await from.connection.query(shortLook(base), { deadlineMs }).catch((error) => {
+    if (isUnknownVariable(error)) return null;
+    throw error;
+  });
+  if (rows === null) return await takeLook(from, deadlineMs);
+  const [row] = rows;
   if (row === undefined) throw new SyntaxError("Cannot read facts: no row of positions");
-  const owned = text(row, "gtid_owned").replaceAll(/#\d+/g, "");
+  const owned = ownedOf(text(row, "gtid_owned"));
   const state = receiverWords[text(row, "receiver", "OFF") as keyof typeof receiverWords];
   const fits = flag(row, "configured") === (base.replication !== null);
-  if (owned !== "" || state === undefined || !fits) return await takeLook(from, deadlineMs);
+  // The applier of a busy follower always has commits under way, and none of them waits.
+  const mayWait = owned !== "" && flag(row, "commits_may_wait");
+  if (mayWait || state === undefined || !fits) return await takeLook(from, deadlineMs);
   const received = text(row, "received", "");
   const executed = text(row, "gtid_executed");
   for (const set of [received, executed]) parse(set);

@@ -1,4 +1,4 @@
-/** A freeze on a server whose agent has not looked since it was first pointed at its source. */
+/** A freeze on a server that has changed since its agent last looked. */
 
 import assert from "node:assert/strict";
 import { contains, parse } from "../../mysql/gtid.ts";
@@ -10,7 +10,7 @@ const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 
-Deno.test("a freeze right after the first pointing tells what was received and is not applied", async () => {
+Deno.test("a freeze tells what was received and is not applied", async (test) => {
   const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
   await using b = new DatabaseNode(labs[1]!);
@@ -19,8 +19,13 @@ Deno.test("a freeze right after the first pointing tells what was received and i
   const wish = { clusterUuid, term: 1, k: 0, held: "", replicas, progress: () => {} };
   await a.database.promote(wish, endless);
   await b.followUntilSettled(a);
-  const writer = await a.client();
-  const replica = await b.client();
+  await test.step("right after the first pointing", () => afterFirstPointing(a, b));
+  await test.step("while the applier is in a transaction", () => amidTransaction(a, b));
+});
+
+async function afterFirstPointing(a: DatabaseNode, b: DatabaseNode): Promise<void> {
+  await using writer = await a.client();
+  await using replica = await b.client();
   await writer.query("CREATE DATABASE d", quick);
   for (const sql of ["STOP REPLICA", "RESET REPLICA ALL"]) await replica.query(sql, quick);
   const forgot = await b.facts();
@@ -40,5 +45,32 @@ Deno.test("a freeze right after the first pointing tells what was received and i
   const held = await b.database.freeze({ until: "", untilMs: 2_000 });
   assert.ok(contains(parse(held), await received()), `it told ${held}`);
   assert.ok(contains(parse(held), parse(last)), `it told ${held}`);
-  for (const client of [writer, replica]) await client.close();
-});
+}
+
+async function amidTransaction(a: DatabaseNode, b: DatabaseNode): Promise<void> {
+  await using writer = await a.client();
+  await using reader = await b.client();
+  await writer.query("CREATE TABLE d.t (id INT PRIMARY KEY)", quick);
+  await b.followUntilSettled(a);
+  const made = parse((await a.facts()).executed);
+  await b.until("the table is there", ({ executed }) => contains(parse(executed), made));
+  await reader.query("LOCK TABLES d.t READ", quick);
+  await writer.query("INSERT INTO d.t VALUES (1)", quick);
+  const { owned, semiSyncSource } = await b.until("it applies", ({ owned }) => owned !== "");
+  const holdsIt = async () => {
+    const held = await b.database.freeze({ until: "", untilMs: 2_000 });
+    assert.ok(contains(parse(held), parse(owned)), `it told ${held}`);
+  };
+  await holdsIt();
+  // The freeze asks for a variable of this plugin.
+  await using root = await b.client();
+  const removal = `UNINSTALL PLUGIN rpl_semi_sync_${semiSyncSource.words}`;
+  await reader.query("UNLOCK TABLES", quick);
+  await b.until("it is applied", ({ owned }) => owned === "");
+  for (
+    const sql of ["SET GLOBAL super_read_only = OFF", removal, "SET GLOBAL super_read_only = ON"]
+  ) {
+    await root.query(sql, quick);
+  }
+  await holdsIt();
+}
