@@ -26,6 +26,7 @@ import type {
 import { position } from "./positions.ts";
 import type { OperatorAnswer, Requests } from "./rpc/requests.ts";
 import { Speaker } from "./rpc/speaker.ts";
+import { Shutter } from "./shutter.ts";
 import type { Store } from "./store.ts";
 import { kernelLateMs, untilFree, type VirtualIp } from "./vip/vip.ts";
 import { incarnationOf, takesWrites } from "./watch/view.ts";
@@ -56,29 +57,23 @@ export interface InterpreterOptions {
   readonly post: (event: Event) => void;
 }
 
-/** At the start a server gets this long to be closed by SQL before it is killed. */
-const bootFenceMs = 5_000;
-/** And this long where it answers: commits that are not acknowledged by then wait in vain. */
-const bootCommitsMs = 1_000;
 /** A node whose promotion failed leaves so many election timeouts to the others. */
 const unfitElections = 5;
 /** A server that is killed gets this long to end before its address is removed. */
 const killedMs = 100;
-/** How soon a fence is tried again that failed. */
-const fenceAgainMs = 200;
 
 /** Carries out effects. One for each node. */
 export class Interpreter {
   readonly #options: InterpreterOptions;
   readonly #hooks: LeaderHooks;
   readonly #speaker: Speaker;
+  readonly #shutter: Shutter;
   #leadership = new AbortController();
   /** The run of the server that was elected. */
   #elected: ServerIdentity | null = null;
   /** What to replicate from; undefined until the protocol has said something about it. */
   #following: Following | null | undefined = undefined;
   #operations = 0;
-  #hasLed = false;
   /** It was elected to hand over only: no command of the operator started anything. */
   #staysClosed = false;
   /** Of the last promotion here. */
@@ -87,6 +82,7 @@ export class Interpreter {
   constructor(options: InterpreterOptions) {
     this.#options = options;
     this.#speaker = new Speaker(options);
+    this.#shutter = new Shutter(options);
     this.#hooks = new LeaderHooks({
       ...options,
       environment: (role) => hookFacts(options, { role, term: this.#term }),
@@ -225,7 +221,7 @@ export class Interpreter {
     this.#staysClosed = staysClosed;
     if (!staysClosed) this.#hooks.begin();
     this.#elected = this.#options.watch.identity;
-    this.#hasLed = true;
+    this.#shutter.hasLed = true;
     this.#term = term;
   }
 
@@ -250,8 +246,9 @@ export class Interpreter {
     }
     this.#hooks.stop();
     vip.part();
-    const shut = this.#shut();
-    if (vip.holds()) await atMost(fenceMs + killedMs, clock, shut);
+    const shut = this.#shutter.shut();
+    // Whoever asks a dead server waits until the kernel has its memory back: seconds for a large one.
+    if (vip.holds() && !this.#hasDied()) await atMost(fenceMs + killedMs, clock, shut);
     await Promise.all([this.#dropAddress(op), shut]);
     return { kind: "fenced", at: clock.now(), op };
   }
@@ -261,73 +258,23 @@ export class Interpreter {
    * the rules, so what can serve clients here is closed at once; the silence lets others elect.
    */
   async abandon(why: string): Promise<void> {
-    if (!this.#hasLed) return;
+    if (!this.#shutter.hasLed) return;
     const { vip, log, fenceMs, clock } = this.#options;
     log.write("error", `Closing my server, as this agent cannot go on: ${why}`, {});
     this.#leadership.abort(new Error(why));
     this.#hooks.stop();
-    await atMost(2 * fenceMs + killedMs, clock, Promise.allSettled([vip.drop(), this.#shut()]));
-  }
-
-  /** The protocol asks again at once for a fence that failed, and each try may start processes. */
-  async #shut(): Promise<void> {
-    try {
-      await this.#shutOnce();
-    } catch (error) {
-      await wait(this.#options.clock, fenceAgainMs);
-      throw error;
-    }
-  }
-
-  /** Closes the server by SQL, or by SIGKILL, or because it does not run. */
-  async #shutOnce(): Promise<void> {
-    const { server, watch, clock, log } = this.#options;
-    const identity = watch.identity ?? await server.identify();
-    const gone = () => identity === null || server.glance(identity) === "dead";
-    if (gone()) return;
-    const fenced = await this.#closeBySql(gone);
-    if (fenced.kind === "mustKill" && identity !== null && !gone()) {
-      if (!this.#hasLed && await this.#isHarmless()) throw new Error(fenced.because);
-      log.write("warning", `Killing the server: ${fenced.because}`, { pid: identity.pid });
-      server.kill(identity);
-      while (!gone()) await wait(clock, 5);
-    }
-    this.#hasLed = false;
-  }
-
-  /**
-   * A leader's server gets one chance. One that an agent finds at its start may still be busy with what
-   * its last agent asked of it, and is tried for some seconds.
-   */
-  async #closeBySql(gone: () => boolean): Promise<Awaited<ReturnType<Database["fence"]>>> {
-    const { database, clock, fenceMs } = this.#options;
-    if (this.#hasLed) return await database.fence(fenceMs);
-    const endsAt = clock.now() + bootFenceMs;
-    const vainAt = clock.now() + bootCommitsMs;
-    let fenced = await database.fence(bootFenceMs);
-    while (fenced.kind === "mustKill" && clock.now() < endsAt && !gone()) {
-      if (fenced.answers === true && clock.now() >= vainAt) break;
-      await wait(clock, fenceAgainMs);
-      fenced = await database.fence(Math.max(fenceMs, endsAt - clock.now()));
-    }
-    return fenced;
-  }
-
-  /**
-   * A server that an agent finds at its start and cannot get into serves nobody yet (it recovers), or
-   * the agent's account is wrong: neither is a reason to kill it.
-   */
-  async #isHarmless(): Promise<boolean> {
-    const look = await this.#options.database.look(this.#options.requestMs());
-    const harmless = ["refused", "unreachable", "denied", "entering"];
-    return look.kind === "failed" && harmless.includes(look.reason);
+    await atMost(
+      2 * fenceMs + killedMs,
+      clock,
+      Promise.allSettled([vip.drop(), this.#shutter.shut()]),
+    );
   }
 
   /** Told as soon as it is so: a successor need not wait for the lease of the address then. */
   async #dropAddress(op: number): Promise<void> {
     const { vip, post, clock, log } = this.#options;
     try {
-      await vip.drop();
+      await vip.drop({ serverDied: this.#hasDied() });
     } catch (error) {
       log.write("error", `Cannot remove the virtual address: ${messageOf(error)}`, {});
       // The kernel does, when the lease ends that nobody renews any more; it is not free before that.
@@ -354,7 +301,7 @@ export class Interpreter {
     const incarnation = incarnationOf(watch.identity);
     // Whatever still runs in this leadership ends here; the server itself stays closed.
     this.#leadership.abort(new Error("handed over"));
-    this.#hasLed = false;
+    this.#shutter.hasLed = false;
     // Following cannot begin beside it, and should not wait for the next look.
     void database.release().then(() => watch.hurry());
     return { kind: "closed", at: clock.now(), op, held, incarnation };
@@ -386,6 +333,11 @@ export class Interpreter {
   async #isOpen(): Promise<boolean> {
     const look = await this.#options.database.look(this.#options.requestMs());
     return look.kind === "seen" && takesWrites(look.facts);
+  }
+
+  /** Is the run of the server over that was elected last? */
+  #hasDied(): boolean {
+    return this.#elected !== null && this.#options.server.glance(this.#elected) === "dead";
   }
 
   /** What belongs to this leadership: it ends with it, and with the run of the server it began on. */

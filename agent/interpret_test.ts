@@ -6,7 +6,7 @@ import { EMPTY_POSITION } from "../raft/types.ts";
 import { FakeClock, settle } from "./fake_clock.ts";
 import { Interpreter, type InterpreterOptions } from "./interpret.ts";
 import { Vetoed } from "./leader_checks.ts";
-import { type Claim, kernelLateMs } from "./vip/vip.ts";
+import { type Claim, kernelLateMs, type Parting } from "./vip/vip.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 const leaseMs = 1_000;
@@ -29,6 +29,7 @@ class Stage {
   readonly done: string[] = [];
   /** What becomes of clients that connect through the address. */
   readonly clients: string[] = [];
+  readonly partings: (Parting | undefined)[] = [];
   readonly said: string[] = [];
   /** Why others should lead for a while. */
   readonly unfit: unknown[] = [];
@@ -43,8 +44,9 @@ class Stage {
   open = true;
   /** Called at each look at the server. */
   looked: () => void = () => {};
-  /** How often the process of the server is looked for; that always fails. */
+  /** How often the process of the server is looked for, and what that comes to. */
   identified = 0;
+  identifying: () => Promise<null> = () => Promise.reject(new Error("systemctl does not answer"));
   identity: typeof identity | null = identity;
   /** What the operator's command says to an opening. */
   allowed: () => Promise<void> = () => Promise.resolve();
@@ -82,7 +84,7 @@ class Stage {
     server: {
       identify: () => {
         this.identified++;
-        return Promise.reject(new Error("systemctl does not answer"));
+        return this.identifying();
       },
       glance: () => this.alive ? "running" : "dead",
       kill: () => {
@@ -103,8 +105,9 @@ class Stage {
         this.taken++;
         await opened;
       },
-      drop: () => {
+      drop: (parting?: Parting) => {
         this.done.push("drop");
+        this.partings.push(parting);
         return this.removable ? Promise.resolve() : Promise.reject(new Error("it cannot"));
       },
     },
@@ -212,6 +215,21 @@ Deno.test("a fence says that the address is free as soon as it is, and ends", as
   await settle();
   assert.deepEqual(stage.kinds, ["released", "fenced"]);
   assert.deepEqual(stage.done, ["fence", "drop"]);
+  assert.deepEqual(stage.partings, [{ serverDied: false }]);
+});
+
+Deno.test("the address of a dead server goes at once, while its sockets still keep the fence waiting", async () => {
+  const stage = new Stage();
+  await stage.lead();
+  const search = Promise.withResolvers<null>();
+  Object.assign(stage, { alive: false, identity: null, identifying: () => search.promise });
+  const why = { name: "server_unavailable", health: "dead" } as const;
+  stage.interpreter.interpret({ kind: "fence", op: 2, why });
+  await settle();
+  assert.deepEqual([stage.kinds, stage.partings], [["released"], [{ serverDied: true }]]);
+  search.resolve(null);
+  await settle();
+  assert.deepEqual(stage.kinds, ["released", "fenced"]);
 });
 
 Deno.test("an address that cannot be removed is free when its lease is over, and not before", async () => {

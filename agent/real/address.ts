@@ -14,6 +14,7 @@ import {
   type Claim,
   kernelLateMs,
   type Leadership,
+  type Parting,
   renewalDue,
   type Standing,
   standing,
@@ -132,6 +133,8 @@ export class VirtualAddress implements VirtualIp {
     const signal = AbortSignal.any([claim.signal, failed.signal]);
     const { opened, admitted = opened } = claim;
     opened.catch((error) => failed.abort(error));
+    // Clients wait for the adding: its program starts while the server opens.
+    this.#here.standBy();
     try {
       const admits = Promise.race([admitted, opened]);
       const ends = await Promise.allSettled([
@@ -171,11 +174,11 @@ export class VirtualAddress implements VirtualIp {
     void this.#moved.admit();
   }
 
-  async drop(): Promise<void> {
+  async drop(parting?: Parting): Promise<void> {
     const { vip, log, clock } = this.#options;
     this.#turn++;
     const had = this.holds();
-    const dismissed = this.#dismiss();
+    const dismissed = this.#dismiss(parting);
     this.#wanted = false;
     this.#expiresAt = -Infinity;
     this.#neighbours.stop();
@@ -319,8 +322,8 @@ export class VirtualAddress implements VirtualIp {
    * Ends when the clients know that the address goes. A leadership may end while its last renewal runs: then two
    * remove it, and neither may do so before. Where the lease is over, nobody is left to tell.
    */
-  #dismiss(): Promise<void> {
-    if (this.holds()) this.#dismissed = this.#moved.dismiss();
+  #dismiss(parting?: Parting): Promise<void> {
+    if (this.holds()) this.#dismissed = this.#moved.dismiss(parting?.serverDied ? dismissMs : 0);
     return atMost(dismissMs, this.#options.clock, this.#dismissed);
   }
 

@@ -338,3 +338,29 @@ Deno.test("a probe that never ran or was killed proves nothing, and the address 
     assert.equal(stage.kernel.count("replace"), 0);
   }
 });
+
+Deno.test("the address outlasts the connections of a dead server that the kernel does not reset, for a while", async () => {
+  const cases = [
+    { resets: true, connectedMs: 100, serverDied: true, staysMs: 0 },
+    { resets: false, connectedMs: 0, serverDied: true, staysMs: 0 },
+    { resets: false, connectedMs: 100, serverDied: true, staysMs: 100 },
+    { resets: false, connectedMs: 60_000, serverDied: true, staysMs: 300 },
+    { resets: false, connectedMs: 60_000, serverDied: false, staysMs: 0 },
+  ];
+  for (const { resets, connectedMs, serverDied, staysMs } of cases) {
+    const stage = new Stage();
+    const { clock, kernel } = stage;
+    await stage.taken();
+    const begunAt = clock.now();
+    Object.assign(kernel, { resets, connectedUntil: begunAt + connectedMs });
+    const dropped = stage.address.drop({ serverDied });
+    await settle();
+    while (kernel.present) await clock.advance(10);
+    await dropped;
+    assert.equal(
+      clock.now() - begunAt,
+      staysMs,
+      JSON.stringify({ resets, connectedMs, serverDied }),
+    );
+  }
+});

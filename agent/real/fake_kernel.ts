@@ -25,6 +25,10 @@ export class FakeKernel {
   removable = true;
   /** Is the address in a network of this host? Otherwise the kernel finds no way to it, and asks nobody. */
   onLink = true;
+  /** A client is connected through the address until then. */
+  connectedUntil = -Infinity;
+  /** Does it end connections on request? */
+  resets = true;
   /** How often the kernel was made to ask. */
   looks = 0;
   /** How long arping(8) takes until it has sent its question. */
@@ -98,6 +102,7 @@ export class FakeKernel {
       return { code: 0 };
     }
     if (text.startsWith("arping -V")) return { code: 0, stdout: "arping from iputils" };
+    if (text.startsWith("ss")) return { code: 0, stdout: this.#sockets(text.includes("--kill")) };
     if (text.includes("-force")) return { ...this.#act("ip addr del"), stdout: this.#list() };
     if (text.includes("show")) return { code: 0, stdout: this.#list() };
     if (!text.startsWith("ip")) return { code: 0 };
@@ -110,6 +115,12 @@ export class FakeKernel {
     if (!this.present) return { code: 2, stderr: "Error: ipv4: Address not found." };
     if (this.removable) this.expiresAt = -Infinity;
     return { code: 0 };
+  }
+
+  #sockets(kill: boolean): string {
+    if (this.clock.now() >= this.connectedUntil || (kill && !this.resets)) return "";
+    if (kill) this.connectedUntil = -Infinity;
+    return `0 0 ${this.#vip.address}:3306 192.0.2.77:50000\n`;
   }
 
   #list(): string {

@@ -38,7 +38,7 @@ export class KernelAddress {
       this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
   }
 
-  /** More renewals will come. */
+  /** It will be added or renewed soon. */
   standBy(): void {
     this.#standing?.standBy();
   }

@@ -7,12 +7,14 @@ import type { VipConfig } from "../config/config_shape.ts";
 import type { Clock, Log } from "../ports.ts";
 import {
   admitCommand,
+  connectedCommand,
   type Place,
   refusalMs,
   refuseCommand,
   resetCommand,
 } from "../vip/moved_clients.ts";
-import type { ListedAddress } from "../vip/vip_commands.ts";
+import type { Command, ListedAddress } from "../vip/vip_commands.ts";
+import { wait } from "../waiting.ts";
 import type { LastWill } from "./last_will.ts";
 import { whyFailed } from "./neighbours.ts";
 
@@ -28,6 +30,8 @@ export interface MovedClientsOptions {
 const commandMs = 500;
 /** A refusal that began this long ago would end too soon after the address has gone. */
 const freshMs = 1_000;
+/** How often connections are looked for that are to end by themselves. */
+const connectedEveryMs = 20;
 
 export class MovedClients {
   readonly #options: MovedClientsOptions;
@@ -70,11 +74,18 @@ export class MovedClients {
     return this.#refused;
   }
 
-  /** Right before the address goes: later on their ends would not reach them. */
-  async dismiss(): Promise<void> {
+  /**
+   * Right before the address goes: later on their ends would not reach them. Where the kernel resets no
+   * connection on request, they get `patienceMs` to end by themselves.
+   */
+  async dismiss(patienceMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const endsAt = clock.now() + patienceMs;
     await this.refuse();
-    const { runCommand } = this.#options;
-    await runCommand(resetCommand(this.#place), { deadlineMs: commandMs, termMs: 0 });
+    if (await this.#listsAny(resetCommand(this.#place))) return;
+    while (clock.now() < endsAt && await this.#listsAny(connectedCommand(this.#place))) {
+      await wait(clock, connectedEveryMs);
+    }
   }
 
   /** The address stays, or is about to come back. */
@@ -86,6 +97,11 @@ export class MovedClients {
   async begin(): Promise<void> {
     const result = await this.#admit();
     if (result.ended.how === "notStarted") this.#complain(result);
+  }
+
+  async #listsAny(command: Command): Promise<boolean> {
+    const result = await this.#options.runCommand(command, { deadlineMs: commandMs, termMs: 0 });
+    return result.stdoutTail.trim() !== "";
   }
 
   async #admit(): Promise<ProcessResult> {

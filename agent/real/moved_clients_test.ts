@@ -76,7 +76,7 @@ Deno.test("without nft they wait as ever, which is said once with the package th
 
 Deno.test("those who are connected are ended once new ones are refused", async () => {
   const { kernel, moved } = createStage();
-  await moved.dismiss();
+  await moved.dismiss(0);
   const [first, second = ""] = kernel.commands;
   assert.match(first ?? "", /reject with tcp reset/);
   assert.equal(second, "ss --no-header --numeric --tcp --kill src 192.0.2.9");

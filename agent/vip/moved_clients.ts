@@ -48,10 +48,22 @@ table ${table} {
   return { command: ["nft", "-f", "-"], stdin };
 }
 
-/** Ends the connections that there are: behind a frozen server nobody else tells those who wait. */
-export function resetCommand({ address }: Place): Command {
-  const place = address.includes(":") ? `[${address}]` : address;
-  return ["ss", "--no-header", "--numeric", "--tcp", "--kill", "src", place];
+/**
+ * Ends the connections that there are, and lists those that it ended: behind a frozen server nobody else tells
+ * those who wait. A kernel without CONFIG_INET_DIAG_DESTROY ends none, and does not say so.
+ */
+export function resetCommand(place: Place): Command {
+  return socketsCommand(place, ["--kill"]);
+}
+
+/** Lists the connections that neither side has ended. */
+export function connectedCommand(place: Place): Command {
+  return socketsCommand(place, ["state", "established"]);
+}
+
+function socketsCommand({ address }: Place, words: Command): Command {
+  const source = address.includes(":") ? `[${address}]` : address;
+  return ["ss", "--no-header", "--numeric", "--tcp", ...words, "src", source];
 }
 
 /** Nobody is refused any more. Fails where nobody was. */

@@ -32,13 +32,19 @@ export interface VirtualIp {
   /** The server is open again, and the address stays. */
   stay(): void;
   /** Removes the address and makes sure that it is gone. May be called at any time and twice. */
-  drop(): Promise<void>;
+  drop(parting?: Parting): Promise<void>;
   /** This agent ends in a pause: its next run leads on, with the address. */
   leave(): Promise<void>;
   /** Tells the neighbours again where the address is, after a partition has healed. */
   announce(): void;
   /** True from the taking until the lease or the leadership is over. */
   holds(): boolean;
+}
+
+/** How the clients of an address that goes are left. */
+export interface Parting {
+  /** Their connections will end without anybody's doing, which is worth a short wait. */
+  readonly serverDied: boolean;
 }
 
 /** What a winner knows when it wants the address. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { VirtualAddress } from "../../agent/real/address.ts";
 import { createClock } from "../../agent/real/clock.ts";
-import { refusalMs } from "../../agent/vip/moved_clients.ts";
+import { connectedCommand, refusalMs, resetCommand } from "../../agent/vip/moved_clients.ts";
 import type { Claim } from "../../agent/vip/vip.ts";
 import { run, startDetached, succeeded } from "../../mysql/process.ts";
 import { noWill } from "./address_holder.ts";
@@ -183,6 +183,24 @@ for (const family of ["four", "six"] as const) {
       await holder.take();
       assert.equal(await must(host.command(["nft", "list", "tables"])), "");
       assert.deepEqual(holder.warnings, []);
+    },
+  );
+
+  await testWithHosts(
+    `the kernel tells who is connected by ${version}, and whom it reset`,
+    async () => {
+      await using network = await HostNetwork.open(1);
+      const [host, address] = [network.host(1), network.virtual[family]];
+      await using holder = new Holder(host, address);
+      await holder.take();
+      await until("the client reaches it", () => reaches(network.client, address));
+      const place = { address, interface: hostInterface };
+      const lists = async (command: readonly string[]) => await must(host.command(command)) !== "";
+      const waiting = await waitBehind(host, network.client, address);
+      assert.ok(await lists(connectedCommand(place)));
+      assert.ok(await lists(resetCommand(place)), "a kernel that resets says whom");
+      assert.ok(!await lists(connectedCommand(place)), "who only listens is not waited for");
+      await waiting.told;
     },
   );
 
