@@ -91,8 +91,11 @@ export async function missingHelpers(
 
 /** How a command failed, and what an operator can do about it where that is known. */
 export function whyFailed(result: ProcessResult): string {
+  // The last words of `ip -batch` only count its lines; the reason stands before them.
+  const stderrTail = result.stderrTail.replaceAll(/^Command failed -:\d+$/gm, "");
+  const said = describeResult({ ...result, stderrTail });
   const fix = fixOf(result);
-  return fix === null ? describeResult(result) : `${describeResult(result)}; ${fix}`;
+  return fix === null ? said : `${said}; ${fix}`;
 }
 
 /** What an operator can do about a failed command; null when its own words say enough. */

@@ -1,5 +1,6 @@
 /** The ip(8) that stays for the renewals of a virtual address, in the kernel of a real host. */
 import assert from "node:assert/strict";
+import { whyFailed } from "../../agent/real/neighbours.ts";
 import { StandingIp } from "../../agent/real/standing_ip.ts";
 import { poll } from "../../cmd/lab/lab.ts";
 import { type ProcessResult, succeeded } from "../../mysql/process.ts";
@@ -87,7 +88,7 @@ await testWithHosts("one ip renews the address many times", async (test) => {
     await ip("link", "del", "spare");
     const failed = await stand.renew();
     assert.ok(!succeeded(failed));
-    assert.match(failed.stderrTail, /Device not found|No such device/);
+    assert.match(whyFailed(failed), /Device not found|No such device/);
     await make();
     assert.ok(succeeded(await stand.renew()));
   });
