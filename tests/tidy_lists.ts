@@ -68,6 +68,7 @@ export const impureFiles: readonly string[] = [
   "mysql/process.ts",
   "mysql/server/running_servers.ts",
   "mysql/sandbox.ts",
+  "mysql/preparing.ts",
   "mysql/promotion.ts",
   "mysql/server/reach.ts",
   "mysql/replica_accounts.ts",
