@@ -28,7 +28,7 @@ import type { OperatorAnswer, Requests } from "./rpc/requests.ts";
 import { Speaker } from "./rpc/speaker.ts";
 import { Shutter } from "./shutter.ts";
 import type { Store } from "./store.ts";
-import { kernelLateMs, untilFree, type VirtualIp } from "./vip/vip.ts";
+import { kernelLateMs, type Parting, untilFree, type VirtualIp } from "./vip/vip.ts";
 import { incarnationOf, takesWrites } from "./watch/view.ts";
 import type { Watch } from "./watch/watch.ts";
 import { messageOf } from "../mysql/message_of.ts";
@@ -235,10 +235,11 @@ export class Interpreter {
   /**
    * Ends when nobody can commit. The address goes after the sessions: without it their ends would not
    * reach the clients, which would wait for answers for ever. The time for that is limited, as a
-   * server may hang; the lease ends meanwhile all the same, as nobody renews it any more.
+   * server may hang; the lease ends meanwhile all the same, as nobody renews it any more. A dead one
+   * is not waited for: its sockets stay until the kernel has its memory back, which may take seconds.
    */
   async #fence(op: number, why: Reason): Promise<OperationDone> {
-    const { clock, fenceMs, vip, watch, config } = this.#options;
+    const { clock, fenceMs, server, vip, watch, config } = this.#options;
     this.#leadership.abort(new Error(say(why)));
     // Its unacknowledged rest makes it look like the best candidate, and it would only wait again.
     if (why.name === "replicas_unconnected") {
@@ -247,9 +248,9 @@ export class Interpreter {
     this.#hooks.stop();
     vip.part();
     const shut = this.#shutter.shut();
-    // Whoever asks a dead server waits until the kernel has its memory back: seconds for a large one.
-    if (vip.holds() && !this.#hasDied()) await atMost(fenceMs + killedMs, clock, shut);
-    await Promise.all([this.#dropAddress(op), shut]);
+    const serverDied = this.#elected !== null && server.glance(this.#elected) === "dead";
+    if (vip.holds() && !serverDied) await atMost(fenceMs + killedMs, clock, shut);
+    await Promise.all([this.#dropAddress(op, { serverDied }), shut]);
     return { kind: "fenced", at: clock.now(), op };
   }
 
@@ -263,18 +264,15 @@ export class Interpreter {
     log.write("error", `Closing my server, as this agent cannot go on: ${why}`, {});
     this.#leadership.abort(new Error(why));
     this.#hooks.stop();
-    await atMost(
-      2 * fenceMs + killedMs,
-      clock,
-      Promise.allSettled([vip.drop(), this.#shutter.shut()]),
-    );
+    const closed = Promise.allSettled([vip.drop(), this.#shutter.shut()]);
+    await atMost(2 * fenceMs + killedMs, clock, closed);
   }
 
   /** Told as soon as it is so: a successor need not wait for the lease of the address then. */
-  async #dropAddress(op: number): Promise<void> {
+  async #dropAddress(op: number, parting: Parting): Promise<void> {
     const { vip, post, clock, log } = this.#options;
     try {
-      await vip.drop({ serverDied: this.#hasDied() });
+      await vip.drop(parting);
     } catch (error) {
       log.write("error", `Cannot remove the virtual address: ${messageOf(error)}`, {});
       // The kernel does, when the lease ends that nobody renews any more; it is not free before that.
@@ -333,11 +331,6 @@ export class Interpreter {
   async #isOpen(): Promise<boolean> {
     const look = await this.#options.database.look(this.#options.requestMs());
     return look.kind === "seen" && takesWrites(look.facts);
-  }
-
-  /** Is the run of the server over that was elected last? */
-  #hasDied(): boolean {
-    return this.#elected !== null && this.#options.server.glance(this.#elected) === "dead";
   }
 
   /** What belongs to this leadership: it ends with it, and with the run of the server it began on. */

@@ -24,7 +24,7 @@ const fenceAgainMs = 200;
 
 /** One for each node. */
 export class Shutter {
-  /** This agent began to lead with the server, and has not closed it since. */
+  /** This agent began to lead with a server, and has neither closed nor killed one since. */
   hasLed = false;
   readonly #options: ShutterOptions;
 

@@ -74,3 +74,15 @@ export function namedSemiSyncQuery(
     `WHERE VARIABLE_NAME IN (${counters.map(quoteString).join(", ")})`,
   ].join(" UNION ALL ");
 }
+
+/** What a freeze asks. Where the source half of semi-sync was not seen, it may be there and on by now. */
+export function shortLook(base: ServerFacts): string {
+  const { enabled } = dialectOfFacts(base).semiSyncSource;
+  return "SELECT @@GLOBAL.super_read_only AS super_read_only, " +
+    "@@GLOBAL.read_only AS read_only, @@GLOBAL.gtid_executed AS gtid_executed, " +
+    "@@GLOBAL.gtid_owned AS gtid_owned, " +
+    `${base.semiSyncSource.installed ? `@@GLOBAL.${enabled}` : "1"} AS commits_may_wait, ` +
+    "channel.CHANNEL_NAME IS NOT NULL AS configured, channel.SERVICE_STATE AS receiver, " +
+    "channel.RECEIVED_TRANSACTION_SET AS received FROM (SELECT 1 AS one) AS always LEFT JOIN " +
+    "performance_schema.replication_connection_status AS channel ON channel.CHANNEL_NAME = ''";
+}

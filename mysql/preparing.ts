@@ -2,12 +2,13 @@
 
 import type { Connection } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
+import { shortLook } from "./fact_queries.ts";
 import type { ServerFacts } from "./facts.ts";
 import { halfAppliedQuery } from "./half_applied.ts";
 import { serverLocksQuery } from "./plans/plan_held_up.ts";
 import { preparePlan } from "./plans/plan_prepare.ts";
+import { has } from "./since.ts";
 import type { StatementRunner } from "./statement_runner.ts";
-import { shortLook } from "./take_look.ts";
 
 export interface PreparingParts {
   readonly runner: StatementRunner;
@@ -20,18 +21,19 @@ export async function runPreparation(parts: PreparingParts, facts: ServerFacts):
   const plan = preparePlan(facts);
   if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.because}`);
   if (plan.kind === "run") await parts.runner.run(plan.statements);
-  for (const sql of [shortLook(facts), serverLocksQuery, halfAppliedQuery]) {
-    await rehearse(parts, sql);
-  }
+  await rehearse(parts, facts);
 }
 
 /** At the first question a server opens its tables, for some milliseconds: better now than while clients wait. */
-async function rehearse({ runner, work, statementMs }: PreparingParts, sql: string): Promise<void> {
-  const run = () => work.query(sql, { deadlineMs: statementMs });
+async function rehearse(parts: PreparingParts, facts: ServerFacts): Promise<void> {
+  const { runner, work, statementMs: deadlineMs } = parts;
+  const questions = [shortLook(facts), serverLocksQuery];
+  if (has(facts.version, "what an applier applies")) questions.push(halfAppliedQuery);
+  const run = () => Promise.all(questions.map((sql) => work.query(sql, { deadlineMs })));
   try {
-    await runner.guarded(work, { what: "rehearse a question of a failover", run });
+    await runner.guarded(work, { what: "rehearse the questions of a failover", run });
   } catch (error) {
-    // An older server may not know the question: whoever needs its answer sees to that.
-    if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;
+    // It only saves time: whoever needs an answer sees to a refusal.
+    if (!(error instanceof DatabaseError)) throw error;
   }
 }

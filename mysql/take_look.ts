@@ -5,8 +5,8 @@ import type { Connection, QueryOptions, Row } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
 import { type Dialect, dialectOf } from "./dialect.ts";
 import type { EndedAppliers } from "./ended_appliers.ts";
-import { applierGaveUp, dialectOfFacts, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
-import { factQueries, namedSemiSyncQuery } from "./fact_queries.ts";
+import { applierGaveUp, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
+import { factQueries, namedSemiSyncQuery, shortLook } from "./fact_queries.ts";
 import { parse } from "./gtid.ts";
 import { flag, rowsOf, text } from "./rows.ts";
 import { parseVersion } from "./version.ts";
@@ -116,18 +116,6 @@ async function askDialect(connection: Connection, deadlineMs: number): Promise<D
   const dialect = dialectOf(read.version);
   dialects.set(connection, dialect);
   return dialect;
-}
-
-/** What `refresh` asks. Where the source half of semi-sync was not seen, it may be there and on by now. */
-export function shortLook(base: ServerFacts): string {
-  const { enabled } = dialectOfFacts(base).semiSyncSource;
-  return "SELECT @@GLOBAL.super_read_only AS super_read_only, " +
-    "@@GLOBAL.read_only AS read_only, @@GLOBAL.gtid_executed AS gtid_executed, " +
-    "@@GLOBAL.gtid_owned AS gtid_owned, " +
-    `${base.semiSyncSource.installed ? `@@GLOBAL.${enabled}` : "1"} AS commits_may_wait, ` +
-    "channel.CHANNEL_NAME IS NOT NULL AS configured, channel.SERVICE_STATE AS receiver, " +
-    "channel.RECEIVED_TRANSACTION_SET AS received FROM (SELECT 1 AS one) AS always LEFT JOIN " +
-    "performance_schema.replication_connection_status AS channel ON channel.CHANNEL_NAME = ''";
 }
 
 const receiverWords = { ON: "running", CONNECTING: "connecting", OFF: "stopped" } as const;

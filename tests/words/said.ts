@@ -9,7 +9,7 @@ import { plainSql } from "../../mysql/client/sessions.ts";
 import { waitLonger } from "../../mysql/client/slow_logins.ts";
 import { changeSource, type Dialect, dialectOf } from "../../mysql/dialect.ts";
 import { notesQuery } from "../../mysql/events.ts";
-import { factQueries, namedSemiSyncQuery } from "../../mysql/fact_queries.ts";
+import { factQueries, namedSemiSyncQuery, shortLook } from "../../mysql/fact_queries.ts";
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { followerWith, statementsOf } from "../../mysql/fake_server.ts";
 import { endHalfApplied } from "../../mysql/half_applied.ts";
@@ -46,6 +46,7 @@ export async function saidTo(
     "mysql/fact_queries.ts": [
       ...Object.values(factQueries(dialect)),
       namedSemiSyncQuery(whole(facts)) ?? "",
+      shortLook(whole(facts)),
     ],
     "mysql/half_applied.ts": await heard((ask) => {
       const connection = { query: ask } as unknown as Connection;
