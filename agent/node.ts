@@ -197,6 +197,7 @@ export class Node {
       now,
       mysqlEndpoint,
       serverRuns: this.#watch.identity !== null,
+      serverRestarts: this.#watch.run.killed && (this.#rewind.busy || this.#watch.starting),
       monitor: this.#monitored(),
       notes: [...this.#operations.notes(), ...[this.#rewind.note ?? []].flat()],
       troubles: this.#health.troubles,
@@ -336,6 +337,7 @@ export class Node {
       this.#leaderEnd = null;
     }
     this.#watch.heard();
+    this.#rewind.changed(state);
     const sentence = sentenceOf(config, state);
     if (sentence === this.#sentence) return;
     this.#sentence = sentence;

@@ -13,7 +13,7 @@ import { messageOf } from "../mysql/message_of.ts";
 import type { Event } from "../raft/event.ts";
 import { extraOver } from "../raft/heartbeat.ts";
 import { otherVoters, quorum } from "../raft/quorum.ts";
-import type { State } from "../raft/state.ts";
+import type { KnownLeader, State } from "../raft/state.ts";
 import type { Config, Position } from "../raft/types.ts";
 import type { Clock, Log, Peers } from "./ports.ts";
 import { position } from "./positions.ts";
@@ -48,6 +48,8 @@ export interface RewindOptions {
 
 /** Others that could elect a leader by themselves have done so by then, or need what is here. */
 const electionsMax = 3;
+/** A server that began its start earlier is there no later than this one would be, unless it is stuck. */
+const restartMsMax = 30_000;
 /** An agent that is there answers within this time. */
 const answerMs = 300;
 /** In a minority, a server serves nobody but readers of old data, who wait no longer than this. */
@@ -60,22 +62,47 @@ const unchecked =
   "semi-sync is not checked here, as an operator switched that off, so that clients may have " +
   'been told "committed"';
 
-export type MayStart = "start" | "wait" | "rewind";
+type MayStart = "start" | "wait" | "rewind";
 
-/** Whether the dead server may start now. Pure. */
-export function mayStart(
+/** What the other voters say of themselves. */
+interface Others {
+  /** Whose agents answer. */
+  readonly heard: readonly string[];
+  /** Who of them could vote now: a dead server cannot. */
+  readonly able?: readonly string[];
+  /** Who of them can when the start of its server is over. */
+  readonly restarting?: readonly string[];
+  /** Does one of them know a later leader? It will be heard here as well. */
+  readonly led?: boolean;
+}
+
+interface Waited {
+  readonly deadMs: number;
+  /** What `laterLeader` has made of all states until now. */
+  readonly later?: KnownLeader | null;
+  /** Since the last of those who could vote became able to. */
+  readonly ableMs?: number;
+}
+
+/**
+ * The newest leader that was heard after this node's own term, given the one `before` this state. While the
+ * server is dead one that is gone again still counts: it was elected, so what it lacked was promised to nobody.
+ */
+export function laterLeader(
   config: Config,
   state: State,
-  { deadMs, heard, able = heard, led = false }: {
-    readonly deadMs: number;
-    /** Whose agents answer. */
-    readonly heard: readonly string[];
-    /** Who of them could vote now: a dead server cannot. */
-    readonly able?: readonly string[];
-    /** Does one of them know a later leader? It will be heard here as well. */
-    readonly led?: boolean;
-  },
-): MayStart {
+  before: KnownLeader | null,
+): KnownLeader | null {
+  const { lastLeader } = state.durable;
+  if (lastLeader?.id !== config.id) return null;
+  const present = state.role === "follower" ? state.leader : null;
+  const newest = present ?? (state.server.health === "dead" ? before : null);
+  return newest !== null && newest.term > lastLeader.term ? newest : null;
+}
+
+/** Whether the dead server may start now. Pure. */
+export function mayStart(config: Config, state: State, seen: Others & Waited): MayStart {
+  const { deadMs, ableMs = deadMs, heard, able = heard, restarting = [], led = false } = seen;
   const { lastLeader, membership, term } = state.durable;
   if (membership === null || lastLeader?.id !== config.id) return "start";
   // A lost majority was given up since: what the later leader lacks may have been promised to clients.
@@ -83,9 +110,8 @@ export function mayStart(
   const { k, q } = quorum(membership);
   // Without acknowledgements nothing waits for any.
   if (k === 0) return "start";
-  const later = state.role === "follower" && (state.leader?.term ?? 0) > lastLeader.term;
   // Also before it has opened: beside a witness it needs this server for that.
-  if (later) return "rewind";
+  if (laterLeader(config, state, seen.later ?? null) !== null) return "rewind";
   const others = otherVoters(membership, config.id);
   const near = others.filter((id) => heard.includes(id)).length;
   // A minority elects nobody with this server either. Who began a later term has heard a majority.
@@ -94,13 +120,20 @@ export function mayStart(
   // Nobody else is elected meanwhile: this node is to lead again.
   if (state.paused) return "start";
   const votes = others.filter((id) => able.includes(id)).length;
-  return votes >= q && deadMs < electionsMax * config.electionMs ? "wait" : "start";
+  if (votes >= q) return ableMs < electionsMax * config.electionMs ? "wait" : "start";
+  // They would elect somebody while this server starts, and its start commits what they lack.
+  const soon = others.filter((id) => restarting.includes(id)).length;
+  return votes + soon >= q && deadMs < restartMsMax ? "wait" : "start";
 }
 
 /** Asked before each start of the server. One for each agent. */
 export class Rewind {
   readonly #options: RewindOptions;
   #deadSince: number | null = null;
+  /** The most voters that could vote at a time since then, and since when. */
+  #able = { count: 0, since: 0 };
+  #later: KnownLeader | null = null;
+  #busy = false;
   #note: string | null = null;
   #refused: string | null = null;
 
@@ -108,31 +141,47 @@ export class Rewind {
     this.#options = options;
   }
 
+  /** Is told of every state: a leader may come and go between two questions. */
+  changed(state: State): void {
+    this.#later = laterLeader(this.#options.config, state, this.#later);
+  }
+
   /** Why the server does not start yet; null when it may. Whoever asks for a start waits for nobody. */
   async hindrance(wished: boolean): Promise<string | null> {
     const { config, clock, state, log, rewinds } = this.#options;
     if (!rewinds()) return null;
     const now = clock.now();
+    if (this.#deadSince === null) this.#able = { count: 0, since: now };
     this.#deadSince ??= now;
     const deadMs = now - this.#deadSince;
     let known = state();
-    let verdict = mayStart(config, known, { deadMs, heard: [] });
+    let verdict = mayStart(config, known, { deadMs, heard: [], later: this.#later });
     if (verdict === "wait" && !wished) {
       const others = await this.#answering();
       known = state();
-      verdict = mayStart(config, known, { deadMs, ...others });
+      const { length } = others.able;
+      if (length > this.#able.count) this.#able = { count: length, since: now };
+      const ableMs = now - this.#able.since;
+      verdict = mayStart(config, known, { deadMs, ableMs, later: this.#later, ...others });
       if (verdict === "wait") return waiting;
     }
     this.#deadSince = null;
     this.#refused = null;
     if (verdict !== "rewind") return null;
+    this.#busy = true;
     try {
       await this.#rewind(known);
     } catch (error) {
       this.#refused = messageOf(error);
       log.write("warning", `Nothing is taken back before the start: ${this.#refused}`, {});
     }
+    this.#busy = false;
     return null;
+  }
+
+  /** Is it reading or cutting the log? Then the start follows. */
+  get busy(): boolean {
+    return this.#busy;
   }
 
   /** What an operator should know of it, as a part of the node's sentence; null while nothing happened. */
@@ -146,7 +195,7 @@ export class Rewind {
   }
 
   /** Nobody sends anything to a node whose cluster has no leader, so the others are asked. */
-  async #answering(): Promise<Omit<Parameters<typeof mayStart>[2], "deadMs">> {
+  async #answering(): Promise<Required<Others>> {
     const { config, peers, state } = this.#options;
     const question = { method: "node.status", params: {} };
     const { membership, lastLeader } = state().durable;
@@ -159,19 +208,27 @@ export class Rewind {
     return {
       heard: heard.map(({ id }) => id),
       able: heard.flatMap(({ id, status }) => couldVote(id, status) ? id : []),
+      restarting: heard.flatMap(({ id, status }) =>
+        status?.mysqld.restarting && !couldVote(id, status) ? id : []
+      ),
       led: heard.some(({ status }) =>
         status !== null && status.leader !== "" && status.term > (lastLeader?.term ?? 0)
       ),
     };
   }
 
-  /** Also a later leader that is gone meanwhile had been elected: what it lacks was promised to nobody. */
   async #rewind(known: State): Promise<void> {
     const { clock, config, log, open, errant, checksSemiSync, post } = this.#options;
+    const leader = laterLeader(config, known, this.#later);
+    const { membership } = known.durable;
+    if (leader === null || membership === null) throw new Error("no later leader is known");
     const dead = await open();
     const all = position(formatLine(dead.held));
     const before = config.positions.subtract(all, position(errant()));
-    const { extra, markers } = this.#lacking(before, known);
+    const { extra, markers } = lacking(config, before, {
+      base: leader.base,
+      cluster: membership.cluster,
+    });
     if (isEmpty(extra)) return;
     if (!checksSemiSync()) throw new Error(unchecked);
     const end = await dead.end(Number(count(extra) + count(markers)));
@@ -188,21 +245,19 @@ export class Rewind {
       `Took back ${what} that nobody acknowledged, ${gtids}: they are kept in ${folder}`;
     log.write("warning", sentence, {});
   }
+}
 
-  /** What this server holds and the later leader has given up, and the markers that it lacks. */
-  #lacking(held: Position, known: State): Readonly<Record<"extra" | "markers", GtidSet>> {
-    const { config } = this.#options;
-    const { durable } = known;
-    const leader = known.role === "follower" ? known.leader : null;
-    if (leader === null || durable.membership === null) throw new Error("no later leader is known");
-    const { cluster } = durable.membership;
-    const { base } = leader;
-    const beyond = config.positions.subtract(held, base.position);
-    return {
-      extra: parse(extraOver(config, held, { base, cluster })),
-      markers: parse(config.positions.ofOrigin(beyond, cluster)),
-    };
-  }
+/** What a server holds and the later leader has given up, and the markers that it lacks. */
+function lacking(
+  config: Config,
+  held: Position,
+  { base, cluster }: { readonly base: KnownLeader["base"]; readonly cluster: string },
+): Readonly<Record<"extra" | "markers", GtidSet>> {
+  const beyond = config.positions.subtract(held, base.position);
+  return {
+    extra: parse(extraOver(config, held, { base, cluster })),
+    markers: parse(config.positions.ofOrigin(beyond, cluster)),
+  };
 }
 
 /** Null for that of an agent which is not understood. */

@@ -6,7 +6,8 @@ import type { State } from "../raft/state.ts";
 import type { Config } from "../raft/types.ts";
 import { FakeClock } from "./fake_clock.ts";
 import { gtidPositions } from "./positions.ts";
-import { mayStart, Rewind } from "./rewind.ts";
+import { laterLeader, mayStart, Rewind } from "./rewind.ts";
+import { fakeStatus } from "./status/fake_status.ts";
 
 const config = { id: "a", electionMs: 1_000, positions: gtidPositions } as unknown as Config;
 const own = "11111111-1111-1111-1111-111111111111";
@@ -15,9 +16,10 @@ const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
 
 /** The dead former leader `a` of term 3, and what it knows of a later one. */
 function stateOf(
-  { leader = null, led = "a", members = ["a", "b", "c"], givenUpIn = 0 }: {
+  { leader = null, led = "a", members = ["a", "b", "c"], givenUpIn = 0, health = "dead" }: {
     readonly leader?: { readonly term: number; readonly opened: boolean } | null;
     readonly led?: string;
+    readonly health?: string;
     readonly members?: readonly string[];
     /** The term of the list for which an operator gave a lost majority up. */
     readonly givenUpIn?: number;
@@ -27,6 +29,7 @@ function stateOf(
   const base = { position: `${own}:1-5,${cluster}:1-4`, origin: second };
   return {
     role: "follower",
+    server: { health },
     leader: leader === null ? null : { id: "b", base, ...leader },
     durable: {
       term: 3,
@@ -70,6 +73,56 @@ Deno.test("mayStart() waits in a minority of five, unless a vote was asked for t
   assert.equal(hearing(five, "b"), "wait");
   assert.equal(hearing(five, "bc"), "start");
   assert.equal(hearing({ ...five, durable: { ...five.durable, term: 4 } }, "b"), "start");
+});
+
+Deno.test("laterLeader() remembers one that is gone again while the server is dead, and no longer", () => {
+  const heard = laterLeader(config, stateOf({ leader: { term: 4, opened: true } }), null);
+  assert.equal(heard?.term, 4);
+  assert.equal(laterLeader(config, stateOf({}), heard), heard);
+  const twoDead = { deadMs: 0, heard: ["b", "c"], able: ["c"], later: heard };
+  assert.equal(mayStart(config, stateOf({}), twoDead), "rewind");
+  assert.equal(mayStart(config, stateOf({ givenUpIn: 104 }), twoDead), "start");
+  assert.equal(laterLeader(config, stateOf({ leader: { term: 5, opened: true } }), heard)?.term, 5);
+  assert.equal(laterLeader(config, stateOf({ health: "alive" }), heard), null);
+  assert.equal(laterLeader(config, stateOf({ led: "b" }), heard), null, "it has followed since");
+});
+
+Deno.test("Rewind waits for a voter whose server restarts, then for their election, and neither for ever", async () => {
+  const alive = { ...fakeStatus("b"), leader: "" };
+  const dead = (restarting: boolean) => ({
+    ...alive,
+    mysql: { ...alive.mysql, state: "DEAD" },
+    mysqld: { ...alive.mysqld, restarting },
+  });
+  const clock = new FakeClock();
+  let ofB: unknown = dead(true);
+  const rewind = new Rewind({
+    rewinds: () => true,
+    config,
+    clock,
+    log: { write: () => {} },
+    state: () => stateOf({}),
+    peers: { call: (id) => Promise.resolve({ ok: id === "b" ? ofB : alive }) },
+    post: () => {},
+    errant: () => "",
+    checksSemiSync: () => true,
+    open: () => Promise.reject(new Error("no later leader is known")),
+  });
+  const waitsAfter = async (ms: number, status: unknown) => {
+    await clock.advance(ms);
+    ofB = status;
+    return await rewind.hindrance(false) !== null;
+  };
+  assert.equal(await waitsAfter(0, dead(false)), false, "nobody says that it comes");
+  assert.equal(await waitsAfter(0, dead(true)), true);
+  assert.equal(await waitsAfter(20_000, dead(true)), true);
+  assert.equal(await waitsAfter(100, alive), true, "their time for an election begins now");
+  assert.equal(await waitsAfter(2_900, alive), true);
+  assert.equal(await waitsAfter(200, alive), false, "they cannot without this server");
+  assert.equal(await waitsAfter(0, dead(true)), true);
+  assert.equal(await waitsAfter(100, dead(false)), false, "its start came to nothing");
+  assert.equal(await waitsAfter(0, dead(true)), true);
+  assert.equal(await waitsAfter(30_000, dead(true)), false, "its start is stuck");
 });
 
 Deno.test("Rewind takes back exactly what the leader lacks, and says what it kept where", async () => {

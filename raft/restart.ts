@@ -61,6 +61,11 @@ export function isFrozen(
   return event.kind === "frozen" && sameRun(durable.incarnation, event.incarnation);
 }
 
+/** Is the node certain after a restart of its server alone, as far as that can be known before? */
+export function outlivesProcess({ uncertain, forgets }: Durable): boolean {
+  return uncertain === null && forgets.process === null;
+}
+
 /** Are both the same run of a server? Two that are not known count as the same. */
 export function sameRun(left: Incarnation | null, right: Incarnation | null): boolean {
   return left?.boot === right?.boot && left?.process === right?.process;

@@ -3,6 +3,7 @@ import type { ServerFacts } from "../../mysql/facts.ts";
 import { describe, reasonOf } from "../../raft/describe.ts";
 import { pauseRefusal } from "../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters } from "../../raft/quorum.ts";
+import { outlivesProcess } from "../../raft/restart.ts";
 import type { State } from "../../raft/state.ts";
 import { chain } from "../../raft/reason.ts";
 import { standRefusal, unfitNow } from "../../raft/may_lead.ts";
@@ -27,6 +28,8 @@ export interface SnapshotContext {
   /** `host:port` of the server. */
   readonly mysqlEndpoint: string;
   readonly serverRuns: boolean;
+  /** It died suddenly under this agent, and is being started again. */
+  readonly serverRestarts: boolean;
   readonly monitor: boolean;
   /** Sentences that stand behind the protocol's own. */
   readonly notes: readonly string[];
@@ -85,6 +88,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
       monitor: context.monitor && context.jobs.apart === null ? "ON" : "OFF",
+      restarting: context.serverRestarts && outlivesProcess(state.durable),
     },
     backup: {
       state: context.jobs.word,

@@ -148,7 +148,12 @@ const nodeStatusSchema = v.object({
   errant: v.optional(text, ""),
   /** What would spoil the next failover here; agents before it do not know. See `trouble.ts`. */
   troubles: v.optional(troubles, []),
-  mysqld: v.object({ running: v.picklist(mysqldStates), monitor: v.picklist(["ON", "OFF"]) }),
+  mysqld: v.object({
+    running: v.picklist(mysqldStates),
+    monitor: v.picklist(["ON", "OFF"]),
+    /** It starts after a sudden death, and votes as before when it answers; agents before it do not say. */
+    restarting: v.exactOptional(v.boolean()),
+  }),
   backup: v.object({
     state: name,
     lastError: text,

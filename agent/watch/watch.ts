@@ -100,6 +100,11 @@ export class Watch {
     return this.#identity;
   }
 
+  /** Somebody started it, and it has not answered since. */
+  get starting(): boolean {
+    return this.#starting || (this.#identity !== null && !this.run.answered);
+  }
+
   /** Monotonic time of the last look that was answered. */
   get factsAt(): number {
     return this.#factsAt;

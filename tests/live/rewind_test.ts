@@ -75,6 +75,8 @@ Deno.test("what nobody acknowledged is taken back, and the former leader follows
     await sameEverywhere(lab);
   });
 
+  await test.step("on both, where the next leader dies too", () => twoInARow(lab));
+
   await test.step("but not where an engine cannot undo it: then nothing is touched", async () => {
     const former = await leaderOf(lab);
     {
@@ -113,6 +115,25 @@ Deno.test("what a stop told clients is not taken back, also where my.cnf keeps w
   assert.ok(outcome, await sentencesOf(lab));
   assert.equal(keptOf(lab, former).length > 0, sessions.told() === 0, outcome.sentence);
 });
+
+/** The second one dies while the server of the first one starts. */
+async function twoInARow(lab: Lab): Promise<void> {
+  const former = await leaderOf(lab);
+  const folders = lab.nodes.map((node) => keptOf(lab, node).length);
+  await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
+  await former.signalServer("SIGKILL");
+  const next = await lab.waitForLeader(patienceMs, [former]);
+  assert.ok(next, await sentencesOf(lab));
+  await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
+  await next.signalServer("SIGKILL");
+  await followsAgain(lab, next);
+  assert.equal(sessions.told() + more.told(), 0);
+  assert.deepEqual(
+    lab.nodes.map((node, index) => keptOf(lab, node).length - (folders[index] ?? 0)),
+    lab.nodes.map((node) => node === former || node === next ? 1 : 0),
+  );
+  await sameEverywhere(lab);
+}
 
 async function leaderOf(lab: Lab): Promise<LabNode> {
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));

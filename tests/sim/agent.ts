@@ -26,7 +26,7 @@ import {
   type Site,
 } from "./procedures.ts";
 import type { Happening, Surroundings } from "./surroundings.ts";
-import { beforeStart } from "./take_back.ts";
+import { TakingBack } from "./take_back.ts";
 import { Watch } from "./watch.ts";
 import { AgentGone, Work } from "./work.ts";
 
@@ -49,6 +49,7 @@ export class SimAgent {
   readonly #askers = new Askers();
   #effects: Effect[] = [];
   #writing = false;
+  readonly #takingBack = new TakingBack();
   #work: Work | null = null;
   #following: Following | null = null;
   #tickAt = Infinity;
@@ -182,6 +183,7 @@ export class SimAgent {
     const before = this.state;
     const run = this.run;
     this.state = state;
+    this.#takingBack.changed(this.#world.config, before, state);
     const moved = before?.role !== state.role;
     if (moved || before?.why !== state.why) {
       this.#note(() => `= ${this.#world.core.describeState(this.#world.config, state)}`);
@@ -306,9 +308,7 @@ export class SimAgent {
   /** Does the dead server stay down for now? What may be taken back goes before the start that is due. */
   holdsStart(deadMs: number): boolean {
     if (this.state === null || this.#world.clock.now < this.pausedUntil) return false;
-    const { verdict, sets } = beforeStart(this.#world, this.state, deadMs);
-    if (sets !== null) this.happens({ kind: "tookBack", ...sets });
-    return verdict === "wait";
+    return this.#takingBack.holdsStart(this.#world, { agent: this, state: this.state, deadMs });
   }
 
   #say(to: NodeId, message: Envelope["message"]): void {

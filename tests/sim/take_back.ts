@@ -1,7 +1,7 @@
 /** What a former leader's agent does to its dead server before the next start; see agent/rewind.ts. */
-import { type MayStart, mayStart } from "../../agent/rewind.ts";
+import { laterLeader, mayStart } from "../../agent/rewind.ts";
 import { extraOver } from "../../raft/heartbeat.ts";
-import type { State } from "../../raft/state.ts";
+import type { KnownLeader, State } from "../../raft/state.ts";
 import type { Config, Position } from "../../raft/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
@@ -13,41 +13,61 @@ interface Sets {
   readonly held: Position;
 }
 
-/** What the agent does when the start of its dead server is due. */
-export function beforeStart(
-  { site, config, answering, observer }: Surroundings,
-  state: State,
-  deadMs: number,
-): { readonly verdict: MayStart; readonly sets: Sets | null } {
-  if (!site.takesBack) return { verdict: "start", sets: null };
-  const verdict = mayStart(config, state, { deadMs, heard: answering() });
-  const { server, flaws } = site;
-  const unasked = flaws.takesBackUnasked && verdict === "wait";
-  const rewinds = verdict === "rewind";
-  const sets = unasked
-    ? takeLast(server)
-    : rewinds
-    ? takeBack(server, { config, state, flaws })
-    : null;
-  if (sets !== null) observer.tookBack(server.index);
-  return { verdict: unasked ? "start" : verdict, sets };
+interface Due {
+  readonly agent: { happens(event: { readonly kind: "tookBack" } & Sets): void };
+  readonly state: State;
+  readonly deadMs: number;
+}
+
+export class TakingBack {
+  #later: KnownLeader | null = null;
+
+  /** `before` is null for the first state of an agent's run, which knows nothing of the last one. */
+  changed(config: Config, before: State | null, state: State): void {
+    this.#later = laterLeader(config, state, before === null ? null : this.#later);
+  }
+
+  /** What the agent does when the start of its dead server is due; true while that stays down. */
+  holdsStart(
+    { site, config, answering, observer }: Surroundings,
+    { agent, state, deadMs }: Due,
+  ): boolean {
+    if (!site.takesBack) return false;
+    const later = this.#later;
+    const verdict = mayStart(config, state, { deadMs, later, heard: answering() });
+    const { server, flaws } = site;
+    if (verdict === "start") return false;
+    if (verdict === "wait" && !flaws.takesBackUnasked) return true;
+    const sets = verdict === "wait"
+      ? takeLast(server)
+      : takeBack(server, { config, state, flaws, later });
+    if (sets === null) return false;
+    observer.tookBack(server.index);
+    agent.happens({ kind: "tookBack", ...sets });
+    return false;
+  }
 }
 
 /**
- * Cuts the unbroken end off that the present leader lacks, with the markers in it that it lacks too, and tells
+ * Cuts the unbroken end off that the later leader lacks, with the markers in it that it lacks too, and tells
  * what the log held with it and without;
  * null where there is nothing to cut, or more than that.
  */
 function takeBack(
   server: FakeServer,
-  by: { readonly config: Config; readonly state: State; readonly flaws: Flaws },
+  by: {
+    readonly config: Config;
+    readonly state: State;
+    readonly flaws: Flaws;
+    readonly later: KnownLeader | null;
+  },
 ): Sets | null {
-  const { config, state, flaws } = by;
+  const { config, state, flaws, later } = by;
   const { membership } = state.durable;
-  if (state.role !== "follower" || state.leader === null || membership === null) return null;
+  if (later === null || membership === null) return null;
   // In the model what is known to be errant is the newest of an origin, which is about to change.
   if (server.errant > 0) return null;
-  const { base } = state.leader;
+  const { base } = later;
   const { cluster } = membership;
   const isExtra = ({ origin, number }: Transaction) =>
     extraOver(config, `${origin}${number}` as Position, { base, cluster }) !== "";
