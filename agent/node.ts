@@ -197,7 +197,7 @@ export class Node {
       now,
       mysqlEndpoint,
       serverRuns: this.#watch.identity !== null,
-      serverRestarts: this.#watch.run.killed && (this.#rewind.busy || this.#watch.starting),
+      serverRestarts: this.#serverRestarts(),
       monitor: this.#monitored(),
       notes: [...this.#operations.notes(), ...[this.#rewind.note ?? []].flat()],
       troubles: this.#health.troubles,
@@ -306,6 +306,14 @@ export class Node {
   /** An operator's durable word goes before the configuration. */
   #monitored(): boolean {
     return this.#options.store.current.memory.monitor ?? this.#options.monitored();
+  }
+
+  /** Not after a boot of the host: nobody knows before what that has cost. */
+  #serverRestarts(): boolean {
+    const { run, identity, starting } = this.#watch;
+    const { incarnation } = this.#loop.state.durable;
+    const sameBoot = identity === null ? run.killed : identity.bootId === incarnation?.boot;
+    return sameBoot && (starting || this.#rewind.busy);
   }
 
   #seen(view: ServerView, facts: ServerFacts | null): void {

@@ -28,7 +28,7 @@ export interface SnapshotContext {
   /** `host:port` of the server. */
   readonly mysqlEndpoint: string;
   readonly serverRuns: boolean;
-  /** It died suddenly under this agent, and is being started again. */
+  /** It is being started again, and its host was not. */
   readonly serverRestarts: boolean;
   readonly monitor: boolean;
   /** Sentences that stand behind the protocol's own. */

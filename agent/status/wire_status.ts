@@ -151,7 +151,7 @@ const nodeStatusSchema = v.object({
   mysqld: v.object({
     running: v.picklist(mysqldStates),
     monitor: v.picklist(["ON", "OFF"]),
-    /** It starts after a sudden death, and votes as before when it answers; agents before it do not say. */
+    /** It starts again, and votes as before when it answers; agents before it do not say. */
     restarting: v.exactOptional(v.boolean()),
   }),
   backup: v.object({

@@ -2,6 +2,11 @@
 import { messageOf } from "../../mysql/message_of.ts";
 import type { Server } from "../ports.ts";
 
+export const gone = "the server process is gone";
+
+export const keepsDying = "it died soon after its start, so the next one waits, up to a minute: " +
+  '"xenon mysql start" starts it at once';
+
 /** No start helps here, and a server could only leave debris behind. */
 export function noData(folder: string): string {
   return `its data folder ${JSON.stringify(folder)} holds no data: ` +

@@ -22,7 +22,7 @@ import {
   type SeenLook,
   type Unwell,
 } from "./look_failed.ts";
-import { noData, noProcess, noSpace } from "./not_started.ts";
+import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
 import type { ServerIdentity } from "../ports.ts";
 import { Repeated } from "./repeated.ts";
 import { glanceEveryMs, Rest, seekEveryMs } from "./rest.ts";
@@ -100,9 +100,9 @@ export class Watch {
     return this.#identity;
   }
 
-  /** Somebody started it, and it has not answered since. */
+  /** Is a start of this agent under way, and not known to be stuck? */
   get starting(): boolean {
-    return this.#starting || (this.#identity !== null && !this.run.answered);
+    return this.#starting && this.#view.health === "dead";
   }
 
   /** Monotonic time of the last look that was answered. */
@@ -198,7 +198,7 @@ export class Watch {
     this.#restartAt = this.#options.clock.now() + restartAfterMs;
     this.#stoppedSince = null;
     this.changed();
-    this.#silent("dead", this.#startFailed() ?? "the server process is gone");
+    this.#silent("dead", this.#startFailed() ?? gone);
   }
 
   /** Says once why a start came to nothing; null when it was no start that failed. */
@@ -271,7 +271,7 @@ export class Watch {
       this.#restarts = noRestarts;
     } else {
       if (clock.now() < this.#restartAt || !monitor()) return;
-      if (restartWaitMs(this.#restarts, clock.now()) > 0) return;
+      if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#heldBack();
     }
     const hindrance = await this.#options.hindrance(wished);
     if (hindrance !== null) return this.#notStarted(hindrance, false);
@@ -289,6 +289,11 @@ export class Watch {
       this.#silent("dead", noProcess(error));
       throw error;
     }
+  }
+
+  /** Any other reason says more. */
+  #heldBack(): void {
+    if (this.#view.unfit === gone) this.#silent("dead", keepsDying);
   }
 
   #notStarted(because: string, wished: boolean): void {

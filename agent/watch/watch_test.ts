@@ -153,6 +153,27 @@ Deno.test("a start that takes its time, as after an upgrade, is called one", asy
   await stage.clock.advance(900);
   assert.deepEqual(stage.done, ["start"]);
   assert.equal(stage.watch.condition, "dead: it was started and does not answer yet");
+  assert.equal(stage.watch.starting, true);
+  stage.frozen = true;
+  await stage.clock.advance(900);
+  assert.equal(stage.watch.starting, false, "nobody waits for one that is stopped");
+  stage.watch.stop();
+});
+
+Deno.test("a server that dies soon after each start waits longer, and its condition says so", async () => {
+  const stage = new Stage();
+  stage.look = { kind: "seen", facts: followerFacts };
+  stage.watch.start();
+  for (let deaths = 0; deaths < 4; deaths++) {
+    while (!stage.runs) await stage.clock.advance(100);
+    await stage.clock.advance(1_000);
+    assert.equal(stage.watch.starting, false);
+    stage.runs = false;
+    stage.look = { kind: "failed", reason: "refused", because: "nobody listens" };
+    await stage.clock.advance(1_000);
+    if (deaths < 3) stage.look = { kind: "seen", facts: followerFacts };
+  }
+  assert.match(stage.watch.condition, /^dead: it died soon after its start.*"xenon mysql start"/);
   stage.watch.stop();
 });
 
