@@ -55,6 +55,7 @@ demo: dist/xenon ## Three real servers on this machine, two killed leaders, noth
 
 test: check dist/xenon $(PACKAGES) ## Format, lint, types, tidy, every test, a short simulation.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	export XENON_PROGRAM=$$PWD/dist/xenon
 	$(DENO) run -A tests/run.ts tidy pure rest live simulation
 
 ok: check ## The gate before a commit: format, lint, types, tidy, tests without servers, simulation.

@@ -1,12 +1,7 @@
 /** A whole cluster of real servers and agents on this machine, for the tests of what they do together. */
 import assert from "node:assert/strict";
 import { Lab, type LabOptions } from "../../cmd/lab/lab.ts";
-import { cacheFolder, findMysqld } from "./lab.ts";
-
-const main = new URL("../../main.ts", import.meta.url).pathname;
-
-/** The command that runs xenon from the sources, without its words. */
-export const program: readonly string[] = [Deno.execPath(), "run", "--quiet", "-A", main];
+import { cacheFolder, findMysqld, program } from "./lab.ts";
 
 /** Opens it and waits until it is whole; on the way to that nothing stays behind. */
 export async function openAgents(

@@ -20,7 +20,7 @@ import { FixedLocator } from "../../cmd/lab/locator.ts";
 import { mysqlPort } from "./hosts_member.ts";
 import type { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
-import { thorough } from "./thorough.ts";
+import { copyWriteEveryMs, thorough } from "./thorough.ts";
 import { assertNothingTold } from "./told_secrets.ts";
 
 const patienceMs = 60_000;
@@ -237,7 +237,13 @@ async function follower(lab: HostsLab): Promise<HostNode> {
 /** Writes never stop during a copy, and none of them is lost. */
 async function whileWriting({ lab, ledger }: Stage, work: () => Promise<void>): Promise<void> {
   const locator = new FixedLocator(`${lab.address}:${mysqlPort}`);
-  const workload = new Workload({ locator, ledger, account: lab.account, writers: 1 });
+  const workload = new Workload({
+    locator,
+    ledger,
+    account: lab.account,
+    writers: 1,
+    everyMs: copyWriteEveryMs,
+  });
   workload.start();
   try {
     await work();

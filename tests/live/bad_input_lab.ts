@@ -15,10 +15,8 @@ import {
   type Sandbox,
   startSandbox,
 } from "../../mysql/sandbox.ts";
-import { cacheFolder, findMysqld } from "./lab.ts";
+import { cacheFolder, findMysqld, program } from "./lab.ts";
 
-const root = new URL("../../", import.meta.url).pathname;
-const program = [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`];
 const startMs = 60_000;
 const commandMs = 60_000;
 const statementMs = 5_000;

@@ -11,6 +11,13 @@ const startMs = 60_000;
 /** Initialised data folders are kept here between runs. */
 export const cacheFolder = `${root}.cache/templates`;
 
+const built = Deno.env.get("XENON_PROGRAM") ?? "";
+
+/** The command that runs xenon, without its words: the executable in XENON_PROGRAM, or else the sources. */
+export const program: readonly string[] = built === ""
+  ? [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`]
+  : ["env", `XENON_HOME=${root}.cache/unpacked`, built];
+
 /** The server program: XENON_MYSQLD, or what packaging/fetch_mysql.sh finds or brings. */
 export async function findMysqld(): Promise<string> {
   const given = Deno.env.get("XENON_MYSQLD");

@@ -5,7 +5,8 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/dialect.ts";
 import { describeResult, type ProcessResult, run } from "../../mysql/process.ts";
-import { openAgents, program } from "./agents_lab.ts";
+import { openAgents } from "./agents_lab.ts";
+import { program } from "./lab.ts";
 
 const commandMs = 90_000;
 /** A busy machine is slow. */

@@ -13,6 +13,7 @@ import { judge } from "../../cmd/lab/verdict.ts";
 import { Workload, type WorkloadOptions } from "../../cmd/lab/workload.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { holdCopy } from "./held_copy.ts";
+import { copyWriteEveryMs } from "./thorough.ts";
 
 /** A busy machine is slow. */
 const callMs = 10_000;
@@ -47,7 +48,7 @@ export class RebuildLab implements AsyncDisposable {
   }
 
   static async open(
-    { everyMs = 5, ...servers }: RebuildLabOptions = { serverLines: onlyTls },
+    { everyMs = copyWriteEveryMs, ...servers }: RebuildLabOptions = { serverLines: onlyTls },
   ): Promise<RebuildLab> {
     // A busy machine must not hold elections of its own.
     const lab = await openAgents(patienceMs, { timing: "guide", ...servers });
