@@ -197,7 +197,7 @@ export class Node {
       now,
       mysqlEndpoint,
       serverRuns: this.#watch.identity !== null,
-      serverRestarts: this.#serverRestarts(),
+      serverIsRestarting: this.#serverIsRestarting(),
       monitor: this.#monitored(),
       notes: [...this.#operations.notes(), ...[this.#rewind.note ?? []].flat()],
       troubles: this.#health.troubles,
@@ -308,8 +308,8 @@ export class Node {
     return this.#options.store.current.memory.monitor ?? this.#options.monitored();
   }
 
-  /** Not after a boot of the host: nobody knows before what that has cost. */
-  #serverRestarts(): boolean {
+  /** Not after a boot of the host: only its first answer shows what that made it forget. */
+  #serverIsRestarting(): boolean {
     const { run, identity, starting } = this.#watch;
     const { incarnation } = this.#loop.state.durable;
     const sameBoot = identity === null ? run.killed : identity.bootId === incarnation?.boot;

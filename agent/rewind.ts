@@ -10,6 +10,7 @@ import { type Cut, cutOf, type LogEnd } from "../mysql/binary_log/binary_log_tai
 import { count, formatLine, type GtidSet, isEmpty, parse } from "../mysql/gtid.ts";
 import { counted } from "../mysql/counted.ts";
 import { messageOf } from "../mysql/message_of.ts";
+import { usualStartMsMax } from "../mysql/server/restart.ts";
 import type { Event } from "../raft/event.ts";
 import { extraOver } from "../raft/heartbeat.ts";
 import { otherVoters, quorum } from "../raft/quorum.ts";
@@ -48,15 +49,13 @@ export interface RewindOptions {
 
 /** Others that could elect a leader by themselves have done so by then, or need what is here. */
 const electionsMax = 3;
-/** A server that began its start earlier is there no later than this one would be, unless it is stuck. */
-const restartMsMax = 30_000;
 /** An agent that is there answers within this time. */
 const answerMs = 300;
 /** In a minority, a server serves nobody but readers of old data, who wait no longer than this. */
 const aloneMsMax = 600_000;
 
 const waiting = "it led, and starts when another leader is known: what nobody acknowledged is " +
-  "taken back before";
+  'taken back before ("xenon mysql start" starts it at once, and takes nothing back)';
 
 const unchecked =
   "semi-sync is not checked here, as an operator switched that off, so that clients may have " +
@@ -80,7 +79,7 @@ interface Waited {
   readonly deadMs: number;
   /** What `laterLeader` has made of all states until now. */
   readonly later?: KnownLeader | null;
-  /** Since the last of those who could vote became able to. */
+  /** For how long enough of the others have been able to vote. */
   readonly ableMs?: number;
 }
 
@@ -123,15 +122,15 @@ export function mayStart(config: Config, state: State, seen: Others & Waited): M
   if (votes >= q) return ableMs < electionsMax * config.electionMs ? "wait" : "start";
   // They would elect somebody while this server starts, and its start commits what they lack.
   const soon = others.filter((id) => restarting.includes(id)).length;
-  return votes + soon >= q && deadMs < restartMsMax ? "wait" : "start";
+  return votes + soon >= q && deadMs < usualStartMsMax ? "wait" : "start";
 }
 
 /** Asked before each start of the server. One for each agent. */
 export class Rewind {
   readonly #options: RewindOptions;
   #deadSince: number | null = null;
-  /** The most voters that could vote at a time since then, and since when. */
-  #able = { count: 0, since: 0 };
+  /** When too few of the others were last seen able to vote. */
+  #tooFewAt = -Infinity;
   #later: KnownLeader | null = null;
   #busy = false;
   #note: string | null = null;
@@ -144,6 +143,8 @@ export class Rewind {
   /** Is told of every state: a leader may come and go between two questions. */
   changed(state: State): void {
     this.#later = laterLeader(this.#options.config, state, this.#later);
+    // Somebody else may have started it.
+    if (state.server.health === "alive") this.#deadSince = null;
   }
 
   /** Why the server does not start yet; null when it may. Whoever asks for a start waits for nobody. */
@@ -151,7 +152,6 @@ export class Rewind {
     const { config, clock, state, log, rewinds } = this.#options;
     if (!rewinds()) return null;
     const now = clock.now();
-    if (this.#deadSince === null) this.#able = { count: 0, since: now };
     this.#deadSince ??= now;
     const deadMs = now - this.#deadSince;
     let known = state();
@@ -159,9 +159,9 @@ export class Rewind {
     if (verdict === "wait" && !wished) {
       const others = await this.#answering();
       known = state();
-      const { length } = others.able;
-      if (length > this.#able.count) this.#able = { count: length, since: now };
-      const ableMs = now - this.#able.since;
+      const { membership } = known.durable;
+      if (membership !== null && others.able.length < quorum(membership).q) this.#tooFewAt = now;
+      const ableMs = Math.min(deadMs, now - this.#tooFewAt);
       verdict = mayStart(config, known, { deadMs, ableMs, later: this.#later, ...others });
       if (verdict === "wait") return waiting;
     }
@@ -266,6 +266,10 @@ function statusOf(answer: unknown): NodeStatus | null {
   return decoded.kind === "decoded" ? decoded.status : null;
 }
 
+/** The vote of an uncertain one counts only together with all others, that of this node too. */
 function couldVote(id: string, status: NodeStatus | null): boolean {
-  return status === null || status.mysql.state === "ALIVE" || status.witness === id;
+  if (status === null) return true;
+  const uncertain = status.unfit?.reasons.some(({ name }) => name === "transactions_uncertain");
+  if (status.role === "IDLE" || uncertain) return false;
+  return status.mysql.state === "ALIVE" || status.witness === id;
 }

@@ -117,12 +117,18 @@ Deno.test("Rewind waits for a voter whose server restarts, then for their electi
   assert.equal(await waitsAfter(0, dead(true)), true);
   assert.equal(await waitsAfter(20_000, dead(true)), true);
   assert.equal(await waitsAfter(100, alive), true, "their time for an election begins now");
-  assert.equal(await waitsAfter(2_900, alive), true);
+  assert.equal(await waitsAfter(2_800, alive), true);
   assert.equal(await waitsAfter(200, alive), false, "they cannot without this server");
   assert.equal(await waitsAfter(0, dead(true)), true);
   assert.equal(await waitsAfter(100, dead(false)), false, "its start came to nothing");
   assert.equal(await waitsAfter(0, dead(true)), true);
   assert.equal(await waitsAfter(30_000, dead(true)), false, "its start is stuck");
+  const unfit = { sentence: "", reasons: [{ name: "transactions_uncertain" }] };
+  assert.equal(await waitsAfter(0, { ...alive, unfit }), false, "its vote needs this one");
+  assert.equal(await waitsAfter(0, { ...alive, role: "IDLE" }), false, "it has no vote");
+  assert.equal(await waitsAfter(0, alive), true);
+  rewind.changed(stateOf({ health: "alive" }));
+  assert.equal(await waitsAfter(60_000, alive), true, "started by hand, and dead anew");
 });
 
 Deno.test("Rewind takes back exactly what the leader lacks, and says what it kept where", async () => {

@@ -62,7 +62,7 @@ export function isFrozen(
 }
 
 /** Is the node certain after a restart of its server alone, as far as that can be known before? */
-export function outlivesProcess({ uncertain, forgets }: Durable): boolean {
+export function certainAfterRestart({ uncertain, forgets }: Durable): boolean {
   return uncertain === null && forgets.process === null;
 }
 

@@ -3,11 +3,12 @@ import type { ServerFacts } from "../../mysql/facts.ts";
 import { describe, reasonOf } from "../../raft/describe.ts";
 import { pauseRefusal } from "../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters } from "../../raft/quorum.ts";
-import { outlivesProcess } from "../../raft/restart.ts";
+import { certainAfterRestart } from "../../raft/restart.ts";
 import type { State } from "../../raft/state.ts";
 import { chain } from "../../raft/reason.ts";
 import { standRefusal, unfitNow } from "../../raft/may_lead.ts";
 import { say, sayOfIt } from "../../raft/reason_words.ts";
+import { voterRefusal } from "../../raft/vote.ts";
 import type { Config, NodeId, Source } from "../../raft/types.ts";
 import type { Away } from "./away.ts";
 import { marginOf } from "./margin.ts";
@@ -29,7 +30,7 @@ export interface SnapshotContext {
   readonly mysqlEndpoint: string;
   readonly serverRuns: boolean;
   /** It is being started again, and its host was not. */
-  readonly serverRestarts: boolean;
+  readonly serverIsRestarting: boolean;
   readonly monitor: boolean;
   /** Sentences that stand behind the protocol's own. */
   readonly notes: readonly string[];
@@ -88,7 +89,8 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
       monitor: context.monitor && context.jobs.apart === null ? "ON" : "OFF",
-      restarting: context.serverRestarts && outlivesProcess(state.durable),
+      restarting: context.serverIsRestarting && certainAfterRestart(state.durable) &&
+        voterRefusal(config, state.durable) === null,
     },
     backup: {
       state: context.jobs.word,

@@ -37,7 +37,7 @@ function answerOf(id: string, ids: readonly string[], facts: ServerFacts): unkno
     factsAgeMs: 1,
     mysqlEndpoint: `${id}:3306`,
     serverRuns: true,
-    serverRestarts: false,
+    serverIsRestarting: false,
     monitor: true,
     notes: [],
     troubles: [],

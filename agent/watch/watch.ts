@@ -10,6 +10,7 @@ import {
   noteStart,
   type RestartHistory,
   restartWaitMs,
+  usualStartMsMax,
 } from "../../mysql/server/restart.ts";
 import type { Reason } from "../../raft/reason.ts";
 import { say } from "../../raft/reason_words.ts";
@@ -100,9 +101,10 @@ export class Watch {
     return this.#identity;
   }
 
-  /** Is a start of this agent under way, and not known to be stuck? */
+  /** Is a start of this agent under way, and likely to be over soon? */
   get starting(): boolean {
-    return this.#starting && this.#view.health === "dead";
+    const tookMs = this.#options.clock.now() - (this.#restarts.startedAt ?? -Infinity);
+    return this.#starting && this.#view.health === "dead" && tookMs < usualStartMsMax;
   }
 
   /** Monotonic time of the last look that was answered. */

@@ -160,6 +160,17 @@ Deno.test("a start that takes its time, as after an upgrade, is called one", asy
   stage.watch.stop();
 });
 
+Deno.test("nobody counts on the end of a start that has taken half a minute", async () => {
+  const stage = new Stage();
+  stage.runs = false;
+  stage.watch.start();
+  await stage.clock.advance(29_000);
+  assert.equal(stage.watch.starting, true);
+  await stage.clock.advance(2_000);
+  assert.equal(stage.watch.starting, false);
+  stage.watch.stop();
+});
+
 Deno.test("a server that dies soon after each start waits longer, and its condition says so", async () => {
   const stage = new Stage();
   stage.look = { kind: "seen", facts: followerFacts };

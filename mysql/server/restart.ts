@@ -14,6 +14,9 @@ export interface RestartHistory {
 
 export const noRestarts: RestartHistory = { failures: 0, startedAt: null, answeredAt: null };
 
+/** A start that takes longer has much to recover or is stuck: nobody counts on its end. */
+export const usualStartMsMax = 30_000;
+
 /**
  * A server that has answered for so long has recovered; its next death counts as the first. Who waits longer
  * keeps a former leader away that a second fault has hit, or its own agent had to kill.

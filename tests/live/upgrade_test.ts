@@ -10,8 +10,8 @@ import { Locator } from "../../cmd/lab/locator.ts";
 import { judge } from "../../cmd/lab/verdict.ts";
 import { Workload } from "../../cmd/lab/workload.ts";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
-import { program, sentencesOf } from "./agents_lab.ts";
-import { cacheFolder, findMysqld, TemporaryFolder } from "./lab.ts";
+import { sentencesOf } from "./agents_lab.ts";
+import { cacheFolder, findMysqld, program, TemporaryFolder } from "./lab.ts";
 
 /** What its users have on their hosts must go on with every later version. */
 const released = "4012f69513f9454259482b0fd72c1c1e83eef3fe";
