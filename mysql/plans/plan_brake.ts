@@ -6,8 +6,11 @@
 import type { ServerFacts } from "../facts.ts";
 import { type Statement, statement } from "./plan.ts";
 
-/** No round number: by it an agent knows a brake that its former run left behind from an operator's setting. */
-export const brakeMicros = 50_021;
+/**
+ * No round number: by it an agent knows a brake that its former run left behind from an operator's setting. But a
+ * multiple of ten: with any other, early servers of 5.7 never finish a commit again.
+ */
+export const brakeMicros = 50_020;
 
 /** Puts the brake on or takes it off, where it differs. A delay of the operator's own stays as it is. */
 export function brake(

@@ -5,7 +5,7 @@ const said = (commitDelayMicros: number, wanted: boolean) =>
   brake({ commitDelayMicros }, wanted).map(({ sql }) => sql);
 
 Deno.test("the brake goes on and off, and nothing is said where it is as wanted", () => {
-  assert.deepEqual(said(0, true), ["SET GLOBAL binlog_group_commit_sync_delay = 50021"]);
+  assert.deepEqual(said(0, true), ["SET GLOBAL binlog_group_commit_sync_delay = 50020"]);
   assert.deepEqual(said(brakeMicros, false), ["SET GLOBAL binlog_group_commit_sync_delay = 0"]);
   assert.deepEqual([...said(brakeMicros, true), ...said(0, false)], []);
 });

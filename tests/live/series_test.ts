@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import { brake } from "../../mysql/plans/plan_brake.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
@@ -12,6 +13,7 @@ import { type Series, testWithSeries } from "./series.ts";
 import { thorough } from "./thorough.ts";
 
 const long = { deadlineMs: 240_000 };
+const commitMs = 10_000;
 /** Servers and agents alone keep two cores busy. */
 const everyMs = 50;
 
@@ -49,6 +51,7 @@ for (const series of chosen) {
     async (test, [mysqld = ""]) => {
       await using ward = await RebuildLab.open({ mysqld, serverLines: habits[series], everyMs });
       await test.step("survives its leader", () => survive(ward, series));
+      await test.step("commits with the brake of a hand-over on", () => commitBraked(ward));
       await test.step("hands over", () => handOver(ward));
       if (series === "5.7") {
         await test.step("says why it copies no server", () => refuseCopies(ward));
@@ -76,6 +79,18 @@ async function comeBack(former: LabNode): Promise<void> {
     return status?.role === "INVALID" || status?.mysql.receiverRunning ? status.role : null;
   });
   if (role === "INVALID") await former.replaceCopy();
+}
+
+/** The agent takes a brake off that no hand-over needs, so the commit follows at once. */
+async function commitBraked(ward: RebuildLab): Promise<void> {
+  const { leader } = await ward.cast();
+  await using root = await leader.root(commitMs);
+  const braking = brake({ commitDelayMicros: 0 }, true).map(({ sql }) => sql);
+  for (const sql of [...braking, "CREATE DATABASE braked"]) {
+    await root.query(sql, { deadlineMs: commitMs });
+  }
+  const databases = await root.query("SHOW DATABASES LIKE 'braked'", { deadlineMs: commitMs });
+  assert.equal(databases.length, 1);
 }
 
 /** A busy machine may be told to try again, as its next leader is slow to apply. */
