@@ -24,6 +24,8 @@ const spans = {
   // Statements, by their first words.
   "SHOW REPLICA STATUS": { from: "8.0.22", source: notes("8.0.22") },
   "SHOW SLAVE STATUS": gone,
+  "SHOW REPLICAS": { from: "8.0.22", source: notes("8.0.22") },
+  "SHOW SLAVE HOSTS": gone,
   "START REPLICA": { from: "8.0.22", source: notes("8.0.22") },
   "START SLAVE": gone,
   "STOP REPLICA": { from: "8.0.22", source: notes("8.0.22") },

@@ -1,14 +1,17 @@
-/** Lets other members ask how this host is. */
+/** Lets other members ask how this host is, and how its server replicates. */
+import { replicationMethod } from "../adoption/wire_replication.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { seeHost } from "./host_sight.ts";
+import { readNodeReplication } from "./replication.ts";
 
 /** Whoever asks while the host is being looked over gets the same answer: each look is a login. */
 export function checkupMethods(config: Config): RpcMethods {
   let looking: Promise<Checkup> | null = null;
   const look = () => seeHost(config).then((sight) => checkupOf(sight, Date.now()));
   return {
+    [replicationMethod]: () => readNodeReplication(config),
     "node.checkup": async () => {
       looking ??= look().finally(() => looking = null);
       return await looking;

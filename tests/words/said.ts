@@ -18,6 +18,7 @@ import { follow } from "../../mysql/plans/plan_follow.ts";
 import { rowWaitsQuery } from "../../mysql/plans/plan_held_up.ts";
 import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
 import { givePassword } from "../../mysql/replication_account.ts";
+import { replicationQueries } from "../../mysql/replication_state.ts";
 import { sandboxOptionFile } from "../../mysql/sandbox_options.ts";
 import { closedStartOptions } from "../../mysql/server/start_options.ts";
 import { originsQuery } from "../../mysql/survey.ts";
@@ -61,6 +62,7 @@ export async function saidTo(
     "mysql/plans/plan_held_up.ts": [rowWaitsQuery(version)],
     "mysql/plans/plan_prepare.ts": statementsOf(preparePlan(facts)).map(({ sql }) => sql),
     "mysql/replication_account.ts": givePassword(account, "p", version).map(({ sql }) => sql),
+    "mysql/replication_state.ts": replicationQueries(version),
     "mysql/survey.ts": [originsQuery(version)].filter((sql) => sql !== null),
   };
 }
