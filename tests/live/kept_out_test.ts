@@ -101,10 +101,12 @@ async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
 async function endReaders(node: DatabaseNode): Promise<void> {
   await using root = await node.client();
   const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog%'";
-  const readers = async () => (await root.query(sql, quick)).map(({ id }) => Number(id));
-  const ended = await readers();
+  const ended = (await root.query(sql, quick)).map(({ id }) => Number(id));
+  assert.ok(ended.length > 0, "a replica is connected");
   for (const id of ended) await root.query(`KILL ${id}`, quick);
-  const gone = async () => (await readers()).some((id) => ended.includes(id)) ? null : true;
+  // By ID: the command of a killed session reads "Killed" while it still counts as a replica.
+  const left = `SELECT ID FROM information_schema.PROCESSLIST WHERE ID IN (${ended})`;
+  const gone = async () => (await root.query(left, quick)).length === 0 || null;
   assert.ok(await poll(patienceMs, gone), `sessions ${ended} do not end`);
 }
 
