@@ -120,17 +120,26 @@ Deno.test("parsePrivileges() takes the closed list in any case, with one comma t
 Deno.test("no name or password ends its quotes, whatever it is made of", () => {
   const nasty = fc.string({ unit: fc.constantFrom(..."ab'\"\\`%_@;-# é"), minLength: 1 });
   const host = fc.string({ unit: fc.constantFrom(..."a1.%_'\"\\`"), minLength: 1 });
-  fc.assert(fc.property(nasty, host, nasty, (user, where, password) => {
-    const wish = creation({ user, host: where, password, ...some(user, "*") });
-    const plan = planAccount(wish, free);
-    if (plan.kind === "refuse") return;
-    const literal = "'(?:[^'\\\\]|''|\\\\\\\\)*'";
-    const create = new RegExp(`^CREATE USER ${literal}@${literal} IDENTIFIED BY ${literal}$`, "u");
-    assert.match(plan.first.sql, create);
-    const name = "`(?:[^`]|``)+`";
-    assert.match(
-      plan.rest[0]?.sql ?? "",
-      new RegExp(`^GRANT SELECT ON ${name}\\.\\* TO ${literal}@${literal}$`, "u"),
-    );
-  }));
+  let accepted = 0;
+  fc.assert(
+    fc.property(nasty, host, nasty, (user, where, password) => {
+      const wish = creation({ user, host: where, password, ...some(user, "*") });
+      const plan = planAccount(wish, free);
+      if (plan.kind === "refuse") return;
+      accepted++;
+      const literal = "'(?:[^'\\\\]|''|\\\\\\\\)*'";
+      const create = new RegExp(
+        `^CREATE USER ${literal}@${literal} IDENTIFIED BY ${literal}$`,
+        "u",
+      );
+      assert.match(plan.first.sql, create);
+      const name = "`(?:[^`]|``)+`";
+      assert.match(
+        plan.rest[0]?.sql ?? "",
+        new RegExp(`^GRANT SELECT ON ${name}\\.\\* TO ${literal}@${literal}$`, "u"),
+      );
+    }),
+    { numRuns: 1_000 },
+  );
+  assert.ok(accepted >= 500, `only ${accepted} of 1000 inputs were accepted`);
 });

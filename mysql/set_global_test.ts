@@ -87,15 +87,21 @@ Deno.test("planSetGlobal() keeps a leader durable, and lets a follower be fast",
 
 Deno.test("planSetGlobal() never writes more than settings, whatever is typed", () => {
   const nasty = fc.string({ unit: fc.constantFrom(..."ab=,'\"\\`; 1@()GLOBAL") });
-  fc.assert(fc.property(nasty, (text) => {
-    try {
-      const plan = planSetGlobal(`SET GLOBAL a=${text}`, follower);
-      if (plan.kind === "refuse") return;
-      const value = "(?:DEFAULT|[+-]?[\\d.]+|'(?:[^']|'')*')";
-      const one = `GLOBAL (?:\`\\w+\`\\.)?\`\\w+\` = ${value}`;
-      assert.match(plan.statement.sql, new RegExp(`^SET ${one}(?:, ${one})*$`));
-    } catch (error) {
-      assert.ok(error instanceof SyntaxError, String(error));
-    }
-  }));
+  let accepted = 0;
+  fc.assert(
+    fc.property(nasty, (text) => {
+      try {
+        const plan = planSetGlobal(`SET GLOBAL a=${text}`, follower);
+        if (plan.kind === "refuse") return;
+        accepted++;
+        const value = "(?:DEFAULT|[+-]?[\\d.]+|'(?:[^']|'')*')";
+        const one = `GLOBAL (?:\`\\w+\`\\.)?\`\\w+\` = ${value}`;
+        assert.match(plan.statement.sql, new RegExp(`^SET ${one}(?:, ${one})*$`));
+      } catch (error) {
+        assert.ok(error instanceof SyntaxError, String(error));
+      }
+    }),
+    { numRuns: 1_000 },
+  );
+  assert.ok(accepted >= 30, `only ${accepted} of 1000 inputs were accepted`);
 });

@@ -77,10 +77,13 @@ Deno.test("a start command ends with the leadership that it belongs to", async (
   await assert.rejects(started, /was no longer wanted/);
 });
 
-Deno.test("without commands nothing happens", async () => {
-  const hooks = createHooks(() => ({ ...unchecked, start: null, stop: null, limitMs }));
-  await hooks.leaderStart({}, scope());
-  await hooks.leaderStop({});
+Deno.test("a hook without a command succeeds, and does not run the other hook's command", async () => {
+  const noStart = createHooks(() => ({ ...unchecked, ...none, stop: "exit 3" }));
+  await assert.doesNotReject(noStart.leaderStart({}, scope()));
+  await assert.rejects(noStart.leaderStop({}), /exit code 3/);
+  const noStop = createHooks(() => ({ ...unchecked, ...none, start: "exit 4" }));
+  await assert.doesNotReject(noStop.leaderStop({}));
+  await assert.rejects(noStop.leaderStart({}, scope()), /exit code 4/);
 });
 
 Deno.test("a check says no by its exit code, with its last line and without the command", async () => {

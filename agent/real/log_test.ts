@@ -37,15 +37,19 @@ Deno.test("createLogger() drops lines rather than wait for a reader, and says ho
 });
 
 Deno.test("createLogger() goes on when its sink fails", async () => {
+  const sink = memorySink();
+  let full = true;
   const broken: LogSink = {
-    write: () => Promise.reject(new Error("no space")),
+    write: (bytes) => full ? Promise.reject(new Error("no space")) : sink.write(bytes),
     close: () => {},
   };
   const logger = createLogger({ level: "INFO", format: "text", open: () => broken });
   logger.write("info", "Lost");
   await logger.flush(1000);
-  logger.write("info", "Also lost");
+  full = false;
+  logger.write("info", "Written");
   await logger.flush(1000);
+  assert.match(sink.text(), /^\S+ \[INFO\] Written\n$/);
 });
 
 Deno.test("flush() gives up on a reader that never reads", async () => {
