@@ -7,6 +7,8 @@ SHELL := /bin/bash
 # A backtrace line in Deno's errors would differ from machine to machine.
 unexport RUST_BACKTRACE
 export NO_COLOR := 1
+# An ordinary user has no sbin on the PATH, and gets missing programs from packaging/fetch_tools.sh.
+export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/.cache/tools/bin
 
 DENO := node_modules/.bin/deno
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
@@ -29,9 +31,9 @@ CALM ?= 0.5
 # Anything: rows of a megabyte and long transactions too.
 MIXED ?=
 
-.PHONY: help build deb rpm try-deb demo test ok sim check tidy clean proof soak bench-settings \
-	bench-faults bench-beside bench-rate bench-rest bench-rest-address bench-rebuild \
-	bench-rebuild-ssh bench-start
+.PHONY: help build deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
+	packages servers bench-settings bench-faults bench-beside bench-rate bench-rest \
+	bench-rest-address bench-rebuild bench-rebuild-ssh bench-start
 
 help: ## Show the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 16
@@ -53,12 +55,18 @@ demo: dist/xenon ## Three real servers on this machine, two killed leaders, noth
 	mysqld=$$(packaging/fetch_mysql.sh)
 	dist/xenon demo --mysqld "$$mysqld" --writers $(WRITERS)
 
-test: check dist/xenon $(PACKAGES) ## Format, lint, types, tidy, every test, a short simulation.
+test: $(DENO) ## The gate: static checks, unit tests, simulation, each main capability on real servers.
+	@packaging/fetch_tools.sh
+	$(MAKE) --no-print-directory --jobs=3 --output-sync check servers \
+		$(if $(filter 1,$(THOROUGH))$(PARTS),packages,build)
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	export XENON_PROGRAM=$$PWD/dist/xenon
-	$(DENO) run -A tests/run.ts tidy pure rest live simulation
+	$(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),--lanes=$(LANES)) $(PARTS)
 
-ok: check ## The gate before a commit: format, lint, types, tidy, tests without servers, simulation.
+test-all: ## Every test, fault and MySQL series; PARTS='faults series' chooses, RESUME=1 continues.
+	@$(MAKE) --no-print-directory test THOROUGH=1
+
+ok: check ## Before a commit: static checks, tests without servers, simulation.
 	$(DENO) run -A tests/run.ts tidy pure rest simulation
 
 sim: $(DENO) ## Simulate clusters on all cores; SEEDS=100000 FROM=1 limits it, SEED=7 tells one.
@@ -117,6 +125,15 @@ check: $(DENO)
 
 tidy: $(DENO)
 	$(DENO) run -A tests/run.ts tidy
+
+# One after the other, as each of them writes dist/SHA256SUMS.
+packages: dist/xenon
+	$(MAKE) --no-print-directory --jobs=1 $(PACKAGES)
+
+# The tests of a series that cannot be had are skipped, and say why.
+servers:
+	@packaging/fetch_mysql.sh
+	for series in 8.0 $(if $(filter 1,$(THOROUGH)),8.4 5.7); do packaging/fetch_series.sh $$series || true; done
 
 dist/xenon: $(SOURCES) | $(DENO)
 	packaging/build.sh

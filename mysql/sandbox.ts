@@ -108,7 +108,7 @@ export async function startSandbox(
     if (dead || performance.now() >= endsAt) {
       if (dead) await sandbox.server.waitGone(process, goneMs);
       const why = dead ? "it ended" : `it does not answer within ${limits.deadlineMs} ms`;
-      throw new Error(
+      throw new (dead ? Error : Deno.errors.TimedOut)(
         `Cannot start the server in "${sandbox.folder}" as ${why}; ${sandbox.server.whyItDied()}`,
       );
     }

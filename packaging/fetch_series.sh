@@ -28,7 +28,8 @@ main() {
   fi
   if is_series "$program"; then print_and_exit "$program"; fi
   command -v micromamba >/dev/null 2>&1 ||
-    fail "Cannot bring MySQL $series without micromamba: install it, or name a mysqld with $variable"
+    fail "Cannot bring MySQL $series without micromamba, as Debian has no such package. Install micromamba" \
+      "and repeat, or run: $variable=/path/to/mysqld make test"
   mkdir -p "$repository/.cache"
   # Another run may be unpacking it. The kernel drops the lock when the holder dies.
   exec 9>"$folder.lock"

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { completionScripts, type Shell } from "../cmd/completion/scripts.ts";
 import { type Agents, main, withAgents } from "./fake_agents.ts";
 import { pause } from "../mysql/time_left.ts";
-import { isThere } from "./programs.ts";
+import { skippable, whyMissing } from "./programs.ts";
 
 /** A start from source on a busy machine for each TAB. */
 const tabMsMax = 60_000;
@@ -54,8 +54,10 @@ for (const shell of ["bash", "zsh"] as const) {
 
 // Fish tells by itself what a TAB would offer.
 Deno.test({
-  name: titled("fish", "fish completes words, forms, files and live nodes, and runs nothing"),
-  ignore: !isThere("fish"),
+  ...skippable(
+    "fish completes words, forms, files and live nodes, and runs nothing",
+    whyMissing("fish"),
+  ),
   fn: () =>
     withAgents(async (agents) => {
       const folder = await prepare("fish", agents);
@@ -95,8 +97,7 @@ function testIn(
   test: (terminal: Terminal, agents: Agents) => Promise<void>,
 ): void {
   Deno.test({
-    name: titled(shell, name),
-    ignore: !isThere(shell) || !isThere("script"),
+    ...skippable(name, whyMissing(shell) ?? whyMissing("script", "bsdutils")),
     fn: () =>
       withAgents(async (agents) => {
         const folder = await prepare(shell, agents);
@@ -185,8 +186,4 @@ function namesIn(folder: string, start: string): readonly string[] {
   return [...Deno.readDirSync(folder)].map(({ name }) => name).filter((name) =>
     name.startsWith(start)
   );
-}
-
-function titled(shell: string, name: string): string {
-  return isThere(shell) ? name : `${name} (ignored: ${shell} is not installed)`;
 }

@@ -2,7 +2,7 @@
 /** Commands that show the same again and again, on a real terminal and without one. */
 import assert from "node:assert/strict";
 import { type Agents, main, withAgents } from "./fake_agents.ts";
-import { isThere } from "./programs.ts";
+import { skippable, whyMissing } from "./programs.ts";
 
 /** A start from source on a busy machine. */
 const shownMsMax = 60_000;
@@ -10,10 +10,10 @@ const program = `${Deno.execPath()} run -A --quiet ${main}`;
 
 for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
   Deno.test({
-    name: isThere("script")
-      ? `top draws over its page, and ${key} leaves the terminal as it was`
-      : "top on a terminal (ignored: script is not installed)",
-    ignore: !isThere("script"),
+    ...skippable(
+      `top draws over its page, and ${key} leaves the terminal as it was`,
+      whyMissing("script", "bsdutils"),
+    ),
     fn: () =>
       withAgents(async (agents) => {
         const shown = await typeInto("top", { agents, typed, term: "xterm" });
@@ -28,10 +28,10 @@ for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
 }
 
 Deno.test({
-  name: isThere("script")
-    ? "a terminal that cannot draw gets one page below the other"
-    : "--watch on a dumb terminal (ignored: script is not installed)",
-  ignore: !isThere("script"),
+  ...skippable(
+    "a terminal that cannot draw gets one page below the other",
+    whyMissing("script", "bsdutils"),
+  ),
   fn: () =>
     withAgents(async (agents) => {
       const words = "cluster status -o brief --watch 0.2";

@@ -1,7 +1,7 @@
 /** Metrics, their page of the manual, and the alerts that come with the program belong together. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../mysql/process.ts";
-import { isThere } from "./programs.ts";
+import { skippable, whyMissing } from "./programs.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -26,10 +26,10 @@ Deno.test("the manual has every metric, and the alerts ask for no others", () =>
 });
 
 Deno.test({
-  name: isThere("promtool")
-    ? "promtool takes the alerts, and each rings when it should"
-    : "promtool takes the alerts (ignored: prometheus is not installed)",
-  ignore: !isThere("promtool"),
+  ...skippable(
+    "promtool takes the alerts, and each rings when it should",
+    whyMissing("promtool", "prometheus"),
+  ),
   async fn() {
     for (
       const words of [["check", "rules", "xenon.rules.yml"], [

@@ -1,52 +1,132 @@
+/** The runner as `make test` starts it, on test files that fail in chosen ways. */
 import assert from "node:assert/strict";
-import { judge, secondChances } from "./run.ts";
+import { readResult } from "./run/result.ts";
+import { gate, rootless, select } from "./run/suite.ts";
+import { listFiles } from "./tidy_lists.ts";
 
-const cases: readonly (readonly [string, string, boolean, readonly number[], RegExp | null])[] = [
-  ["all passed", "ok | 3 passed (2 steps) | 0 failed (1s)\n", true, [3, 0, 0], null],
-  ["one was ignored", "ok | 3 passed | 0 failed | 1 ignored (1s)\n", true, [3, 0, 1], null],
-  ["all were ignored", "ok | 0 passed | 0 failed | 2 ignored (1s)\n", true, [0, 0, 2], null],
-  ["one failed", "FAILED | 2 passed | 1 failed (1s)\n", false, [2, 1, 0], null],
-  ["it was killed", "running 3 tests\n", false, [0, 1, 0], /ended badly/],
-  ["it failed after its tests", "ok | 3 passed | 0 failed\n", false, [3, 1, 0], /ended badly/],
-  ["it says nothing", "", true, [0, 1, 0], /no test of it passed/],
-  ["there was nothing to run", "ok | 0 passed | 0 failed (1s)\n", true, [0, 1, 0], /no test/],
-];
+const root = new URL("../", import.meta.url).pathname;
 
-for (const [what, output, success, [passed, failed, ignored], complains] of cases) {
-  Deno.test(`a stage is counted: ${what}`, () => {
-    const { counts, complaint } = judge(output, success);
-    assert.deepEqual(counts, { passed, failed, ignored });
-    if (complains === null) assert.equal(complaint, null);
-    else assert.match(complaint ?? "", complains);
-  });
+/** A live test file whose code knows the number of its attempt. */
+class Sample implements Disposable {
+  readonly #directory = Deno.makeTempDirSync();
+  readonly #path = `${this.#directory}/tests/live/sample_test.ts`;
+  readonly #counter = `${this.#directory}/attempts`;
+
+  constructor(code: string) {
+    Deno.mkdirSync(`${this.#directory}/tests/live`, { recursive: true });
+    Deno.writeTextFileSync(
+      this.#path,
+      `import { assertSafe } from "${root}tests/live/safety.ts";
+      import { setupError } from "${root}tests/live/setup_timeout.ts";
+      import { whyOnlyInAll } from "${root}tests/live/thorough.ts";
+      Deno.writeTextFileSync("${this.#counter}", "x", { append: true });
+      const first = Deno.readTextFileSync("${this.#counter}").length === 1;
+      const timeOut = () => { throw setupError(new Deno.errors.TimedOut("no answer")); };
+      const loseWrite = () => assertSafe(!first, "1 acknowledged write is lost");
+      ${code}`,
+    );
+  }
+
+  async run(flags: readonly string[] = [], env: Readonly<Record<string, string>> = {}) {
+    const { code, stdout } = await new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", "tests/run.ts", `--results=${this.#directory}`, ...flags, this.#path],
+      cwd: root,
+      env: { CI: "", THOROUGH: "", ...env },
+    }).output();
+    const text = new TextDecoder().decode(stdout).trimEnd();
+    const attempts = Deno.readTextFileSync(this.#counter).length;
+    return { text, end: [code, attempts, text.split("\n").at(-1)] };
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#directory, { recursive: true });
+  }
 }
 
-Deno.test("why a stage failed is kept for the end of the run", () => {
-  const output = "one ... ok\n\n ERRORS \n\ntwo\nerror: lost\n\nFAILED | 1 passed | 1 failed\n";
-  assert.match(judge(output, false).errors, /^two\nerror: lost\n/);
+Deno.test("a write that is lost only in the first attempt fails the run, also when resumed", async () => {
+  using sample = new Sample('Deno.test("a", loseWrite);');
+  for (const flags of [[], ["--resume"]]) {
+    const { text, end } = await sample.run(flags);
+    assert.deepEqual(end, [1, 1, "0 passed, 1 failed, 0 skipped"]);
+    assert.match(text, /^SAFETY FAILURE: .*sample_test[^]*1 acknowledged write is lost/m);
+  }
 });
 
-const ended = "ended badly";
+const notRetried = {
+  "a lost write beside a set-up timeout": `Deno.test("a", async (test) => {
+    await test.step("b", loseWrite);
+    if (first) timeOut();
+  });`,
+  "a lost write that a set-up timeout suppresses": `Deno.test("a", () => {
+    using _cluster = { [Symbol.dispose]: timeOut };
+    loseWrite();
+  });`,
+  "another error beside a set-up timeout": `Deno.test("a", async (test) => {
+    await test.step("b", timeOut);
+    await test.step("c", () => { throw new Error("wrong"); });
+  });`,
+  "a timeout after the set-up": 'Deno.test("a", () => { throw new Deno.errors.TimedOut("x"); });',
+  "a set-up error that is no timeout": 'Deno.test("a", () => { throw setupError(new Error()); });',
+};
 
-const chances: readonly (readonly [
-  string,
-  readonly (readonly [string, number, string?])[],
-  string[],
-])[] = [
-  ["the files that failed", [["a", 2], ["b", 1], ["c", 0]], ["a", "b"]],
-  ["none where too many failed", [..."abcdefghi"].map((name) => [name, 1] as const), []],
-  ["none where acknowledged writes are at stake", [["a", 1], ["proof", 1]], []],
-  ["none where one ended without a word", [["a", 1], ["b", 1, ended]], []],
-  ["none where all passed", [["a", 0], ["proof", 0]], []],
-];
-
-for (const [what, files, names] of chances) {
-  Deno.test(`files with real servers run once more: ${what}`, () => {
-    const ends = files.map(([name, failed, complaint = null]) => ({
-      path: `tests/live/${name}_test.ts`,
-      counts: { passed: 1, failed, ignored: 0 },
-      complaint,
-    }));
-    assert.deepEqual(secondChances(ends), names.map((name) => `tests/live/${name}_test.ts`));
+for (const [what, code] of Object.entries(notRetried)) {
+  Deno.test(`the runner does not retry ${what}`, async () => {
+    using sample = new Sample(code);
+    assert.deepEqual((await sample.run()).end, [1, 1, "0 passed, 1 failed, 0 skipped"]);
   });
 }
+
+Deno.test("a set-up timeout is retried and named, and a resumed run keeps the result", async () => {
+  using sample = new Sample('Deno.test("a", () => { if (first) timeOut(); });');
+  for (const flags of [[], ["--resume"]]) {
+    const { text, end } = await sample.run(flags);
+    assert.deepEqual(end, [0, 2, "1 passed, 0 failed, 0 skipped"]);
+    assert.match(text, /^RETRIED once: .*sample_test\.ts\n {2}SetupTimeout: no answer$/m);
+  }
+  const { end } = await sample.run(["--resume"], { THOROUGH: "1" });
+  assert.equal(end[1], 3, "the result of another mode does not count");
+});
+
+Deno.test("a second set-up timeout fails the run", async () => {
+  using sample = new Sample('Deno.test("a", timeOut);');
+  assert.deepEqual((await sample.run()).end, [1, 2, "0 passed, 1 failed, 0 skipped"]);
+});
+
+Deno.test("each skip is listed with its command, and an unexpected one fails in CI", async () => {
+  using sample = new Sample(`Deno.test("a", async (test) => {
+    for (const why of [whyOnlyInAll, "no <zsh>; run: apt-get install zsh"]) {
+      await test.step({ name: "b (left out: " + why + ")", ignore: why !== "", fn() {} });
+    }
+  });`);
+  const { text, end } = await sample.run();
+  assert.deepEqual(end, [0, 1, "1 passed, 0 failed, 2 skipped"]);
+  assert.match(text, /^SKIPPED: no <zsh>; run: apt-get install zsh\n.*sample_test\.ts: a > b$/m);
+  assert.match(text, /^SKIPPED: .*run: make test-all$/m);
+  const inCi = await sample.run(["--resume"], { CI: "true" });
+  assert.deepEqual(inCi.end, [1, 2, "1 passed, 1 failed, 2 skipped"]);
+});
+
+Deno.test("a process that reports no failure and no test counts as failed", () => {
+  const ends = [
+    ["running 3 tests\n", false],
+    ["ok | 3 passed | 0 failed\n", false],
+    ["ok | 0 passed | 0 failed (1s)\n", true],
+    ["", true],
+  ] as const;
+  for (const [output, success] of ends) {
+    const { failed, failure } = readResult(output, "", success);
+    assert.deepEqual([failed, failure], [1, "other"], output);
+  }
+});
+
+Deno.test("the full suite runs every file once, also a new one that no list names", () => {
+  const added = "tests/live/new_test.ts";
+  const files = [...listFiles(root).filter((path) => path.endsWith("_test.ts")), added].sort();
+  const pathsOf = (all: boolean) => select(files, { names: [], all }).jobs.flatMap((j) => j.paths);
+  assert.deepEqual(pathsOf(true).sort(), files);
+  const { omitted } = select(files, { names: [], all: false });
+  assert.ok(omitted.includes(added));
+  assert.deepEqual([...pathsOf(false), ...omitted].sort(), files);
+  assert.deepEqual([...gate, ...rootless].filter((path) => !files.includes(path)), []);
+  assert.throws(() => select(files, { names: ["fault"], all: true }), /one of tidy, faults/);
+});

@@ -175,7 +175,7 @@ export class Lab implements AsyncDisposable {
     say(`Forming the cluster: xenon cluster add ${names}`);
     await this.#form(first, names);
     const leader = await this.waitForLeader(leaderMs);
-    if (leader === null) throw new Error(await this.#noLeader());
+    if (leader === null) throw new Deno.errors.TimedOut(await this.#noLeader());
     // Its status says so once the look behind the opening is answered.
     await poll(leaderMs, async () => (await leader.status())?.mysql.option === "READWRITE" || null);
     say(`${leader.id} leads and its server ${leader.mysql} is open for writes`);
@@ -204,7 +204,8 @@ export class Lab implements AsyncDisposable {
     if (up === "up") return;
     const why = up === undefined ? `does not answer within ${agentStartMs} ms` : "ended at once";
     const said = tail(node.logPath) + tail(`${this.folder}/${node.name.replace(" ", "")}.out`);
-    throw new Error(`Cannot start the agent ${node.id} as it ${why}: ${said}`);
+    const Failure = up === undefined ? Deno.errors.TimedOut : Error;
+    throw new Failure(`Cannot start the agent ${node.id} as it ${why}: ${said}`);
   }
 
   /** The agents look at their servers after they answer, so the first refusals mean nothing. */

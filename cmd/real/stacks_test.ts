@@ -34,7 +34,9 @@ Deno.test("takeStacks() shows why a program could not", async () => {
 const gdb = await new Deno.Command("sh", { args: ["-c", "command -v gdb"] }).output();
 
 Deno.test({
-  name: `gdb shows the stacks of a process${gdb.success ? "" : " (gdb is not installed)"}`,
+  name: `gdb shows the stacks of a process${
+    gdb.success ? "" : " (left out: no gdb; run: apt-get install gdb)"
+  }`,
   ignore: !gdb.success,
   async fn() {
     const child = new Deno.Command("sleep", { args: ["60"] }).spawn();

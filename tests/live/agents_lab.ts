@@ -1,23 +1,28 @@
 /** A whole cluster of real servers and agents on this machine, for the tests of what they do together. */
-import assert from "node:assert/strict";
 import { Lab, type LabOptions } from "../../cmd/lab/lab.ts";
+import type { Ledger } from "../../cmd/lab/ledger.ts";
+import { judge } from "../../cmd/lab/verdict.ts";
 import { cacheFolder, findMysqld, program } from "./lab.ts";
+import { assertSafe, assertSameData } from "./safety.ts";
+import { setupError, SetupTimeout } from "./setup_timeout.ts";
 
 /** Opens it and waits until it is whole; on the way to that nothing stays behind. */
 export async function openAgents(
   patienceMs: number,
-  options: Partial<Pick<LabOptions, "mysqld" | "timing" | "voters" | "edit" | "serverLines">> = {},
+  options: Partial<
+    Pick<LabOptions, "mysqld" | "program" | "timing" | "voters" | "edit" | "serverLines">
+  > = {},
 ): Promise<Lab> {
   const { mysqld = await findMysqld(), ...rest } = options;
   const say = () => {};
   const lab = new Lab({ mysqld, cacheFolder, program, timing: "default", say, ...rest });
   try {
     await lab.open();
-    assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
-    return lab;
+    if (await lab.waitWhole(patienceMs)) return lab;
+    throw new SetupTimeout(`The new cluster is not healthy in time:\n${await sentencesOf(lab)}`);
   } catch (error) {
     await lab.close();
-    throw error;
+    throw setupError(error);
   }
 }
 
@@ -28,4 +33,18 @@ export async function sentencesOf(lab: Lab): Promise<string> {
     const status = statuses[index];
     return `${id}: ${status?.role} ${status?.sentence ?? "no answer"}`;
   }).join("\n");
+}
+
+/**
+ * Throws a SafetyError unless the primary and its replicas have every acknowledged write, no refused
+ * one, and the same table checksums. Call it while nothing writes.
+ */
+export async function assertNothingLost(lab: Lab, ledger: Ledger): Promise<void> {
+  const { lost, examples, ghosts, behind, checked } = await judge(lab, ledger);
+  const states = await sentencesOf(lab);
+  assertSafe(lost === 0, `${lost} acknowledged writes are lost, such as ${examples}\n${states}`);
+  assertSafe(ghosts === 0, `${ghosts} refused writes are present\n${states}`);
+  assertSafe(behind.length === 0, `${behind} did not catch up\n${states}`);
+  const nodes = checked.flatMap((address) => lab.nodes.filter(({ mysql }) => mysql === address));
+  if (nodes.length > 1) await assertSameData(nodes);
 }

@@ -5,11 +5,10 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { firstWrite } from "../../cmd/lab/failover.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { Locator } from "../../cmd/lab/locator.ts";
-import { judge } from "../../cmd/lab/verdict.ts";
 import { Workload } from "../../cmd/lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { pause } from "../../mysql/time_left.ts";
 
 /** A busy machine is slow; how fast a failover is, is the bench's business. */
@@ -234,12 +233,7 @@ async function act(stage: Stage, fault: (act: Act) => Promise<void>): Promise<vo
     await workload.stop();
   }
   await returns(lab, former);
-  const verdict = await judge(lab, ledger);
-  assert.deepEqual({ lost: verdict.lost, ghosts: verdict.ghosts, behind: verdict.behind }, {
-    lost: 0,
-    ghosts: 0,
-    behind: [],
-  });
+  await assertNothingLost(lab, ledger);
 }
 
 async function writesAt(node: LabNode, ledger: Ledger, afterAt: number): Promise<void> {

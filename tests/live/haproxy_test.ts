@@ -4,24 +4,22 @@ import { poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { FixedLocator } from "../../cmd/lab/locator.ts";
-import { judge } from "../../cmd/lab/verdict.ts";
 import { Workload } from "../../cmd/lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { findFreePorts } from "../../mysql/sandbox.ts";
-import { isThere } from "../programs.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { skippable, whyMissing } from "../programs.ts";
+import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { TemporaryFolder } from "./lab.ts";
 
 const manual = new URL("../../docs/clients.md", import.meta.url).pathname;
 const patienceMs = 60_000;
 const statementMs = 5_000;
-const there = isThere("haproxy");
 
 Deno.test({
-  name: there
-    ? "HAProxy with the lines of the manual leads writers to the next leader, and readers elsewhere"
-    : "HAProxy leads writers to the next leader (ignored: haproxy is not installed)",
-  ignore: !there,
+  ...skippable(
+    "HAProxy with the lines of the manual leads writers to the next leader, and readers elsewhere",
+    whyMissing("haproxy"),
+  ),
   async fn() {
     await using lab = await openAgents(patienceMs);
     await lab.warm();
@@ -58,8 +56,7 @@ Deno.test({
     assert.equal(handed.stderrTail, "");
     await written(ledger);
     await workload.stop();
-    const { lost, behind } = await judge(lab, ledger);
-    assert.deepEqual({ lost, behind }, { lost: 0, behind: [] });
+    await assertNothingLost(lab, ledger);
   },
 });
 

@@ -7,6 +7,7 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { Prometheus, prometheusIsThere } from "./prometheus.ts";
+import { skippable, whyMissing } from "../programs.ts";
 
 const leadMs = 60_000;
 const toldMs = 30_000;
@@ -42,8 +43,7 @@ Deno.test("each change of leadership is remembered by every member, with its cau
 
   const title = "Prometheus saw it, and its alert rings";
   await t.step({
-    name: monitor === null ? `${title} (left out: prometheus is not installed)` : title,
-    ignore: monitor === null,
+    ...skippable(title, whyMissing("prometheus")),
     fn: async () => monitor === null ? undefined : await watched(monitor, { first, second }),
   });
 

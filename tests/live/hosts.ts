@@ -19,11 +19,16 @@ import {
   signalOne,
   sweepDeadRuns,
 } from "./hosts_sweep.ts";
+import { skippable, whyNoNamespaces } from "../programs.ts";
+import { whyOnlyInAll } from "./thorough.ts";
 
 /** Every host's interface has this name inside its namespace. */
 export const hostInterface = "eth0";
 const bridge = "br0";
 const hostsMax = 9;
+const subnets = 250;
+/** Below the ports of `findFreePorts`. */
+const subnetPortBase = 19_000;
 
 /** Programs of a network, and the Debian packages that bring them. */
 const programs: Readonly<Record<string, string>> = {
@@ -39,16 +44,15 @@ const programs: Readonly<Record<string, string>> = {
 
 /** Why there can be no hosts on this machine, with what would help; null when there can. */
 export async function whyNoHosts(): Promise<string | null> {
-  if (Deno.build.os !== "linux" || Deno.uid() !== 0) return "namespaces need root on Linux";
+  const refusal = whyNoNamespaces();
+  if (refusal !== null) return refusal;
   const missing: string[] = [];
   for (const [program, debianPackage] of Object.entries(programs)) {
     const { ended } = await run([program, "-V"], { deadlineMs: 2_000 });
     if (ended.how === "notStarted") missing.push(debianPackage);
   }
-  if (missing.length > 0) return `run: apt-get install ${missing.join(" ")}`;
-  const { ended } = await run(["unshare", "-n", "true"], { deadlineMs: 2_000 });
-  const allowed = ended.how === "exit" && ended.code === 0;
-  return allowed ? null : "this machine does not let root make network namespaces";
+  if (missing.length === 0) return null;
+  return `programs are missing; run: apt-get install ${missing.join(" ")}`;
 }
 
 /**
@@ -61,9 +65,9 @@ export async function testWithHosts(
   more: string | null = null,
 ): Promise<void> {
   hindrance ??= whyNoHosts();
-  const reason = await hindrance ?? more;
-  const shown = reason === null ? name : `${name} (left out: ${reason})`;
-  Deno.test({ name: shown, ignore: reason !== null, fn: test });
+  // A test that `make test-all` alone runs is not missed for want of hosts.
+  const reason = more === whyOnlyInAll ? more : await hindrance ?? more;
+  Deno.test({ ...skippable(name, reason), fn: test });
 }
 
 let hindrance: Promise<string | null> | undefined;
@@ -189,6 +193,7 @@ export class HostNetwork implements AsyncDisposable {
   readonly #run: string;
   readonly #switch: string;
   readonly #subnet: Subnet;
+  readonly #reservation: Deno.Listener;
   readonly #made: string[] = [];
   readonly #disks: string[] = [];
   #leg: string | null = null;
@@ -196,8 +201,8 @@ export class HostNetwork implements AsyncDisposable {
 
   private constructor(count: number) {
     const run = newRunName();
-    // Runs of two processes at the same time should not share the leg's route.
-    const number = Math.floor(Math.random() * 250) + 1;
+    const { number, reservation } = reserveSubnet();
+    this.#reservation = reservation;
     const network = { four: `10.213.${number}`, six: `fd21:3:${number}` };
     this.#run = run;
     this.#switch = `${run}-switch`;
@@ -272,6 +277,7 @@ export class HostNetwork implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    using _reservation = this.#reservation;
     // It would go with its switch, but some time later.
     if (this.#leg !== null) await must(["ip", "link", "del", this.#leg]);
     for (const namespace of this.#made.toReversed()) await removeNamespace(namespace);
@@ -312,6 +318,24 @@ export class HostNetwork implements AsyncDisposable {
     await must([...there, "nft", "-f", "-"], rulesOf(faults));
     this.#faults = faults;
   }
+}
+
+/**
+ * Two networks with the same subnet would share one route of this machine. A subnet is reserved by
+ * listening on a loopback port, which the kernel releases when the process dies.
+ */
+function reserveSubnet(): { readonly number: number; readonly reservation: Deno.Listener } {
+  const start = Math.floor(Math.random() * subnets);
+  for (let tried = 0; tried < subnets; tried++) {
+    const number = (start + tried) % subnets + 1;
+    try {
+      const reservation = Deno.listen({ hostname: "127.0.0.1", port: subnetPortBase + number });
+      return { number, reservation };
+    } catch (error) {
+      if (!(error instanceof Deno.errors.AddrInUse)) throw error;
+    }
+  }
+  throw new Error(`Cannot build the hosts: all ${subnets} subnets are in use`);
 }
 
 function quoted(word: string): string {

@@ -33,7 +33,9 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
       return this.nodes.find((node, index) => open[index] && node !== except) ?? null;
     });
     if (found !== undefined) return found;
-    throw new Error(`Cannot find a leader within ${deadlineMs} ms: ${await this.sentences()}`);
+    throw new Deno.errors.TimedOut(
+      `Cannot find a leader within ${deadlineMs} ms: ${await this.sentences()}`,
+    );
   }
 
   /**
@@ -70,7 +72,7 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
     const healthy = await Promise.all(
       this.nodes.map((node) => poll(upMs, async () => await node.healthy() ? true : null)),
     );
-    if (healthy.includes(undefined)) throw new Error("an agent does not answer");
+    if (healthy.includes(undefined)) throw new Deno.errors.TimedOut("an agent does not answer");
     const [first, ...others] = this.nodes;
     const names = others.map(({ id }) => id).join(",");
     // The agents look at their servers after they answer, so the first refusals mean nothing.

@@ -8,6 +8,7 @@ import { freeBytes } from "../../mysql/server/data_folder.ts";
 import { run, succeeded } from "../../mysql/process.ts";
 import { pause } from "../../mysql/time_left.ts";
 import { disksFolder, imagesOf, memoryFolder, must, removeDisk, unmount } from "./hosts_sweep.ts";
+import { whyNotRoot } from "../programs.ts";
 
 const megabytes = 2_048;
 /** Memory for five disks that are full, their servers, and what the kernel keeps of them. */
@@ -140,10 +141,14 @@ async function imageFor(folder: string): Promise<string> {
 
 /** Why disks of this machine cannot break; null when they can. */
 export async function whyNoBreaking(): Promise<string | null> {
+  // The root of a user namespace cannot mount a block device.
+  if (!/\b4294967295\b/.test(Deno.readTextFileSync("/proc/self/uid_map"))) return whyNotRoot;
   for (const program of ["mkfs.ext4", "e2fsck", "perl", "findmnt"]) {
     const { ended } = await run([program, "-V"], { deadlineMs: commandMs });
-    if (ended.how === "notStarted") return `${program} is not installed (e2fsprogs, perl-base)`;
+    if (ended.how === "notStarted") {
+      return `${program} is not installed; run: apt-get install e2fsprogs perl-base util-linux`;
+    }
   }
   const free = await run(["losetup", "-f"], { deadlineMs: commandMs });
-  return succeeded(free) ? null : "this kernel gives no loop devices";
+  return succeeded(free) ? null : "there are no loop devices; run: modprobe loop";
 }

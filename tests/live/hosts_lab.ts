@@ -7,6 +7,7 @@ import { Cluster, newSecret } from "./hosts_cluster.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { HostNode } from "./hosts_lab_node.ts";
 import { findMysqld, TemporaryFolder } from "./lab.ts";
+import { setupError } from "./setup_timeout.ts";
 
 const countDefault = 3;
 
@@ -70,7 +71,9 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
     } catch (error) {
       const said = lab.nodes.map((node) => node.lastWords()).join("\n");
       await lab[Symbol.asyncDispose]();
-      throw new Error(`Cannot open the hosts: ${String(error)}\n${said}`, { cause: error });
+      throw setupError(
+        new Error(`Cannot open the hosts: ${String(error)}\n${said}`, { cause: error }),
+      );
     }
   }
 

@@ -9,7 +9,7 @@ import { type Host, hostInterface } from "./hosts.ts";
 import { clockVariables } from "./hosts_clock.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { Member, mysqlPort } from "./hosts_member.ts";
-import { cacheFolder } from "./lab.ts";
+import { cacheFolder, isBuilt, program } from "./lab.ts";
 
 export interface HostNodeOptions {
   readonly host: Host;
@@ -30,7 +30,7 @@ export interface HostNodeOptions {
 
 const root = new URL("../../", import.meta.url).pathname;
 const deno = [Deno.execPath(), "run", "--quiet", "-A"];
-const program = [...deno, `${root}main.ts`];
+const mainModule = `${root}main.ts`;
 /** Agents have as little memory as those that users start. */
 const agentFlags = `--v8-flags=${
   Deno.readTextFileSync(`${root}packaging/launch.sh`).match(/(?<=^\w+_flags=).*/gm)?.join(",")
@@ -55,7 +55,7 @@ export class HostNode extends Member {
   /** Variables for the agent. */
   environment: Readonly<Record<string, string>> = {};
   /** What its agent is from its next start on. */
-  agentModule = `${root}main.ts`;
+  agentModule = mainModule;
   readonly #options: HostNodeOptions;
   /** What stays whatever becomes of the host. */
   readonly #base: string;
@@ -115,14 +115,9 @@ export class HostNode extends Member {
 
   /** Starts the agent in its host; it finds its server running, or starts it. */
   async startAgent(): Promise<void> {
-    const words = [
-      ...deno,
-      agentFlags,
-      this.agentModule,
-      "agent",
-      "--config",
-      `${this.#base}.toml`,
-    ];
+    const built = isBuilt && this.agentModule === mainModule;
+    const agent = built ? program : [...deno, agentFlags, this.agentModule];
+    const words = [...agent, "agent", "--config", `${this.#base}.toml`];
     const own = [this.#bootFile(), this.disk?.folder ?? ""];
     const boot = ["unshare", "--mount", "sh", "-c", bootScript, "sh", ...own];
     const command = this.host.command([...boot, "env", ...this.#variables(), ...words]);

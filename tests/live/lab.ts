@@ -3,6 +3,7 @@
 import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../mysql/sandbox.ts";
 import { removeSandbox } from "../../mysql/sandbox.ts";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { setupError } from "./setup_timeout.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 const fetchMs = 900_000;
@@ -12,11 +13,12 @@ const startMs = 60_000;
 export const cacheFolder = `${root}.cache/templates`;
 
 const built = Deno.env.get("XENON_PROGRAM") ?? "";
+export const isBuilt = built !== "";
 
 /** The command that runs xenon, without its words: the executable in XENON_PROGRAM, or else the sources. */
-export const program: readonly string[] = built === ""
-  ? [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`]
-  : ["env", `XENON_HOME=${root}.cache/unpacked`, built];
+export const program: readonly string[] = isBuilt
+  ? ["env", `XENON_HOME=${root}.cache/unpacked`, built]
+  : [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`];
 
 /** The server program: XENON_MYSQLD, or what packaging/fetch_mysql.sh finds or brings. */
 export async function findMysqld(): Promise<string> {
@@ -58,7 +60,7 @@ export class LabServer implements AsyncDisposable {
       return server;
     } catch (error) {
       await removeSandbox(sandbox);
-      throw error;
+      throw setupError(error);
     }
   }
 

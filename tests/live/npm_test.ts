@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
 import { findMysqld, TemporaryFolder } from "./lab.ts";
-import { thorough } from "./thorough.ts";
+import { skippable } from "../programs.ts";
+import { assertSafe } from "./safety.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 const installMs = 300_000;
@@ -12,17 +13,16 @@ const demoMs = 300_000;
 const commit = await run(["git", "-C", root, "rev-parse", "HEAD"], { deadlineMs: 10_000 });
 
 Deno.test({
-  name: thorough
-    ? "npm installs xenon from a git address, and its cluster survives two killed leaders"
-    : "npm installs xenon from a git address",
-  ignore: !succeeded(commit),
+  ...skippable(
+    "npm installs xenon from a git address, and its cluster survives two killed leaders",
+    succeeded(commit) ? null : "this is no git checkout; run: git clone, and test there",
+  ),
   fn: async () => {
     using folder = new TemporaryFolder();
     const address = `git+file://${root.replace(/\/$/, "")}#${commit.stdoutTail.trim()}`;
     const xenon = await install(folder.path, address);
-    if (!thorough) return;
     const demo = await xenon(["demo", "--mysqld", await findMysqld(), "--writers", "2"], demoMs);
-    assert.match(demo, /\b0 lost\b/);
+    assertSafe(/\b0 lost\b/.test(demo), demo);
   },
 });
 

@@ -1,5 +1,6 @@
 /** Servers of the series before the newest one, for tests that show what those do. */
 import { run, succeeded } from "../../mysql/process.ts";
+import { skippable } from "../programs.ts";
 
 export type Series = "5.7" | "8.0" | "8.4";
 
@@ -23,10 +24,8 @@ export async function testWithSeries(
     if (succeeded(result) && path !== "") mysqlds.push(path);
     else reasons.push(result.stderrTail.trim());
   }
-  const ignore = reasons.length > 0;
   Deno.test({
-    name: ignore ? `${name} (left out: ${reasons.join("; ")})` : name,
-    ignore,
+    ...skippable(name, reasons.length === 0 ? null : reasons.join("; ")),
     fn: (test) => fn(test, mysqlds),
   });
 }

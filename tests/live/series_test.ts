@@ -10,7 +10,7 @@ import { describeResult, type ProcessResult, succeeded } from "../../mysql/proce
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { type Series, testWithSeries } from "./series.ts";
-import { thorough } from "./thorough.ts";
+import { whyNotNow } from "./thorough.ts";
 
 const long = { deadlineMs: 240_000 };
 const commitMs = 10_000;
@@ -41,13 +41,10 @@ const habits: Readonly<Record<Series, readonly string[]>> = {
   "8.4": ["mysql_native_password=ON", "require_secure_transport=ON"],
 };
 
-/** A cluster of 8.4 runs in series_upgrade_test.ts too. */
-const chosen: readonly Series[] = thorough ? ["8.0", "8.4", "5.7"] : ["8.0", "5.7"];
-
-for (const series of chosen) {
+for (const series of ["8.0", "8.4", "5.7"] as const) {
   await testWithSeries(
     `a cluster of MySQL ${series}`,
-    { series: [series] },
+    { series: [series], later: series === "8.0" ? null : whyNotNow },
     async (test, [mysqld = ""]) => {
       await using ward = await RebuildLab.open({ mysqld, serverLines: habits[series], everyMs });
       await test.step("survives its leader", () => survive(ward, series));

@@ -18,6 +18,7 @@ import {
 } from "../../mysql/server/server_process.ts";
 import { cacheFolder, findMysqld, LabServer, TemporaryFolder } from "./lab.ts";
 import { installServiceManager, serviceName } from "./service_manager.ts";
+import { skippable, whyNoNamespaces } from "../programs.ts";
 
 const startMs = 60_000;
 
@@ -130,8 +131,10 @@ async function forced(test: Deno.TestContext, lab: LabServer): Promise<void> {
 }
 
 Deno.test({
-  name: "a server of a container with the same command line is neither found nor killed",
-  ignore: Deno.uid() !== 0,
+  ...skippable(
+    "a server of a container with the same command line is neither found nor killed",
+    whyNoNamespaces(),
+  ),
   async fn() {
     await using lab = await LabServer.start();
     const { server, folder, dataFolder } = lab.sandbox;

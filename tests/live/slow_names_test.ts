@@ -1,6 +1,7 @@
 /** Names that nobody can look up make logins slow: an agent and a replica wait for them. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { skippable, whyMissing, whyNoNamespaces } from "../programs.ts";
 
 const lab = new URL("slow_names_lab.ts", import.meta.url).pathname;
 
@@ -14,9 +15,10 @@ shift
 exec "$@"`;
 
 Deno.test({
-  name: "logins that wait for a silent name server come through",
-  // Only root can make a network.
-  ignore: Deno.uid() !== 0,
+  ...skippable(
+    "logins that wait for a silent name server come through",
+    whyNoNamespaces() ?? whyMissing("ip", "iproute2"),
+  ),
   fn: async () => {
     const resolver = Deno.makeTempFileSync();
     try {

@@ -1,8 +1,11 @@
-/** With THOROUGH=1 every variant runs, also those that take minutes more and differ little from the others. */
+/** `make test-all` sets THOROUGH=1: every variant runs, also those that take minutes and differ little. */
 export const thorough = Deno.env.get("THOROUGH") === "1";
 
-/** Between two writes beside a copy. At 5 ms writers and appliers take most of two cores, and the copy waits. */
-export const copyWriteEveryMs = thorough ? 5 : 20;
+/** Between two writes during a copy. At 5 ms, writers and appliers take most of two cores from the copy. */
+export const copyWriteEveryMs = 20;
 
-/** Why such a test is left out; null when it runs. */
-export const whyNotNow = thorough ? null : "THOROUGH=1 runs it";
+/** The only reason for a skip that CI accepts. */
+export const whyOnlyInAll = "not part of the gate; run: make test-all";
+
+/** Why such a test is skipped; null when it runs. */
+export const whyNotNow = thorough ? null : whyOnlyInAll;

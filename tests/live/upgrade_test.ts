@@ -1,43 +1,44 @@
 /**
- * A cluster of the first released version is upgraded host by host while clients write: the followers,
+ * A cluster of each released version is upgraded host by host while clients write: the followers,
  * a failover between old and new agents, and the leader last.
  */
 import assert from "node:assert/strict";
-import { Lab, poll } from "../../cmd/lab/lab.ts";
+import { type Lab, poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { Locator } from "../../cmd/lab/locator.ts";
-import { judge } from "../../cmd/lab/verdict.ts";
 import { Workload } from "../../cmd/lab/workload.ts";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
-import { sentencesOf } from "./agents_lab.ts";
-import { cacheFolder, findMysqld, program, TemporaryFolder } from "./lab.ts";
+import { skippable } from "../programs.ts";
+import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
+import { program, TemporaryFolder } from "./lab.ts";
 
 /** What its users have on their hosts must go on with every later version. */
-const released = "4012f69513f9454259482b0fd72c1c1e83eef3fe";
+const releases = {
+  "0.1.0": "4012f69513f9454259482b0fd72c1c1e83eef3fe",
+  "0.2.0": "16c213c7f018a028438e5de5b503e042b3e9a4fc",
+};
 const root = new URL("../../", import.meta.url).pathname;
 const gitMs = 30_000;
 /** A busy machine is slow; how fast a hand-over is, is the bench's business. */
 const patienceMs = 60_000;
 
-const known = succeeded(
-  await run(["git", "-C", root, "cat-file", "-e", `${released}^{commit}`], { deadlineMs: gitMs }),
-);
-const name = "a cluster of the first release is upgraded host by host without an outage";
+for (const [version, commit] of Object.entries(releases)) {
+  const lookup = ["git", "-C", root, "cat-file", "-e", `${commit}^{commit}`];
+  const known = succeeded(await run(lookup, { deadlineMs: gitMs }));
+  Deno.test({
+    ...skippable(
+      `a cluster of ${version} is upgraded host by host without an outage`,
+      known ? null : `this checkout lacks the commit of ${version}; run: git fetch --unshallow`,
+    ),
+    fn: (test) => upgrade(test, commit),
+  });
+}
 
-Deno.test({
-  name: known ? name : `${name} (left out: this checkout has no history with ${released})`,
-  ignore: !known,
-  fn: upgrade,
-});
-
-async function upgrade(test: Deno.TestContext): Promise<void> {
+async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
   using folder = new TemporaryFolder();
-  const old = await releasedProgram(folder.path);
-  const options = { mysqld: await findMysqld(), cacheFolder, timing: "default" } as const;
-  await using lab = new Lab({ ...options, program: old, say: () => {} });
-  await lab.open();
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  const old = await releasedProgram(folder.path, commit);
+  await using lab = await openAgents(patienceMs, { program: old });
   const ledger = new Ledger();
   await using locator = new Locator(lab.nodes.map(({ id }) => id));
   locator.start();
@@ -78,17 +79,15 @@ async function upgrade(test: Deno.TestContext): Promise<void> {
   await test.step("all are new, members are the same, and nothing is lost", async () => {
     await workload.stop();
     assert.deepEqual(await listOf(lab), before);
-    const verdict = await judge(lab, ledger);
-    assert.equal(verdict.lost, 0, `lost ${verdict.examples}; ${await sentencesOf(lab)}`);
-    assert.deepEqual(verdict.behind, []);
+    await assertNothingLost(lab, ledger);
   });
 }
 
 /** The sources of the release, run by the same runtime. */
-async function releasedProgram(folder: string): Promise<readonly string[]> {
+async function releasedProgram(folder: string, commit: string): Promise<readonly string[]> {
   const archive = `${folder}/released.tar`;
   const commands = [
-    ["git", "-C", root, "archive", "--format=tar", `--output=${archive}`, released],
+    ["git", "-C", root, "archive", "--format=tar", `--output=${archive}`, commit],
     ["tar", "-xf", archive, "-C", folder],
   ];
   for (const command of commands) {

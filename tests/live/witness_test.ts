@@ -7,6 +7,7 @@ import { describeResult } from "../../mysql/process.ts";
 import { connectAsRoot } from "../../mysql/sandbox.ts";
 import { pause } from "../../mysql/time_left.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
+import { assertSafe } from "./safety.ts";
 
 const deadlineMs = 10_000;
 const returnMs = 60_000;
@@ -44,7 +45,8 @@ Deno.test("a witness joins two servers under writes, and one of them may be lost
   await second.until((status) => status?.quorum.n === 3 && status.witness === other.id);
   await acknowledged(ledger, performance.now());
   await workload.stop();
-  assert.deepEqual(await lost(second, ledger), []);
+  const missing = await lost(second, ledger);
+  assertSafe(missing.length === 0, `Acknowledged writes are lost: ${JSON.stringify(missing)}`);
 
   await settingForAll([leader, second, other]);
 

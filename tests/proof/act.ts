@@ -15,6 +15,7 @@ import type { Outcome } from "./outcome.ts";
 import { converge } from "./converge.ts";
 import { countLost } from "./count.ts";
 import { pause } from "../../mysql/time_left.ts";
+import { assertSameData } from "../live/safety.ts";
 
 export interface Stage<Node extends Member = HostNode> {
   readonly lab: Cluster<Node>;
@@ -54,6 +55,8 @@ export async function act<Node extends Member>(
   const seen = await watch(stage, { fault, scene });
   const { where, lost, ghosts } = await countLost(lab, ledger, first);
   const after = await lab.leader(patienceMs);
+  // Lost writes are reported in the outcome, with their numbers.
+  if (lost === 0) await assertSameData([after, ...lab.nodes.filter((node) => node !== after)]);
   return {
     ...seen,
     lost,

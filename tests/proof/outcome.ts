@@ -1,5 +1,6 @@
 /** What came of a fault, and what is wrong with it. */
 import type { Expectation } from "./fault.ts";
+import { SafetyError } from "../live/safety.ts";
 
 export interface Outcome {
   readonly fault: string;
@@ -82,4 +83,12 @@ export function complaintsOf(
     [expect.extra === true && invalid.length === 0, "the extra transaction was not noticed"],
   ];
   return checks.flatMap(([wrong, sentence]) => wrong ? [sentence] : []);
+}
+
+/** Throws if there is any complaint: a SafetyError if the outcome is broken. */
+export function assertOutcome(outcome: Outcome, expect: Expectation): void {
+  const complaints = complaintsOf(outcome, expect, outcome.awayMs);
+  if (complaints.length === 0) return;
+  const Failure = isBroken(outcome, expect) ? SafetyError : Error;
+  throw new Failure([...complaints, ...outcome.said].join("\n"));
 }

@@ -9,6 +9,8 @@ import type { Fault } from "./fault.ts";
 import { fakeClockLibrary } from "./faults_time.ts";
 import type { Outcome } from "./outcome.ts";
 import { messageOf } from "../../mysql/message_of.ts";
+import { assertSafe, SafetyError } from "../live/safety.ts";
+import { SetupTimeout } from "../live/setup_timeout.ts";
 
 const wholeMs = 60_000;
 const leaderMs = 10_000;
@@ -39,7 +41,7 @@ export class Proof implements AsyncDisposable {
 
   /**
    * A fault that cannot be brought to its end is an outcome with trouble, and costs the cluster. Rejects
-   * when the cluster of the faults before, which is of another size, lost anything.
+   * with a SetupTimeout, or with a SafetyError if table checksums differ or the previous cluster lost a write.
    */
   async run(fault: Fault): Promise<Outcome> {
     const place = this.#placeFor(fault);
@@ -50,6 +52,10 @@ export class Proof implements AsyncDisposable {
       if (outcome.lost > 0) await this.#giveUp();
       return outcome;
     } catch (error) {
+      if (error instanceof SafetyError || error instanceof SetupTimeout) {
+        await this.#giveUp();
+        throw error;
+      }
       const trouble = messageOf(error);
       const said = this.#stage?.lab.nodes.map((node) => node.lastWords()) ?? [];
       const lost = await this.#lostByLeader();
@@ -68,7 +74,7 @@ export class Proof implements AsyncDisposable {
     if (stage === null) return;
     try {
       const { lost, where } = await countLost(stage.lab, stage.ledger, 0);
-      if (lost > 0) throw new Error(`${lost} acknowledged writes are lost in the end: ${where}`);
+      assertSafe(lost === 0, `${lost} acknowledged writes are lost in the end: ${where}`);
     } finally {
       await this.#giveUp();
     }
@@ -88,7 +94,9 @@ export class Proof implements AsyncDisposable {
     this.#stage = { lab, ledger: new Ledger(), ...this.#options };
     this.#place = place;
     if (await lab.whole(wholeMs)) return this.#stage;
-    throw new Error(`Cannot begin as the new cluster is not whole: ${await lab.sentences()}`);
+    throw new SetupTimeout(
+      `Cannot begin as the new cluster is not whole: ${await lab.sentences()}`,
+    );
   }
 
   /** What the leader of a cluster in trouble lacks; NaN where there is none, or it does not say. */
@@ -113,7 +121,7 @@ export class Proof implements AsyncDisposable {
 export async function whyLeftOut({ needs }: Fault): Promise<string | null> {
   if (needs === "disk") return await whyNoBreaking();
   const faking = needs !== "clock" || fakeClockLibrary() !== null;
-  return faking ? null : "run: apt-get install faketime";
+  return faking ? null : "libfaketime is not installed; run: apt-get install faketime";
 }
 
 const nothingSeen: Omit<Outcome, "fault" | "awayMs" | "trouble"> = {

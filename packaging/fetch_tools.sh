@@ -1,0 +1,146 @@
+#!/bin/sh
+# Brings the programs that the tests call, from the archive in this machine's apt sources.
+#
+# Root installs the missing packages, and says so first; no service is started or enabled. Any other user gets
+# them unpacked into .cache/tools of this repository, whose bin directory the Makefile puts on the PATH.
+# A program that cannot be had is no error here: the tests that need it are skipped and listed.
+set -eu
+
+tools=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)/.cache/tools
+PATH=$PATH:/usr/sbin:/sbin:$tools/bin
+export DEBIAN_FRONTEND=noninteractive
+
+# Program, whether it works unpacked, and the first of its packages that this release of Debian has.
+programs='
+arping     unpack  iputils-arping
+ip         unpack  iproute2
+ss         unpack  iproute2
+nft        unpack  nftables
+ping       unpack  iputils-ping
+ndisc6     unpack  ndisc6
+ndptool    unpack  libndp-tools
+ps         unpack  procps
+sysctl     unpack  procps
+mkfs.ext4  unpack  e2fsprogs
+mount      unpack  mount
+haproxy    unpack  haproxy
+prometheus unpack  prometheus
+promtool   unpack  promtool prometheus
+script     unpack  bsdutils
+faketime   install faketime
+fish       install fish
+gdb        install gdb-minimal gdb
+logrotate  install logrotate
+mbstream   install mariadb-backup
+rpmbuild   install rpm
+ssh        install openssh-client
+sshd       install openssh-server
+systemctl  install systemd
+zsh        install zsh
+'
+
+main() {
+  if [ "$(id -u)" = 0 ]; then way=install; else way=unpack; fi
+  missing=$(list_missing)
+  [ -n "$missing" ] || return 0
+  command -v apt-get >/dev/null || give_up "there is no apt-get"
+  mkdir -p "$tools"
+  exec 9>"$tools/lock"
+  flock 9
+  : >"$tools/apt.log"
+  [ "$way" = install ] || mkdir -p "$tools/apt/lists/partial" "$tools/apt/archives/partial"
+  say "reading the package index"
+  # One unreachable source does not make the others useless.
+  run_apt apt-get update >>"$tools/apt.log" 2>&1 || true
+  packages=$(printf '%s\n' "$missing" | while read -r _ _ names; do first_known "$names"; done | sort -u | xargs)
+  [ -n "$packages" ] || give_up "apt knows none of the packages (log: $tools/apt.log)"
+  "${way}_packages"
+}
+
+say() { printf 'fetch_tools: %s\n' "$*" >&2; }
+
+give_up() {
+  say "Cannot bring $(list_missing | cut -d ' ' -f 1 | xargs) as $1. The tests that need them will be skipped."
+  exit 0
+}
+
+# The rows of the programs that are absent and that this user can get.
+list_missing() {
+  printf '%s' "$programs" | while read -r program how names; do
+    if [ "$how" = unpack ] || [ "$how" = "$way" ]; then
+      command -v "$program" >/dev/null || echo "$program $how $names"
+    fi
+  done
+}
+
+first_known() {
+  for name in $1; do
+    if run_apt apt-cache show "$name" 2>/dev/null | grep -q '^Filename: '; then
+      echo "$name"
+      return
+    fi
+  done
+}
+
+# Without root, apt keeps its index and its downloads in the cache, and still knows what is installed.
+run_apt() {
+  if [ "$way" = install ]; then
+    "$@" </dev/null
+  else
+    "$@" -o "Dir::State::lists=$tools/apt/lists" -o "Dir::Cache=$tools/apt" -o Debug::NoLocking=true </dev/null
+  fi
+}
+
+get_packages() {
+  # shellcheck disable=SC2086 # The list of packages is meant to be split.
+  run_apt apt-get install --yes --no-install-recommends --no-remove "$@" $packages >>"$tools/apt.log" 2>&1 ||
+    give_up "apt-get failed: $(tail -n 1 "$tools/apt.log") (log: $tools/apt.log)"
+}
+
+# The tests start their own sshd, HAProxy and Prometheus. Those of the packages must not listen on this machine.
+install_packages() {
+  say "installing as root, with apt-get: $packages"
+  policy=/usr/sbin/policy-rc.d
+  [ ! -e "$policy" ] || policy=
+  trap finish_installation EXIT
+  trap 'exit 130' HUP INT TERM
+  if [ -n "$policy" ]; then
+    printf '#!/bin/sh\nexit 101\n' >"$policy"
+    chmod 755 "$policy"
+  fi
+  get_packages --no-upgrade
+}
+
+finish_installation() {
+  [ -z "$policy" ] || rm -f "$policy"
+  for package in $packages; do
+    case $package in
+    openssh-server) unit=ssh ;;
+    haproxy | prometheus) unit=$package ;;
+    *) continue ;;
+    esac
+    systemctl disable "$unit" >>"$tools/apt.log" 2>&1 || true
+  done
+}
+
+unpack_packages() {
+  say "unpacking into $tools: $packages"
+  get_packages --download-only
+  mkdir -p "$tools/prefix" "$tools/bin"
+  for package in "$tools"/apt/archives/*.deb; do
+    [ ! -f "$package" ] || dpkg-deb --extract "$package" "$tools/prefix"
+  done
+  libraries=$(find "$tools/prefix" -name '*.so.*' -printf '%h\n' | sort -u | paste -s -d :)
+  for program in $(printf '%s\n' "$missing" | cut -d ' ' -f 1); do
+    for directory in usr/bin usr/sbin bin sbin; do
+      path=$tools/prefix/$directory/$program
+      [ -x "$path" ] || continue
+      printf '#!/bin/sh\nLD_LIBRARY_PATH="%s" exec "%s" "$@"\n' "$libraries" "$path" >"$tools/bin/$program"
+      chmod 755 "$tools/bin/$program"
+      break
+    done
+  done
+  rm -rf "$tools/apt"
+}
+
+main

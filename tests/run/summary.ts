@@ -1,0 +1,76 @@
+/** The last lines of a run: times, skips, retries, failures and the totals. */
+import { whyOnlyInAll } from "../live/thorough.ts";
+import type { Result, Skip } from "./result.ts";
+
+/** The result of a job, as it is stored for a resumed run. */
+export interface Report extends Result {
+  readonly name: string;
+  readonly seconds: number;
+  readonly logPath: string;
+  /** The set-up timeout of the first attempt; null without a second attempt. */
+  readonly retried: string | null;
+  /** True if an earlier run produced it. */
+  readonly resumed: boolean;
+}
+
+export interface Run {
+  readonly reports: readonly Report[];
+  readonly omitted: readonly string[];
+  readonly seconds: number;
+  /** In CI an unexpected skip is a failure. */
+  readonly ci: boolean;
+}
+
+/** A skip that this machine caused, as opposed to a test that is reserved for `make test-all`. */
+export function isUnexpected({ reason }: Skip): boolean {
+  return reason !== whyOnlyInAll;
+}
+
+export function summarize(run: Run): { readonly text: string; readonly success: boolean } {
+  const { reports, omitted, seconds, ci } = run;
+  const skips = reports.flatMap((report) => report.skips);
+  const unexpected = skips.filter(isUnexpected);
+  const refused = ci ? unexpected.length : 0;
+  const passed = reports.reduce((sum, report) => sum + report.passed, 0);
+  const failed = reports.reduce((sum, report) => sum + report.failed, refused);
+  const retried = reports.filter((report) => report.retried !== null);
+  const sections = [
+    ["Times:", ...reports.toSorted((left, right) => right.seconds - left.seconds).map(timeLine)],
+    omitted.length === 0 ? [] : [
+      `NOT RUN: ${omitted.length} files in tests/live (${whyOnlyInAll})`,
+      `  ${omitted.map((path) => path.replace(/^.*\/|_test\.ts$/g, "")).join(" ")}`,
+    ],
+    skipLines(skips.filter((skip) => !isUnexpected(skip))),
+    skipLines(unexpected),
+    retried.map(({ name, retried }) => `RETRIED once: ${name}\n  ${retried}`),
+    ...reports.filter(({ failure }) => failure !== null).map(failureLines),
+    refused === 0 ? [] : [`FAILED: ${refused} unexpected skips, which CI does not allow`],
+    [
+      `${seconds} s, ${retried.length} retries, ${unexpected.length} unexpected skips`,
+      `${passed} passed, ${failed} failed, ${skips.length} skipped`,
+    ],
+  ];
+  const text = sections.filter((lines) => lines.length > 0).map((lines) => lines.join("\n"));
+  return { text: text.join("\n\n"), success: failed === 0 && passed > 0 };
+}
+
+function timeLine({ name, seconds, resumed }: Report): string {
+  return `${String(seconds).padStart(6)} s  ${name}${resumed ? " (from an earlier run)" : ""}`;
+}
+
+function skipLines(skips: readonly Skip[]): readonly string[] {
+  return [...Map.groupBy(skips, ({ reason }) => reason)].flatMap(([reason, group]) => [
+    `SKIPPED: ${explain(reason)}`,
+    ...group.map(({ file, test }) => `  ${file}: ${test}`),
+  ]);
+}
+
+function explain(reason: string): string {
+  if (reason.includes("run: ")) return reason;
+  return `${reason || "no reason given"}; run: make test, as root on a Debian 12 or 13 machine`;
+}
+
+function failureLines({ name, failure, errors, logPath }: Report): readonly string[] {
+  const title = failure === "safety" ? "SAFETY FAILURE" : "FAILED";
+  return [`${title}: ${name} (log: ${logPath})`, errors];
+}
