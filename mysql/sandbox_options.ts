@@ -36,10 +36,10 @@ export function sandboxOptionFile(options: SandboxOptions): string {
     // Small, because a demo or a test starts several of them on one machine.
     "performance_schema=ON",
     // Nothing reads these tables, and to allocate them takes 140 MB and a third of a start.
-    "performance_schema_digests_size=100",
+    "loose_performance_schema_digests_size=100",
     "loose_performance_schema_error_size=0",
     ...["waits", "stages", "statements", "transactions"].map((events) =>
-      `performance_schema_events_${events}_history_long_size=0`
+      `loose_performance_schema_events_${events}_history_long_size=0`
     ),
     "innodb_buffer_pool_size=64M",
     redoLogLine(version),
