@@ -58,7 +58,7 @@ demo: dist/xenon ## Three real servers on this machine, two killed leaders, noth
 test: $(DENO) ## The gate: static checks, unit tests, simulation, each main capability on real servers.
 	@packaging/fetch_tools.sh
 	$(MAKE) --no-print-directory --jobs=3 --output-sync check servers \
-		$(if $(filter 1,$(THOROUGH))$(PARTS),packages,build)
+		$(if $(if $(PARTS),$(findstring package,$(PARTS)),$(filter 1,$(THOROUGH))),packages,build)
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	export XENON_PROGRAM=$$PWD/dist/xenon
 	$(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),--lanes=$(LANES)) $(PARTS)

@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../mysql/message_of.ts";
 import { thorough } from "./live/thorough.ts";
 import { execute } from "./run/execute.ts";
-import { type Job, onlyComputes, select } from "./run/suite.ts";
+import { exclusive, type Job, onlyComputes, select } from "./run/suite.ts";
 import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
 
@@ -68,7 +68,8 @@ async function main(): Promise<number> {
 /** Jobs that only compute have an extra lane, in which they use the CPU time that the servers leave. */
 async function runAll(jobs: readonly Job[], lanes: number, context: Context): Promise<Report[]> {
   const computing = jobs.filter(({ part }) => onlyComputes(part));
-  const waiting = jobs.filter(({ part }) => !onlyComputes(part));
+  const last = jobs.filter(({ name }) => exclusive.includes(name));
+  const waiting = jobs.filter((job) => !computing.includes(job) && !last.includes(job));
   const reports: Report[] = [];
   const lane = async (next: () => Job | undefined) => {
     for (let job = next(); job !== undefined && !context.stop.aborted; job = next()) {
@@ -84,6 +85,7 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
     lane(() => computing.shift()),
     ...Array.from({ length: lanes }, () => lane(() => waiting.shift() ?? computing.shift())),
   ]);
+  await lane(() => last.shift());
   return reports;
 }
 

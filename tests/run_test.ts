@@ -1,7 +1,7 @@
 /** The runner as `make test` starts it, on test files that fail in chosen ways. */
 import assert from "node:assert/strict";
 import { readResult } from "./run/result.ts";
-import { gate, rootless, select } from "./run/suite.ts";
+import { exclusive, gate, rootless, select } from "./run/suite.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -127,6 +127,9 @@ Deno.test("the full suite runs every file once, also a new one that no list name
   const { omitted } = select(files, { names: [], all: false });
   assert.ok(omitted.includes(added));
   assert.deepEqual([...pathsOf(false), ...omitted].sort(), files);
-  assert.deepEqual([...gate, ...rootless].filter((path) => !files.includes(path)), []);
+  assert.deepEqual(
+    [...gate, ...rootless, ...exclusive].filter((path) => !files.includes(path)),
+    [],
+  );
   assert.throws(() => select(files, { names: ["fault"], all: true }), /one of tidy, faults/);
 });

@@ -9,6 +9,7 @@ import { testWithHosts } from "./hosts.ts";
 import { whyNoBreaking } from "./hosts_disk.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
+import { assertSameData } from "./safety.ts";
 
 const patienceMs = 90_000;
 const statementMs = 10_000;
@@ -31,13 +32,12 @@ await testWithHosts("no row is missing after a follower's host lost its power", 
     await follower.losePower();
     await follower.returnPower();
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
-    const written = await rowsOf(leader);
     const same = await poll(patienceMs, async () => {
       // Once its GTIDs say that it has everything, the rows decide.
       return await follower.executed() === await leader.executed() || null;
     });
     assert.ok(same, await lab.sentences());
-    assert.equal(await rowsOf(follower), written);
+    await assertSameData([leader, follower]);
   }
 }, await whyNoBreaking());
 
@@ -47,11 +47,4 @@ async function write(leader: HostNode): Promise<void> {
   const sql = `INSERT INTO ${tableName} (number) ` +
     `SELECT COALESCE(MAX(number), 0) + 1 FROM ${tableName}`;
   while (performance.now() < endsAt) await root.query(sql, { deadlineMs: statementMs });
-}
-
-async function rowsOf(node: HostNode): Promise<string> {
-  await using root = await node.root(statementMs);
-  const sql = `SELECT COUNT(*) AS count, MAX(number) AS newest FROM ${tableName}`;
-  const [row] = await root.query(sql, { deadlineMs: statementMs });
-  return `${row?.["count"]} rows up to ${row?.["newest"]}`;
 }

@@ -5,6 +5,7 @@ import { poll } from "../../cmd/lab/lab.ts";
 import { endHalfApplied } from "../../mysql/half_applied.ts";
 import { connectAsRoot, openForWrites } from "../../mysql/sandbox.ts";
 import { LabServer } from "./lab.ts";
+import { assertSafe } from "./safety.ts";
 
 /** A busy machine is slow. */
 const deadlineMs = 120_000;
@@ -35,7 +36,7 @@ Deno.test("endHalfApplied() ends an applier that waits for the rest of a transac
   await atReplica.query("START REPLICA", { deadlineMs });
   await caughtUp(atReplica, await executed(atSource));
   const [count] = await atReplica.query("SELECT COUNT(*) AS n FROM t.x", { deadlineMs });
-  assert.equal(Number(count?.n), sent);
+  assertSafe(Number(count?.n) === sent, `${count?.n} rows are there, ${sent} were sent`);
 });
 
 async function replicate(source: Connection, replica: Connection, port: number): Promise<void> {

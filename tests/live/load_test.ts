@@ -13,6 +13,7 @@ import { HostsLab } from "./hosts_lab.ts";
 import { mysqlPort } from "./hosts_member.ts";
 import { TemporaryFolder } from "./lab.ts";
 import { whyNotNow } from "./thorough.ts";
+import { assertSafe } from "./safety.ts";
 
 const patienceMs = 600_000;
 const awayMs = 15_000;
@@ -54,7 +55,8 @@ await testWithHosts("load is not death", async (test) => {
       };
       const outcome = await act(stage, fault);
       const seen = JSON.stringify(outcome, null, 1);
-      assert.ok(outcome.terms === 0 && !isBroken(outcome, fault.expect), seen);
+      assertSafe(!isBroken(outcome, fault.expect), seen);
+      assert.equal(outcome.terms, 0, seen);
     });
   }
 }, whyNotNow);

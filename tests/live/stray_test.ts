@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertSafe } from "./safety.ts";
 
 const patienceMs = 60_000;
 const patient = { deadlineMs: patienceMs } as const;
@@ -52,7 +53,9 @@ Deno.test("a commit that was taken back does not return over a later one", async
   await second.startAgent();
   const third = await lab.waitForLeader(patienceMs);
   assert.ok(third, await sentencesOf(lab));
-  for (const node of sound) assert.equal(await priceOn(node), "acknowledged");
+  for (const node of sound) {
+    assertSafe(await priceOn(node) === "acknowledged", `${node.id} lost an acknowledged write`);
+  }
   assert.equal((await stray.status())?.role, "INVALID");
 });
 

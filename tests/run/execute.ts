@@ -1,7 +1,7 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
 import { freeBytes } from "../../mysql/server/data_folder.ts";
 import { readResult, type Result } from "./result.ts";
-import { type Job, onlyComputes, rootless } from "./suite.ts";
+import { exclusive, type Job, onlyComputes, rootless } from "./suite.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 /** A hung test must not hang the machine that runs it. */
@@ -18,7 +18,7 @@ const userNamespace = [
 
 /** The output is written to `logPath` as it comes. */
 export async function execute(job: Job, logPath: string, stop: AbortSignal): Promise<Result> {
-  const temporary = Deno.makeTempDirSync({ prefix: "xt-", ...await temporaryParent() });
+  const temporary = Deno.makeTempDirSync({ prefix: "xt-", ...await temporaryParent(job) });
   // As /tmp: some tests change their user.
   Deno.chmodSync(temporary, 0o1777);
   const junitPath = `${temporary}/junit.xml`;
@@ -61,8 +61,8 @@ async function hasUserNamespaces(): Promise<boolean> {
 }
 
 /** Memory, unless TMPDIR is set. Tests of durability bring file systems of their own. */
-async function temporaryParent(): Promise<{ readonly dir?: string }> {
-  if (Deno.env.has("TMPDIR")) return {};
+async function temporaryParent({ name }: Job): Promise<{ readonly dir?: string }> {
+  if (Deno.env.has("TMPDIR") || exclusive.includes(name)) return {};
   const mounts = Deno.readTextFileSync("/proc/mounts").split("\n");
   const mount = mounts.findLast((line) => line.split(" ")[1] === memory);
   if (mount === undefined || mount.includes("noexec")) return {};

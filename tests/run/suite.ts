@@ -40,6 +40,9 @@ export const rootless: readonly string[] = [
   "proof",
 ].map(livePath);
 
+/** Files that saturate the CPU and write gigabytes: they run last, alone, and on the disk. */
+export const exclusive: readonly string[] = ["load"].map(livePath);
+
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
   ["copies", /^(backup|rebuild|restore|stream)/],
