@@ -14,8 +14,8 @@ import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-/** Each lane runs a cluster, which takes about one core. */
-const lanesDefault = Math.min(4, Math.max(2, navigator.hardwareConcurrency));
+/** Each lane runs a cluster, which takes most of a core. */
+const lanesDefault = Math.min(4, navigator.hardwareConcurrency + 1);
 
 interface Context {
   /** The directory for the log and the report of each job. */

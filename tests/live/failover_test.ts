@@ -121,7 +121,7 @@ async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
   const words = ["cluster", "pause", "--for", "10m", "--reason", "new agents"];
   const paused = await lab.xenon(leader, words);
   assert.ok(succeeded(paused), describeResult(paused));
-  const workload = new Workload({ locator, ledger, account: lab.account, writers: 2 });
+  const workload = new Workload({ locator, ledger, account: lab.account, writers: 2, everyMs: 20 });
   workload.start();
   try {
     await writesAt(leader, ledger, performance.now());
@@ -219,7 +219,7 @@ async function act(stage: Stage, fault: (act: Act) => Promise<void>): Promise<vo
   const { lab, ledger, locator } = stage;
   const former = await lab.waitForLeader(patienceMs);
   assert.ok(former !== null, await sentencesOf(lab));
-  const workload = new Workload({ locator, ledger, account: lab.account, writers: 2 });
+  const workload = new Workload({ locator, ledger, account: lab.account, writers: 2, everyMs: 20 });
   workload.start();
   try {
     await writesAt(former, ledger, performance.now());

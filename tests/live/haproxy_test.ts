@@ -27,7 +27,13 @@ Deno.test({
     await using _proxy = startProxy(lab.nodes, { writePort, readPort });
     const ledger = new Ledger();
     await using locator = new FixedLocator(`127.0.0.1:${writePort}`);
-    await using workload = new Workload({ locator, ledger, account: lab.account, writers: 4 });
+    await using workload = new Workload({
+      locator,
+      ledger,
+      account: lab.account,
+      writers: 4,
+      everyMs: 50,
+    });
     workload.start();
     await written(ledger);
 
@@ -45,6 +51,8 @@ Deno.test({
     });
     assert.ok(readers !== undefined, "readers get a follower");
 
+    // A switchover to a replica that lags is refused.
+    assert.ok(await lab.waitApplied(patienceMs), await sentencesOf(lab));
     const third = lab.nodes.find((node) => node !== second);
     const handed = await lab.xenon(second, [
       "cluster",

@@ -42,7 +42,13 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
   const ledger = new Ledger();
   await using locator = new Locator(lab.nodes.map(({ id }) => id));
   locator.start();
-  await using workload = new Workload({ locator, ledger, account: lab.account, writers: 4 });
+  await using workload = new Workload({
+    locator,
+    ledger,
+    account: lab.account,
+    writers: 4,
+    everyMs: 50,
+  });
   workload.start();
   const before = await listOf(lab);
   const leader = await openLeader(lab);

@@ -1,12 +1,10 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
-import { freeBytes } from "../../mysql/server/data_folder.ts";
 import { readResult, type Result } from "./result.ts";
 import { exclusive, type Job, onlyComputes, rootless } from "./suite.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 /** A hung test must not hang the machine that runs it. */
 const jobMinutesMax = 30;
-const memory = "/dev/shm";
 /** Room for the data directories of all lanes. */
 const memoryBytesMin = 8 * 2 ** 30;
 
@@ -16,13 +14,16 @@ const userNamespace = [
   "sh",
 ];
 
+const inMemory = ["sh", "-c", 'mount -t tmpfs xenon "$TMPDIR"; exec "$@"', "sh"];
+
 /** The output is written to `logPath` as it comes. */
 export async function execute(job: Job, logPath: string, stop: AbortSignal): Promise<Result> {
-  const temporary = Deno.makeTempDirSync({ prefix: "xt-", ...await temporaryParent(job) });
+  const temporary = Deno.makeTempDirSync({ prefix: "xt-" });
   // As /tmp: some tests change their user.
   Deno.chmodSync(temporary, 0o1777);
-  const junitPath = `${temporary}/junit.xml`;
+  const junitPath = `${logPath}.xml`;
   const timeout = AbortSignal.timeout(jobMinutesMax * 60_000);
+  const mounted = wantsMemory(job) && await succeeds(["mount", "-t", "tmpfs", "xenon", temporary]);
   try {
     Deno.writeTextFileSync(junitPath, "");
     const { success } = await new Deno.Command("sh", {
@@ -37,15 +38,19 @@ export async function execute(job: Job, logPath: string, stop: AbortSignal): Pro
     return readResult(output, Deno.readTextFileSync(junitPath), success);
   } finally {
     killProcessesOf(temporary);
-    await new Deno.Command("rm", { args: ["-rf", "--one-file-system", temporary] }).output();
+    if (mounted) await succeeds(["umount", "--lazy", temporary]);
+    await succeeds(["rm", "-rf", "--one-file-system", temporary, junitPath]);
   }
 }
 
-async function commandOf({ name, part, paths }: Job, junitPath: string): Promise<string[]> {
-  const asUser = Deno.uid() !== 0 && rootless.includes(name) && await hasUserNamespaces();
+async function commandOf(job: Job, junitPath: string): Promise<string[]> {
+  const { name, part, paths } = job;
+  const asUser = Deno.uid() !== 0 && rootless.includes(name) &&
+    await succeeds([...userNamespace, "true"]);
   return [
     ...onlyComputes(part) ? ["nice", "-n", "19"] : [],
     ...asUser ? userNamespace : [],
+    ...asUser && wantsMemory(job) ? inMemory : [],
     ...[Deno.execPath(), "test", "--quiet", "--no-prompt", `--junit-path=${junitPath}`],
     // `make check` checks the types of all files at once.
     ...["--no-check", "--sanitize-ops", "--sanitize-resources"],
@@ -55,19 +60,16 @@ async function commandOf({ name, part, paths }: Job, junitPath: string): Promise
   ];
 }
 
-async function hasUserNamespaces(): Promise<boolean> {
-  const args = [...userNamespace, "true"];
-  return (await new Deno.Command("env", { args }).output()).success;
+async function succeeds(command: readonly string[]): Promise<boolean> {
+  return (await new Deno.Command("env", { args: [...command] }).output()).success;
 }
 
-/** Memory, unless TMPDIR is set. Tests of durability bring file systems of their own. */
-async function temporaryParent({ name }: Job): Promise<{ readonly dir?: string }> {
-  if (Deno.env.has("TMPDIR") || exclusive.includes(name)) return {};
-  const mounts = Deno.readTextFileSync("/proc/mounts").split("\n");
-  const mount = mounts.findLast((line) => line.split(" ")[1] === memory);
-  if (mount === undefined || mount.includes("noexec")) return {};
-  const free = Math.min(await freeBytes(memory), Deno.systemMemoryInfo().available);
-  return free >= memoryBytesMin ? { dir: memory } : {};
+/**
+ * Servers run faster on a tmpfs; tests of durability bring file systems of their own. It is mounted,
+ * because xenon refuses to replace a data directory below /dev/shm. Where that fails, the disk serves.
+ */
+function wantsMemory({ name }: Job): boolean {
+  return !exclusive.includes(name) && Deno.systemMemoryInfo().available >= memoryBytesMin;
 }
 
 /** Servers and agents are detached and outlive a test that was stopped. They inherited its TMPDIR. */

@@ -45,7 +45,7 @@ export const exclusive: readonly string[] = ["load"].map(livePath);
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
-  ["copies", /^(backup|rebuild|restore|stream)/],
+  ["copies", /^(backup|copy|rebuild|restore|stream|xtrabackup)/],
   ["series", /^(series|upgrade)/],
   ["packages", /^(package|npm|single_file)/],
 ];
