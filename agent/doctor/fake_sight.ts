@@ -76,6 +76,7 @@ export function hostWith(changes: Partial<HostSight> = {}): HostSight {
     unit: { after: ["network-online.target", "mysql.service"], user: "", capabilities: [] },
     service: "mysql",
     ownStart: null,
+    rewind: null,
     closedFolders: [],
     ...changes,
   };

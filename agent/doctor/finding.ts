@@ -47,6 +47,8 @@ export type FindingName =
   | "unit_order"
   /** systemd starts MySQL before the agent has looked at it. */
   | "unit_starts"
+  /** A rewind could not run after a crash of the primary. */
+  | "rewind"
   /** The agent could not write where it must. */
   | "folder_closed"
   /** The clocks of two members tell different times. */

@@ -7,6 +7,7 @@ import { isIpv6 } from "../config/endpoint.ts";
 import { isOn, type ListedAddress, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import { type Finding, good } from "./finding.ts";
 import { type Mend, type OptionPlace, remedyFor } from "./mending.ts";
+import { type RewindCheck, rewindFindings } from "./rewind_findings.ts";
 import { otherMisfits, type ServerSight, wishes } from "./server_settings.ts";
 
 /** What a new login came to. */
@@ -66,6 +67,8 @@ export interface HostSight {
   readonly service: string | null;
   /** Why its unit should not start it by itself, and what ends that. */
   readonly ownStart: { readonly because: string; readonly cure: string } | null;
+  /** Null if rewinds are off, or the server does not answer. */
+  readonly rewind: RewindCheck | null;
   /** Where the agent could not write, by key. */
   readonly closedFolders: readonly { readonly key: string; readonly path: string }[];
 }
@@ -104,6 +107,7 @@ function serverFindings(sight: HostSight): readonly HostFinding[] {
     ...semiSync(sight),
     ...copies(sight, login.server),
     ...disk(sight),
+    ...rewindFindings(sight.rewind),
     ...keys(login.server),
   ];
 }

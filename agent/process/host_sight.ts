@@ -15,6 +15,7 @@ import { createHttpTransport } from "../real/transport.ts";
 import { readBody } from "../rpc/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../rpc/wire_rpc.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";
+import { checkRewind } from "./rewind_check.ts";
 import { ownStart, readServerPlace } from "./server.ts";
 import { seeServer } from "./server_sight.ts";
 
@@ -54,6 +55,7 @@ export async function seeHost(config: Config): Promise<HostSight> {
     unit,
     service: witness ? null : place.service,
     ownStart: await ownStart(config),
+    rewind: inside === null ? null : await checkRewind(config, place, inside.server),
     closedFolders: await closedFolders(config),
   };
 }

@@ -17,12 +17,16 @@ import { type AnswerParts, askServer } from "../../mysql/server/server_answer.ts
 import { readPaths } from "../../mysql/server/server_place.ts";
 import { readJournal, readUnit, startsByItself } from "../../mysql/server/server_service.ts";
 import type { NodeOptions } from "../node_options.ts";
-import { listTakenBack, openDeadLog } from "../real/dead_log.ts";
-import { mayHaveTold } from "../real/forced_shutdown.ts";
-import { helpVariables } from "../real/rebuild_tools.ts";
+import { laterStart, listTakenBack, openDeadLog } from "../real/dead_log.ts";
+import { loggedRecovery, mayHaveTold } from "../real/forced_shutdown.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { holdsNoData, isFull, isScarce } from "../../mysql/server/data_folder.ts";
-import { foldersOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
+import {
+  foldersOf,
+  type ServerFolders,
+  type ServerVariables,
+  temporaryTablespace,
+} from "../../mysql/server/server_variables.ts";
 
 /** Where the server's program and its files are, and who starts it. */
 export interface ServerPlace {
@@ -150,30 +154,50 @@ export function deadLog(
   server: MysqlServer,
 ): NodeOptions["deadLog"] {
   return async (killed) => {
-    const options = await helpVariables(place);
-    const folders = foldersOf(options);
-    if (folders === null) throw new Error("the option files name no data folder");
-    const refusal = () => whyNothingIsCut(server, options, { ...place, killed });
+    const files = await rewindFiles(server, place);
+    const refusal = async (binaryLog: string) => {
+      const runs = await server.identify() !== null || server.stranger !== null;
+      if (runs) return "somebody started the server meanwhile";
+      return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
+    };
+    const { folders } = files;
     return await openDeadLog({ folders, keepIn: raft.metaFolder, date: localTime, refusal });
   };
 }
 
-/** No file changes under a server that runs, and nothing is given up that a client was told of. */
-async function whyNothingIsCut(
+interface RewindFiles {
+  readonly options: ServerVariables;
+  readonly folders: ServerFolders;
+}
+
+/** Where a rewind looks for the files of the server. */
+export async function rewindFiles(server: MysqlServer, place: ServerPlace): Promise<RewindFiles> {
+  const options = await server.variables(place.mysqld);
+  const folders = foldersOf(options);
+  if (folders === null) throw new Error("the option files name no data directory");
+  return { options, folders };
+}
+
+/** A rewind removes only transactions that are still prepared and that no client saw committed. */
+export async function whyNoRewind(
   server: MysqlServer,
-  options: ServerVariables,
-  { service, killed }: ServerPlace & { readonly killed: boolean },
+  { options, folders, service, binaryLog, killed }: RewindFiles & ServerPlace & {
+    readonly binaryLog: string;
+    readonly killed: boolean;
+  },
 ): Promise<string | null> {
-  const runs = await server.identify() !== null || server.stranger !== null;
-  if (runs) return "somebody started the server meanwhile";
-  return await mayHaveTold({
+  const run = {
     killed,
     errorLog: await server.namedErrorLog(),
     output: server.errorLog,
     pid: readPidFile((await server.paths()).pidFile),
     journal: () => service === null ? Promise.resolve("") : readJournal(service),
     options,
-  });
+  };
+  // File times can mislead after a clock change, and a start can log elsewhere, so both are checked.
+  return await mayHaveTold(run) ??
+    await laterStart(binaryLog, temporaryTablespace(options, folders)) ??
+    await loggedRecovery(run);
 }
 
 export function takenBackMethods({ raft }: Config): RpcMethods {

@@ -2,6 +2,8 @@
  * The binary log of a server that does not run: read to its end, and cut. Every step can be repeated
  * after a crash: what is cut off is kept first, the server loses its UUID next, its transactions last.
  */
+import { constants } from "node:fs";
+import { access } from "node:fs/promises";
 import { makeFolder, syncFolder } from "../../backup/folder.ts";
 import { headerBytes, magic, readHeader } from "../../mysql/binary_log/binary_log_events.ts";
 import { LogScan } from "../../mysql/binary_log/binary_log_scan.ts";
@@ -29,7 +31,7 @@ export interface DeadLogOptions {
    * Why nothing may be cut off after all; null when it may. Asked before anything is put on record, and again
    * right before the server's files change.
    */
-  readonly refusal: () => Promise<string | null>;
+  readonly refusal: (binaryLog: string) => Promise<string | null>;
 }
 
 /** What is kept below `keepIn`, the newest first. */
@@ -56,7 +58,7 @@ export async function openDeadLog(
   const scan = await scanFile(path);
   const { headEnd } = scan;
   const mayCut = async () => {
-    const refused = await refusal();
+    const refused = await refusal(path);
     if (refused !== null) throw new Error(refused);
   };
   return {
@@ -84,12 +86,41 @@ export async function openDeadLog(
   };
 }
 
-async function newestFile({ data, binaryLog }: ServerFolders): Promise<string> {
+/**
+ * Why the transactions at the end of `binaryLog` may be committed; null if no server has started since they
+ * were written. Crash recovery commits them before it clears the log's in-use flag, so that flag misses a
+ * start that was killed in between. InnoDB creates its temporary tablespace before any recovery, and each run
+ * creates its binary logs after it: a tablespace that is newer than the log belongs to a later start.
+ */
+export async function laterStart(binaryLog: string, tablespace: string): Promise<string | null> {
+  const log = await Deno.stat(binaryLog);
+  const temporary = await Deno.stat(tablespace).catch(ignoreMissing);
+  const name = JSON.stringify(tablespace);
+  const recovery = "so a start after the crash may have committed the transactions";
+  if (temporary === undefined) return `${name} is missing, ${recovery}`;
+  // Without creation times, the last write to the tablespace is an upper bound.
+  const startedAt = (temporary.birthtime ?? temporary.mtime)?.getTime() ?? Infinity;
+  const writtenAt = log.mtime?.getTime() ?? -Infinity;
+  const createdAt = Math.min(log.birthtime?.getTime() ?? Infinity, writtenAt);
+  return startedAt <= createdAt ? null : `${name} is newer than the binary log, ${recovery}`;
+}
+
+/** The newest binary log, after checking that a rewind has the access that it needs. Changes nothing. */
+export async function checkLogAccess(folders: ServerFolders): Promise<string> {
+  const path = await newestFile(folders);
+  await access(path, constants.R_OK | constants.W_OK);
+  await access(folders.data, constants.W_OK);
+  return path;
+}
+
+async function newestFile({ binaryLog }: ServerFolders): Promise<string> {
   if (binaryLog === null) throw new Error("the server has no binary log");
   const index = await Deno.readTextFile(binaryLog.index);
   const last = index.trim().split("\n").at(-1)?.trim() ?? "";
   if (last === "") throw new Error(`${JSON.stringify(binaryLog.index)} names no file`);
-  return last.startsWith("/") ? last : `${data}/${last.replace(/^(\.\/)+/, "")}`;
+  if (last.startsWith("/")) return last;
+  // MySQL looks for a relative entry in the directory of log_bin, so that logs can be moved there.
+  return `${binaryLog.folder}/${nameOf(last)}`;
 }
 
 async function scanFile(path: string): Promise<LogScan> {
@@ -206,11 +237,11 @@ function nameOf(path: string): string {
 
 const uuidFile = "auto.cnf";
 
-/** A cut that a crash interrupted may have removed it already. */
-function ignoreMissing(error: unknown): void {
+function ignoreMissing(error: unknown): undefined {
   if (!(error instanceof Deno.errors.NotFound)) throw error;
 }
 
+/** A cut that a crash interrupted may have removed it already. */
 async function copyUuid(data: string, folder: string): Promise<void> {
   await Deno.copyFile(`${data}/${uuidFile}`, `${folder}/${uuidFile}`).catch(ignoreMissing);
 }

@@ -3,7 +3,7 @@ import { cutOf } from "../../mysql/binary_log/binary_log_tail.ts";
 import { fakeBinaryLog } from "../../mysql/binary_log/fake_binary_log.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import { foldersOf } from "../../mysql/server/server_variables.ts";
-import { type DeadLogOptions, listTakenBack, openDeadLog } from "./dead_log.ts";
+import { type DeadLogOptions, laterStart, listTakenBack, openDeadLog } from "./dead_log.ts";
 
 const uuid = "11111111-1111-1111-1111-111111111111";
 const transactions = [1, 2, 3].map((number) =>
@@ -87,6 +87,18 @@ Deno.test("a torn end, an encrypted log and one of an old server are told apart"
   await assert.rejects(openDeadLog(encrypted.options), /encrypted/);
   using old = new Place(fakeBinaryLog({ transactions, version: "8.0.16" }));
   await assert.rejects(openDeadLog(old.options), /8\.0\.16, and only 8\.0\.17 and later/);
+});
+
+Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {
+  using place = new Place(fakeBinaryLog({ transactions }));
+  const [log, tablespace] = [`${place.data}/binlog.000003`, `${place.data}/ibtmp1`];
+  Deno.writeTextFileSync(tablespace, "");
+  Deno.writeTextFileSync(log, "");
+  assert.equal(await laterStart(log, tablespace), null);
+  Deno.utimeSync(log, 1_000, 1_000);
+  assert.match(await laterStart(log, tablespace) ?? "", /ibtmp1" is newer than the binary log/);
+  Deno.removeSync(tablespace);
+  assert.match(await laterStart(log, tablespace) ?? "", /ibtmp1" is missing/);
 });
 
 class Place implements Disposable {

@@ -10,6 +10,8 @@ const forcedLine =
   /MY-011145|ER_SEMISYNC_FORCED_SHUTDOWN|Forced shutdown\. Some updates might not be replicated/i;
 /** Every start that comes so far says it, in all formats. */
 const readyLine = /ready for connections/i;
+/** Logged at every verbosity, before the recovery of the binary log begins. */
+const recoveryLine = /MY-013577|InnoDB initialization has ended/;
 /** How much of the error log is searched, from its end. */
 const logBytesMax = 16 * 1024 * 1024;
 
@@ -44,19 +46,34 @@ export async function mayHaveTold(run: LastRun): Promise<string | null> {
       `whether this one did cannot be read: ${because}`;
   const silent = silenced(run.options);
   if (silent !== null) return unknown(silent);
+  const read = await readLastRun(run);
+  return "because" in read ? unknown(read.because) : forcedIn(read.text, read.log);
+}
+
+/** Names a later start that reached crash recovery; null if the error log shows none. */
+export async function loggedRecovery(run: LastRun): Promise<string | null> {
+  const read = await readLastRun(run);
+  if ("because" in read || !recoveryLine.test(read.text)) return null;
+  return `${JSON.stringify(read.log)} shows a start after the crash, whose recovery may have ` +
+    "committed the transactions";
+}
+
+/** What was logged since the server last accepted connections. */
+async function readLastRun(
+  run: LastRun,
+): Promise<{ readonly text: string; readonly log: string } | { readonly because: string }> {
   const { errorLog, output, pid } = run;
   if (errorLog !== null) {
     const text = await wholeRun(errorLog).catch(messageOfFailure);
-    if (typeof text !== "string") return unknown(text.because);
-    return forcedIn(lastRunOf(text), errorLog);
+    return typeof text === "string" ? { text: lastRunOf(text), log: errorLog } : text;
   }
   // That file may be of another start, whose errors went elsewhere.
   const printed = await tail(output).catch(() => null) ?? "";
   const begun = [...printed.matchAll(/starting as process (\d+)/g)].at(-1)?.[1];
-  if (pid > 0 && Number(begun) === pid) return forcedIn(lastRunOf(printed), output);
+  if (pid > 0 && Number(begun) === pid) return { text: lastRunOf(printed), log: output };
   const journal = await run.journal();
-  if (readyLine.test(journal)) return forcedIn(lastRunOf(journal), "the journal");
-  return unknown("log_error names no file; write log_error = error.log into my.cnf");
+  if (readyLine.test(journal)) return { text: lastRunOf(journal), log: "the journal" };
+  return { because: "log_error names no file; write log_error = error.log into my.cnf" };
 }
 
 function messageOfFailure(error: unknown): { readonly because: string } {

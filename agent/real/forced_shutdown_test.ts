@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { forcedShutdown, type LastRun, mayHaveTold } from "./forced_shutdown.ts";
+import { forcedShutdown, type LastRun, loggedRecovery, mayHaveTold } from "./forced_shutdown.ts";
 
 const forced =
   "2026-11-23T15:00:00Z 9 [Warning] [MY-011145] [Repl] Semi-sync source: Forced shutdown.";
@@ -115,4 +115,19 @@ Deno.test("mayHaveTold() knows what keeps the warning out of the log", () =>
     const services = "log_error_services";
     assert.equal(await withOption(services, "log_filter_internal; log_sink_internal"), null);
     assert.match(await withOption(services, "log_sink_syseventlog") ?? "", /add log_sink_internal/);
+  }));
+
+Deno.test("loggedRecovery() finds a start that reached crash recovery and accepted no connection", () =>
+  inFolder(async (folder) => {
+    const innodb =
+      "2026-11-23T15:01:01Z 1 [System] [MY-013577] [InnoDB] InnoDB initialization has ended.";
+    const cases = [
+      [[begun, innodb, ready], false],
+      [[begun, innodb, ready, begun], false],
+      [[begun, innodb, ready, begun, innodb], true],
+    ] as const;
+    for (const [lines, found] of cases) {
+      written(`${folder}/error.log`, lines);
+      assert.equal(await loggedRecovery(lastRun(folder)) !== null, found, lines.join("\n"));
+    }
   }));

@@ -20,6 +20,8 @@ import { emptySet, type GtidSet, parse, union } from "../gtid.ts";
 const lastMax = 20_000;
 /** Greater numbers are not exact. */
 const exactMax = 2 ** 52;
+/** In the header of the first event. MySQL clears it when it closes the file, and after crash recovery. */
+const inUseFlag = 0x1;
 
 /** Reads a file from its beginning to its end. */
 export class LogScan {
@@ -49,7 +51,7 @@ export class LogScan {
     return this.#headEnd;
   }
 
-  /** The server closed this file by itself: nothing of it waits for anything. */
+  /** The server closed or recovered this file: none of its transactions is only prepared. */
   get closed(): boolean {
     return this.#closed;
   }
@@ -75,6 +77,9 @@ export class LogScan {
       if (bytes < headerBytes || from + offset + bytes > size) return false;
       const type = view.getUint8(offset + 4);
       if (telling[type] === 1) {
+        if (type === eventType.formatDescription) {
+          this.#closed = (view.getUint16(offset + 17, true) & inUseFlag) === 0;
+        }
         // The next piece begins with it.
         if (offset + bytes > piece.length && offset > 0) return true;
         if (type !== eventType.gtid || !this.#run.goesOn(view, offset + headerBytes)) {

@@ -39,7 +39,7 @@ export interface LoggedTransaction {
 export interface LogEnd {
   /** The last transactions, in their order; no fewer than were asked for, unless there are none more. */
   readonly last: readonly LoggedTransaction[];
-  /** The server closed this file by itself: nothing of it waits for anything. */
+  /** The server closed or recovered this file: none of its transactions is only prepared. */
   readonly closed: boolean;
 }
 
@@ -123,7 +123,9 @@ export type Cut =
 export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cut {
   if (isEmpty(extra)) return { kind: "nothing" };
   const refused = (because: string): Cut => ({ kind: "refused", because });
-  if (end.closed) return refused("the server had closed its binary log, so all is committed");
+  if (end.closed) {
+    return refused("the server had closed its binary log or recovered it, so all is committed");
+  }
   const backwards: LoggedTransaction[] = [];
   let missing = Number(count(extra));
   for (const one of end.last.toReversed()) {

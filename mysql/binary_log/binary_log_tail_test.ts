@@ -39,6 +39,11 @@ Deno.test("cutOf() touches no log that its server has closed: all of it is commi
   );
 });
 
+Deno.test("cutOf() refuses a log whose in-use flag crash recovery has cleared", () => {
+  const bytes = fakeBinaryLog({ transactions: [logged(4)], inUse: false });
+  assert.match(shown(cutOf(endOfLog(bytes), parse(`${uuid}:4`)), []), /recovered it/);
+});
+
 function logged(number: number, ends: FakeTransaction["ends"] = "innodb"): FakeTransaction {
   return { gtid: `${uuid}:${number}`, ends };
 }

@@ -18,17 +18,25 @@ const rowsEvent = 30;
 
 /** The bytes of one file. */
 export function fakeBinaryLog(
-  { version = "9.7.4", before = [], transactions, closed = false }: {
+  { version = "9.7.4", before = [], transactions, closed = false, inUse = !closed }: {
     readonly version?: string;
     /** `uuid:first-last` of the files before. */
     readonly before?: readonly string[];
     readonly transactions: readonly FakeTransaction[];
     readonly closed?: boolean;
+    /** Crash recovery clears this flag and appends no event. */
+    readonly inUse?: boolean;
   },
 ): Uint8Array {
+  const format = event(eventType.formatDescription, [
+    ...bytesOf(4, 2),
+    ...text(version, 50),
+    ...bytesOf(0, 40),
+  ]);
+  format[headerBytes - 2] = Number(inUse);
   const parts = [
     magic,
-    event(eventType.formatDescription, [...bytesOf(4, 2), ...text(version, 50), ...bytesOf(0, 40)]),
+    format,
     event(eventType.previousGtids, [...bytesOf(before.length, 8), ...before.flatMap(intervalOf)]),
     ...transactions.flatMap(eventsOf),
     ...(closed ? [event(eventType.stop, [])] : []),

@@ -13,7 +13,8 @@ import { ServerFinder } from "./server_finder.ts";
 import { makePlaces } from "./server_folders.ts";
 import { explainEnd, logSize } from "./server_log.ts";
 import type { ServerPaths } from "./server_paths.ts";
-import { namedLibraries, usualSocket } from "./server_place.ts";
+import { namedLibraries, readVariables, usualSocket } from "./server_place.ts";
+import type { ServerVariables } from "./server_variables.ts";
 import { closedStartOptions } from "./start_options.ts";
 import {
   isBelow,
@@ -28,6 +29,7 @@ import {
   ownWords,
   type ServerSettings,
   type ServiceSettings,
+  startOf,
   writtenPaths,
 } from "./server_settings.ts";
 import { parseVersion, type Version } from "../version.ts";
@@ -85,6 +87,11 @@ export class MysqlServer {
   /** Where it keeps its files: as it said itself, else as its option files say. */
   paths(): Promise<ServerPaths> {
     return this.#finder.paths();
+  }
+
+  /** The settings of its next start. `mysqld` reads them, because a unit may start a wrapper script. */
+  async variables(mysqld: string): Promise<ServerVariables> {
+    return await readVariables({ mysqld, words: (await startOf(this.#settings)).words });
   }
 
   /** Is every start one of ours, with options that close the server? */

@@ -6,9 +6,9 @@ import {
   readOptionFiles,
   readServerOptions,
 } from "./option_files.ts";
-import { run, succeeded } from "../process.ts";
+import { describeResult, run, succeeded } from "../process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
-import { readHelpVariables } from "./server_variables.ts";
+import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
 
 /** How a server is started: its program, and the words behind it. */
 export interface StartedBy {
@@ -17,6 +17,7 @@ export interface StartedBy {
 }
 
 const helpMs = 10_000;
+const variablesMs = 30_000;
 const publicWrite = 0o002;
 
 /** What the program of a distribution's package has compiled in. */
@@ -33,6 +34,34 @@ export async function readPaths({ mysqld, words }: StartedBy): Promise<ServerPat
   // The program takes half a second for an answer, so it is asked only for what no file says.
   const builtIn = written.startsWith("/") ? packaged : await askProgram(mysqld);
   return pathsBy(words, builtIn);
+}
+
+/** Command-line options that choose option files or move files. Others, such as --daemonize, would act. */
+const placeOption =
+  /^--(no-defaults$|(defaults-|basedir|datadir|log[-_]|relay[-_]log|innodb[-_])[\w-]*=)/;
+
+/** The settings that the server would start with, as its own program reads them. */
+export async function readVariables({ mysqld, words }: StartedBy): Promise<ServerVariables> {
+  const command = [
+    mysqld,
+    ...words.filter((word) => placeOption.test(word)),
+    "--verbose",
+    "--help",
+  ];
+  const result = await run(command, { deadlineMs: variablesMs });
+  if (!succeeded(result)) {
+    throw new Error(`Cannot read the options of the server: ${describeResult(result)}`);
+  }
+  const values = new Map(readHelpVariables(result.stdoutTail));
+  const { options } = readWritten(words);
+  // A configured index name is relative to the data directory, even if it equals the default name.
+  for (const name of ["log_bin_index", "relay_log_index"]) {
+    const index = options.get(name.replaceAll("_", "-")) ?? "";
+    if (index !== "" && index === values.get(name) && !index.includes("/")) {
+      values.set(name, `./${index}`);
+    }
+  }
+  return values;
 }
 
 /** Where its socket is if no option says so; null where the program does not tell. */

@@ -46,7 +46,8 @@ export async function writtenPaths(settings: ServerSettings): Promise<ServerPath
   return { ...paths, pidFile: settings.pidFile ?? paths.pidFile };
 }
 
-async function startOf(settings: ServerSettings): Promise<StartedBy> {
+/** The command line of the server: that of its unit, or the agent's own. */
+export async function startOf(settings: ServerSettings): Promise<StartedBy> {
   if (settings.kind === "direct") return { mysqld: settings.mysqld, words: ownWords(settings) };
   // What systemd does not say now is left to the option files.
   const command = await readUnit(settings).then((unit) => unit.command, () => []);

@@ -75,8 +75,18 @@ function logPlace(
   const path = resolve(data, log.base);
   const [folder, name] = splitPath(path);
   const base = name.replace(/\.[^.]*$/, "");
-  const index = log.index === "" ? `${folder}/${base}.index` : resolve(data, log.index);
-  return { folder, base, index };
+  // `mysqld --help` prints the default index without its directory, which is that of the log.
+  if (log.index === "" || log.index === `${base}.index`) {
+    return { folder, base, index: `${folder}/${base}.index` };
+  }
+  const index = resolve(data, log.index);
+  return { folder, base, index: splitPath(index)[1].includes(".") ? index : `${index}.index` };
+}
+
+/** The first file of InnoDB's temporary tablespace, which every start creates again. */
+export function temporaryTablespace(values: ServerVariables, { system }: ServerFolders): string {
+  const [name = ""] = (values.get("innodb_temp_data_file_path") ?? "ibtmp1").split(/[:;]/);
+  return resolve(system, name);
 }
 
 /** A relative path is below the data folder. */

@@ -29,6 +29,31 @@ rm /var/lib/mysql/auto.cnf /var/lib/mysql/*.pem`;
 
 /** Puts it into the host, whose server does not run. */
 export async function prepareData(host: OrdinaryHost): Promise<void> {
+  await copyData(host);
+  await host.must(["sh", "-c", spread]);
+  host.write("/etc/mysql/mysql.conf.d/z-disks.cnf", layout);
+}
+
+/** As an administrator spreads a server over several disks. The link is relative, so it also works from outside. */
+const spread = `set -e
+install -d -o mysql -g mysql -m 750 /var/db /var/db/redo /var/db/undo /var/db/system
+mv /var/lib/mysql /var/db/data
+ln -s ../db/data /var/lib/mysql
+cd /var/db/data
+mv '#innodb_redo' ../redo/
+mv undo_* ../undo/
+mv ibdata1 ../system/
+mv binlog.* /var/log/mysql/`;
+
+const layout = `[mysqld]
+log_bin = /var/log/mysql/binlog
+relay_log = /var/log/mysql/relay-bin
+innodb_log_group_home_dir = /var/db/redo
+innodb_undo_directory = /var/db/undo
+innodb_data_home_dir = /var/db/system
+`;
+
+async function copyData(host: OrdinaryHost): Promise<void> {
   const version = (await host.must(["mysqld", "--version"])).replace(/^.*Ver (\S+).*$/s, "$1");
   const template = `${cacheFolder}/ordinary-${version}`;
   Deno.mkdirSync(cacheFolder, { recursive: true });

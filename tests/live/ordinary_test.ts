@@ -12,6 +12,7 @@ import { testWithHosts } from "./hosts.ts";
 import type { OrdinaryNode } from "./ordinary_node.ts";
 import { ownOptionFile } from "./ordinary_files.ts";
 import { OrdinaryLab, whyNoOrdinaryHosts } from "./ordinary_lab.ts";
+import { crashWhileCommitting } from "./rewind_waiting.ts";
 
 const wholeMs = 60_000;
 const awayMs = 3_000;
@@ -60,6 +61,8 @@ await testWithHosts("ordinary hosts survive what hits their leader", async (test
       for (const node of lab.nodes) assert.equal((await node.servers()).length, 1, node.id);
     });
   }
+  await test.step("a former primary rewinds with its logs outside the data directory", () =>
+    rewinds(lab));
   await test.step("xenon doctor mends a server that has the package's settings alone", async () => {
     const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
     const follower = lab.nodes.find((_, index) => statuses[index]?.role === "FOLLOWER");
@@ -68,11 +71,32 @@ await testWithHosts("ordinary hosts survive what hits their leader", async (test
     // This laboratory leaves the package's unit as it is, on each host.
     assert.deepEqual(whole.findings.map(({ name }) => name), Array(3).fill("unit_starts"));
     const checked = whole.checks.map(({ name }) => name);
-    for (const name of ["member_unreached", "clocks_differ"]) assert.ok(checked.includes(name));
+    for (const name of ["member_unreached", "clocks_differ", "rewind"]) {
+      assert.ok(checked.includes(name));
+    }
     await mendedByDoctor(follower);
     assert.ok(await lab.whole(wholeMs), await lab.sentences());
   });
 }, await whyNoOrdinaryHosts());
+
+async function rewinds(lab: OrdinaryLab): Promise<void> {
+  assert.ok(await lab.whole(wholeMs), await lab.sentences());
+  const former = await lab.leader(wholeMs);
+  // The unit then leaves the next start to the agent, as with Restart=no.
+  await former.ordinary.must(["touch", "/run/mysql.stopped"]);
+  const gtid = await crashWhileCommitting(lab, former);
+  assert.ok(await lab.whole(wholeMs), `${await lab.sentences()}\n${former.lastWords()}`);
+  assert.match(
+    (await former.xenon(["mysql", "takenback"], commandMs)).stdoutTail,
+    new RegExp(gtid),
+  );
+
+  const wrong = "/etc/mysql/mysql.conf.d/zzz.cnf";
+  former.ordinary.write(wrong, "[mysqld]\nlog_bin = /var/db/other\n");
+  const found = await complaints(former, "name");
+  Deno.removeSync(former.ordinary.path(wrong));
+  assert.ok(found.includes("rewind"), found.join());
+}
 
 /** The block of the manual is taken away, and `--fix` brings back what the server needs of it. */
 async function mendedByDoctor(node: OrdinaryNode): Promise<void> {
@@ -98,8 +122,11 @@ async function restartServer(node: OrdinaryNode): Promise<void> {
 }
 
 /** What each finding about this host is about. */
-async function complaints(node: OrdinaryNode): Promise<readonly string[]> {
-  return (await doctor(node, "--here")).findings.map(({ about }) => about);
+async function complaints(
+  node: OrdinaryNode,
+  key: "about" | "name" = "about",
+): Promise<readonly string[]> {
+  return (await doctor(node, "--here")).findings.map((finding) => finding[key]);
 }
 
 type Named = readonly { readonly name: string; readonly about: string }[];

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
 import { listTakenBack, openDeadLog } from "../../agent/real/dead_log.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
@@ -13,7 +12,7 @@ import { testWithHosts } from "./hosts.ts";
 import { whyNoBreaking } from "./hosts_disk.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
-import { mysqlPort } from "./hosts_member.ts";
+import { crashWhileCommitting } from "./rewind_waiting.ts";
 import { stepsVariable } from "./stepwise.ts";
 import { thorough } from "./thorough.ts";
 
@@ -97,29 +96,7 @@ async function endWhileCommitting(
   assert.ok(await lab.whole(patienceMs), await lab.sentences());
   const former = await lab.leader(patienceMs);
   Deno.writeTextFileSync(`${notesOf(lab, former)}/stop`, String(step));
-  // Nothing that its server sends arrives, and nobody notices that in so short a time.
-  await lab.network.fault([{ from: former.host.name, fromTcpPort: mysqlPort }]);
-  await using root = await former.root(statementMs);
-  const client = await former.root(statementMs);
-  const waiting = client.query(
-    `INSERT INTO ${tableName} (number) SELECT COALESCE(MAX(number), 0) + 1 FROM ${tableName}`,
-    { deadlineMs: patienceMs },
-  ).catch(() => {
-    // It is never answered: its server ends.
-  });
-  const gtid = await poll(statementMs, async () => {
-    const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", {
-      deadlineMs: statementMs,
-    });
-    return /([0-9a-f-]{36}:\d+)#/.exec(String(row?.["owned"]))?.[1] ?? null;
-  });
-  await former.signalServer("SIGKILL");
-  await waiting;
-  client.destroy();
-  assert.ok(gtid, "a commit waits");
-  await lab.leader(patienceMs, former);
-  await lab.network.heal();
-  return { former, gtid };
+  return { former, gtid: await crashWhileCommitting(lab, former) };
 }
 
 /** In front of which step the agent stands still; empty when there is no such step. */

@@ -9,7 +9,7 @@ import { openDeadLog } from "../../agent/real/dead_log.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import { run, succeeded } from "../../mysql/process.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { connectAsRoot, type Sandbox } from "../../mysql/sandbox.ts";
 import { foldersOf } from "../../mysql/server/server_variables.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
@@ -96,6 +96,64 @@ Deno.test("what nobody acknowledged is taken back, and the former leader follows
     assert.equal(keptOf(lab, former).length, folders);
   });
 });
+
+Deno.test("nothing is rewound once another start may have committed it", async (test) => {
+  await using lab = await openAgents(patienceMs);
+  {
+    await using root = await (await leaderOf(lab)).root(statementMs);
+    for (const sql of tables) await root.query(sql, quick);
+  }
+  const starts = {
+    "aborts on a bad option": abortedStart,
+    "is killed during recovery": killedStart,
+  };
+  for (const [name, start] of Object.entries(starts)) {
+    await test.step(`a manual start that ${name}`, async () => {
+      const former = await leaderOf(lab);
+      await using sessions = await waitingCommits(former, ["UPDATE shop.wide SET b = b + 1"]);
+      void sessions;
+      former.signalAgent("SIGKILL");
+      const server = await former.serverProcess();
+      assert.ok(server !== null);
+      former.sandbox.server.kill(server);
+      assert.ok(await former.sandbox.server.waitGone(server, patienceMs));
+      await former.agentGone();
+      await start(former.sandbox);
+      assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
+      await former.startAgent();
+      const status = await poll(patienceMs, async () => {
+        const status = await former.status();
+        return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
+      });
+      assert.deepEqual(keptOf(lab, former), []);
+      assert.match(status?.sentence ?? "", /recovered it|a start after the crash/);
+      await former.replaceCopy();
+      await sameEverywhere(lab);
+    });
+  }
+});
+
+/** Its errors go to another file, so the usual error log does not show this start. */
+function manualStart({ myCnfPath, folder }: Sandbox): string[] {
+  return [`--defaults-file=${myCnfPath}`, `--log-error=${folder}/manual.log`];
+}
+
+/** MySQL rejects an unknown option only after crash recovery. */
+async function abortedStart(sandbox: Sandbox): Promise<void> {
+  const command = [sandbox.mysqld, ...manualStart(sandbox), "--no-such-option=1"];
+  assert.ok(!succeeded(await run(command, { deadlineMs: patienceMs })));
+}
+
+async function killedStart(sandbox: Sandbox): Promise<void> {
+  const child = new Deno.Command(sandbox.mysqld, { args: manualStart(sandbox) }).spawn();
+  const recovers = await poll(patienceMs, async () => {
+    const text = await Deno.readTextFile(`${sandbox.folder}/manual.log`).catch(() => "");
+    return text.includes("InnoDB initialization has ended") || null;
+  });
+  child.kill("SIGKILL");
+  await child.status;
+  assert.ok(recovers);
+}
 
 Deno.test("what a stop told clients is not taken back, also where my.cnf keeps warnings out of the log", async () => {
   await using lab = await openAgents(patienceMs, { serverLines: ["log_error_verbosity = 1"] });

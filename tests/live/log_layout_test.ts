@@ -1,0 +1,71 @@
+/** The paths that xenon derives from the option files are those that a real server uses, in every layout. */
+import assert from "node:assert/strict";
+import { checkLogAccess, laterStart } from "../../agent/real/dead_log.ts";
+import { connectAsRoot, startSandbox } from "../../mysql/sandbox.ts";
+import { foldersOf, temporaryTablespace } from "../../mysql/server/server_variables.ts";
+import { has } from "../../mysql/since.ts";
+import { LabServer } from "./lab.ts";
+
+const startMs = 120_000;
+const quick = { deadlineMs: 30_000 } as const;
+
+Deno.test("binary log, relay log and temporary tablespace are found in every layout", async (test) => {
+  await using lab = await LabServer.start();
+  const { sandbox } = lab;
+  const { folder, myCnfPath, server, mysqld, dataFolder, version } = sandbox;
+  const original = Deno.readTextFileSync(myCnfPath);
+  for (const name of ["my logs", "real", "moved"]) Deno.mkdirSync(`${folder}/${name}`);
+  Deno.symlinkSync(`${folder}/real`, `${folder}/link`);
+  const layouts: Readonly<Record<string, readonly string[]>> = {
+    "moved, with relative entries in the index": [`log_bin=${folder}/moved/binlog`],
+    "outside, with default indexes": [
+      `log_bin="${folder}/my logs/mysql-bin.log"`,
+      `relay_log="${folder}/my logs/relay"`,
+    ],
+    "behind a symbolic link, with indexes in the data directory": [
+      `log_bin=${folder}/link/a`,
+      "log_bin_index=a.index",
+      `relay_log=${folder}/link/b`,
+      "relay_log_index=other",
+    ],
+    "relative, with another index extension": [
+      "log_bin=../real/c",
+      `log_bin_index=${folder}/real/c.idx`,
+      "innodb_temp_data_file_path=../real/temporary:12M:autoextend",
+    ],
+  };
+  await server.shutdown({ termMs: startMs });
+  for (const { name } of [...Deno.readDirSync(dataFolder)]) {
+    if (name.startsWith("binlog.")) {
+      Deno.renameSync(`${dataFolder}/${name}`, `${folder}/moved/${name}`);
+    }
+  }
+  const source = has(version, "variables with replica and source")
+    ? ["CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1'", "RESET REPLICA ALL"]
+    : ["CHANGE MASTER TO MASTER_HOST = '127.0.0.1'", "RESET SLAVE ALL"];
+  for (const [name, lines] of Object.entries(layouts)) {
+    await test.step(name, async () => {
+      Deno.writeTextFileSync(myCnfPath, `${original}${lines.join("\n")}\n`);
+      const variables = await server.variables(mysqld);
+      const folders = foldersOf(variables);
+      assert.ok(folders !== null);
+      if (name.startsWith("moved")) await checkLogAccess(folders);
+      await startSandbox(sandbox, { deadlineMs: startMs });
+      try {
+        await using root = await connectAsRoot(sandbox, quick.deadlineMs);
+        const newest = (await root.query("SHOW BINARY LOGS", quick)).at(-1)?.["Log_name"];
+        const path = await checkLogAccess(folders);
+        assert.ok(path.endsWith(`/${newest}`), path);
+        assert.equal(await laterStart(path, temporaryTablespace(variables, folders)), null);
+        await root.query(source[0] ?? "", quick);
+        // MySQL 5.7 does not print the default name of the relay log.
+        if (folders.relayLog !== null) {
+          assert.match(Deno.readTextFileSync(folders.relayLog.index), /\.000001$/m);
+        }
+        await root.query(source[1] ?? "", quick);
+      } finally {
+        await server.shutdown({ termMs: 0 });
+      }
+    });
+  }
+});
