@@ -1,6 +1,4 @@
 /** Looks this host over for the checks of `agent/doctor/`. Changes nothing. */
-import { constants } from "node:fs";
-import { access } from "node:fs/promises";
 import { toolVersionIn } from "../../backup/sending.ts";
 import { run, succeeded } from "../../mysql/process.ts";
 import { isScarce } from "../../mysql/server/data_folder.ts";
@@ -12,6 +10,7 @@ import { listensLocally } from "../members/unreached.ts";
 import { hostAddresses } from "../real/addresses.ts";
 import { missingHelpers, whyFailed } from "../real/neighbours.ts";
 import { createHttpTransport } from "../real/transport.ts";
+import { isWritable } from "../real/writable.ts";
 import { readBody } from "../rpc/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../rpc/wire_rpc.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";
@@ -172,13 +171,9 @@ async function closedFolders({ raft, log }: Config): Promise<HostSight["closedFo
 
 /** What is missing is made by the agent, in the nearest folder that is there. */
 async function isClosed(path: string): Promise<boolean> {
-  try {
-    await access(path, constants.W_OK);
-    return false;
-  } catch (error) {
-    const absent = (error as { readonly code?: string }).code === "ENOENT";
-    return absent && path !== "/" ? await isClosed(parentOf(path)) : true;
-  }
+  return path === "/" || await isThere(path)
+    ? !await isWritable(path)
+    : await isClosed(parentOf(path));
 }
 
 function parentOf(path: string): string {

@@ -2,8 +2,6 @@
  * The binary log of a server that does not run: read to its end, and cut. Every step can be repeated
  * after a crash: what is cut off is kept first, the server loses its UUID next, its transactions last.
  */
-import { constants } from "node:fs";
-import { access } from "node:fs/promises";
 import { makeFolder, syncFolder } from "../../backup/folder.ts";
 import { headerBytes, magic, readHeader } from "../../mysql/binary_log/binary_log_events.ts";
 import { LogScan } from "../../mysql/binary_log/binary_log_scan.ts";
@@ -14,6 +12,7 @@ import { has } from "../../mysql/since.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import type { DeadLog } from "../rewind.ts";
 import { readTakenBack, type TakenBack } from "../taken_back.ts";
+import { isWritable } from "./writable.ts";
 
 const folderName = "taken-back";
 const recordName = "record.json";
@@ -108,8 +107,8 @@ export async function laterStart(binaryLog: string, tablespace: string): Promise
 /** The newest binary log, after checking that a rewind has the access that it needs. Changes nothing. */
 export async function checkLogAccess(folders: ServerFolders): Promise<string> {
   const path = await newestFile(folders);
-  await access(path, constants.R_OK | constants.W_OK);
-  await access(folders.data, constants.W_OK);
+  (await Deno.open(path, { read: true, write: true })).close();
+  if (!await isWritable(folders.data)) throw new Error(`cannot write in ${folders.data}`);
   return path;
 }
 

@@ -42,7 +42,7 @@ ln -s ../db/data /var/lib/mysql
 cd /var/db/data
 mv '#innodb_redo' ../redo/
 mv undo_* ../undo/
-mv ibdata1 ../system/
+mv ibdata1 ib_buffer_pool ../system/
 mv binlog.* /var/log/mysql/`;
 
 const layout = `[mysqld]
