@@ -29,15 +29,32 @@ user=
   [ "$key" = Uid: ] && user=$value && break
 done </proc/self/status
 [ -n "$user" ] || user=$(id -u)
-cache=${XENON_HOME:-${CACHE_DIRECTORY:-}}
-if [ -z "$cache" ]; then
-  if [ "$user" = 0 ]; then
-    cache=/var/cache/xenon
-  else
-    cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon
-  fi
+if [ "$user" = 0 ]; then
+  usual_cache=/var/cache/xenon
+else
+  usual_cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon
 fi
+cache=${XENON_HOME:-${CACHE_DIRECTORY:-$usual_cache}}
 case $cache in /*) ;; *) cache=$PWD/$cache ;; esac
+
+# The cache holds code, so only this account and root may be able to write there. If it cannot be created, it
+# holds nothing.
+is_private() {
+  [ -e "$1" ] || (umask 022 && mkdir -p -- "$1") 2>/dev/null || [ -e "$1" ] || return 0
+  case $(stat -L -c '%u %A' -- "$1") in
+    "$user d"????-??-? | "0 d"????-??-?) ;;
+    *) return 1 ;;
+  esac
+}
+# With User=mysql in the unit, /var/cache/xenon belongs to that account, and root needs another directory.
+is_private "$cache" || {
+  cache=$usual_cache-$user
+  is_private "$cache" ||
+    die "Cannot use \"$cache\" as another account can write there: remove it, or set XENON_HOME"
+}
+for code in "$cache/code-$user" "$cache/agent-$user"; do
+  [ ! -e "$code" ] || [ -O "$code" ] || rm -rf -- "$code"
+done
 
 export XENON_SELF="$self" DENO_DIR="$cache/code-$user"
 export DENO_NO_UPDATE_CHECK=1 DENO_NO_PROMPT=1

@@ -120,3 +120,56 @@ Deno.test("a cache that cannot be made is named together with the way out", asyn
   assert.equal(ended.code, 126);
   assert.match(ended.stderr, /^xenon: Cannot create "\/dev\/null\/xenon": set XENON_HOME/);
 });
+
+Deno.test("a cache that is incomplete, changed or writable by others is repaired", async (test) => {
+  await withFolder(async (folder) => {
+    const version = () => start(built, ["version"], { XENON_HOME: folder });
+    const wanted = await version();
+    const find = (prefix: string) =>
+      `${folder}/${names(folder).find((name) => name.startsWith(prefix))}`;
+    const [runtime, program] = [find("deno-"), `${find("xenon-")}/xenon.js`];
+    const inodes = () => [runtime, program].map((path) => Deno.statSync(path).ino);
+    const before = inodes();
+    await version();
+    assert.deepEqual(inodes(), before, "an intact cache is not unpacked again");
+    const damages = {
+      "an empty runtime": () => Deno.truncateSync(runtime),
+      "a program with other content of the same size": () =>
+        Deno.writeTextFileSync(program, " ".repeat(Deno.statSync(program).size)),
+      "a missing program file": () => Deno.removeSync(program),
+      "a runtime that everyone may write": () => Deno.chmodSync(runtime, 0o777),
+      ...Deno.uid() === 0
+        ? { "a program of another account": () => Deno.chownSync(program, 1, 1) }
+        : {},
+    };
+    for (const [name, damage] of Object.entries(damages)) {
+      await test.step(name, async () => {
+        damage();
+        assert.deepEqual(await version(), wanted);
+        for (const { uid, mode } of [runtime, program].map((path) => Deno.statSync(path))) {
+          assert.deepEqual([uid, (mode ?? 0) & 0o022], [Deno.uid(), 0]);
+        }
+      });
+    }
+  });
+});
+
+Deno.test({
+  name: "root does not use a cache directory of another account, or one that others may write",
+  ignore: Deno.uid() !== 0,
+  fn: () =>
+    withFolder(async (folder) => {
+      // /var/cache is replaced for this process only.
+      const script = `mount --bind "$1" /var/cache && exec "$2" version`;
+      const version = () =>
+        start("unshare", ["--mount", "sh", "-c", script, "sh", folder, built], {});
+      Deno.mkdirSync(`${folder}/xenon`);
+      Deno.chownSync(`${folder}/xenon`, 1, 1);
+      assert.equal((await version()).stdout, `xenon ${manifest.version}\n`);
+      assert.deepEqual(names(`${folder}/xenon`), []);
+      Deno.chmodSync(`${folder}/xenon-0`, 0o777);
+      const refused = await version();
+      assert.equal(refused.code, 126);
+      assert.match(refused.stderr, /"\/var\/cache\/xenon-0" as another account can write there/);
+    }),
+});
