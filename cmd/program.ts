@@ -168,9 +168,25 @@ function commandPath(tree: Tree, names: readonly string[]): readonly Tree[] {
 function mistakeOf(target: Tree, text: string): string {
   const [unmatched] = target.args.slice(1);
   if (text.startsWith("Usage:") && unmatched !== undefined) return unknownWord(target, unmatched);
-  const line = withBeginnings(target, text).replace(/^error: /, "").replace(/\s+/g, " ").trim()
+  const line = withBeginnings(target, withoutValues(target, text)).replace(/^error: /, "").replace(
+    /\s+/g,
+    " ",
+  ).trim()
     .replace(/\.$/, "");
   return `Cannot understand the command line: ${line}; ${nextOf(target)}`;
+}
+
+/** What commander cannot place may be a password, so it is not repeated. */
+function withoutValues(target: Tree, text: string): string {
+  const takesPassword = [...target.registeredArguments, ...target.options]
+    .some((one) => /^(passw|value$)/.test(one.name()));
+  return text
+    .replace(/(too many arguments[^]*? but got \d+)[^]*/, "$1")
+    .replace(/unknown option '([^]*)'/, (_all, word: string) => {
+      // A password may begin with a dash.
+      if (takesPassword) return "unknown option (not shown, as it may be a password)";
+      return `unknown option '${/^--[^=]*|^-.?/.exec(word)?.[0] ?? ""}'`;
+    });
 }
 
 /** A command that was only begun is more likely meant than one that differs by a letter. */

@@ -54,3 +54,25 @@ Deno.test("help is the same by either way of asking and has an example for every
     }
   }
 });
+
+Deno.test("a usage error does not repeat what may be a password", () => {
+  const lines = [
+    "mysql createuser u % S3cret NO extra",
+    "mysql createuser u % --password=S3cret",
+    "mysql createuser u % -S3cret NO",
+    "mysql createuser u % --S3cret NO",
+    "mysql changepassword u % old S3cret",
+    "mysql dropuser u % S3cret",
+    "mysql createuserwithgrants --user u --privs SELECT --passwd two S3cret",
+    "mysql status -pS3cret",
+    "mysql status --password=it's'S3cret",
+    "--password=S3cret mysql status",
+    "init --replpassword=S3cret",
+    "config set mysql.passwd two S3cret",
+  ];
+  for (const line of lines) {
+    const parsed = parseArguments(line.split(" "));
+    assert.ok(parsed.kind === "usageError", line);
+    assert.doesNotMatch(parsed.because, /3cret/);
+  }
+});

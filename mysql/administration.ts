@@ -17,7 +17,7 @@ import type { Connection, QueryOptions } from "./client/client.ts";
 import type { ServerFacts } from "./facts.ts";
 import type { Statement } from "./plans/plan.ts";
 import type { BinaryLog } from "./plans/plan_purge.ts";
-import { largeTransaction } from "./large_transaction.ts";
+import { largeTransaction, preparedXa } from "./large_transaction.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { flag, integer, rowsOf, text } from "./rows.ts";
 import type { Sessions } from "./client/sessions.ts";
@@ -104,9 +104,11 @@ export class Administration {
     return acknowledgersOf(await this.#ask(acknowledgersQuery), this.#parts.replicationUser);
   }
 
-  /** Whose work would stretch a switchover, and what to do about it; null for nobody. */
+  /** Which transaction would stretch or block a switchover, and what to do about it; null for nobody. */
   largeTransaction(): Promise<string | null> {
-    const asked = this.#overFresh((connection) => largeTransaction(connection, preflightMs));
+    const asked = this.#overFresh(async (connection) =>
+      await largeTransaction(connection, preflightMs) ?? await preparedXa(connection, preflightMs)
+    );
     return within(preflightMs, asked, () => new Error("Cannot ask for large transactions in time"));
   }
 

@@ -26,6 +26,17 @@ const definitionQuery = `SELECT ${whose}, ` +
   `WHERE PROCESSLIST_COMMAND = 'Query' AND PROCESSLIST_TIME > ${secondsMax} AND PROCESSLIST_INFO ` +
   "REGEXP '^[[:space:]]*(ALTER|CREATE|DROP|OPTIMIZE|RENAME|TRUNCATE)[[:space:]]' LIMIT 1";
 
+/** Why a switchover would be refused for prepared XA transactions; null if there are none. */
+export async function preparedXa(
+  connection: Pick<Connection, "query">,
+  deadlineMs: number,
+): Promise<string | null> {
+  const { length } = rowsOf(await connection.query("XA RECOVER", { deadlineMs }));
+  if (length === 0) return null;
+  const pending = counted(length, "prepared XA transaction is", "prepared XA transactions are");
+  return `${pending} pending: run XA COMMIT or XA ROLLBACK for what XA RECOVER lists`;
+}
+
 /** Who has such a transaction or a long DDL under way, and what to do about it; null for nobody. */
 export async function largeTransaction(
   connection: Pick<Connection, "query">,

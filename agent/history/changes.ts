@@ -35,6 +35,13 @@ export interface Away {
   readonly atMost: boolean;
 }
 
+const forcedCause: Cause = {
+  name: "forced_failover",
+  sentence:
+    "an operator forced a failover without a majority, which may have lost acknowledged writes",
+  reasons: [],
+};
+
 /** The newest first. */
 export function changesOf(parts: readonly Part[], cluster: string): readonly Change[] {
   const own = parts.filter((part) => part.cluster === cluster);
@@ -51,7 +58,7 @@ export function changesOf(parts: readonly Part[], cluster: string): readonly Cha
       at: won.at,
       leader: won.node,
       before: before?.id ?? null,
-      cause: end === undefined ? seenCause(won) : toldCause(end),
+      cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : toldCause(end),
       opened: won.openMs !== null,
       writesAway: awayOf(won, end, own),
       votes: won.votes,

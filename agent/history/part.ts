@@ -11,6 +11,8 @@ export interface Won extends Told {
   /** The last leader that it knew; null at the founding. */
   readonly before: { readonly id: string; readonly term: number } | null;
   readonly stood: Stood;
+  /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
+  readonly forced?: boolean;
   /** How long it had not heard that leader when it was elected; null where it never did. */
   readonly silentMs: number | null;
   readonly votes: readonly GivenVote[];
@@ -91,6 +93,7 @@ const wonSchema = v.object({
   ...told,
   before: v.nullable(v.object({ id: text, term: number })),
   stood: v.picklist(stoodFor),
+  forced: v.exactOptional(v.boolean()),
   silentMs: v.nullable(number),
   votes: v.array(v.object({ node: text, granted: text, held: v.nullable(text) })),
   steps: v.array(v.object({ name: text, sentence: text, ms: number })),

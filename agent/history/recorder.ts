@@ -144,6 +144,7 @@ export class Recorder {
     const cluster = membership?.cluster ?? "";
     const before = former.durable.lastLeader ?? this.#lastLeader(cluster);
     const { leaderHeardAt } = former;
+    const forced = (membership?.override?.term ?? 0) > (before?.term ?? 0);
     this.#tellWon({
       kind: "won",
       cluster,
@@ -153,6 +154,7 @@ export class Recorder {
       revision: 0,
       before,
       stood: before === null ? "founding" : this.#standing.stood,
+      ...forced ? { forced } : {},
       silentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
       votes: granted.map(([node, vote]) => {
         return { node, granted: vote.granted, held: keptSet(vote.held) };

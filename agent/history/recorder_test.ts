@@ -4,7 +4,7 @@ import type { State } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { gtidPositions, position } from "../positions.ts";
 import { changesOf } from "./changes.ts";
-import { joinParts, type Part } from "./part.ts";
+import { joinParts, type Part, readParts } from "./part.ts";
 import { Recorder } from "./recorder.ts";
 
 const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
@@ -143,4 +143,13 @@ Deno.test("an agent that was gone with its host tells later what it took back", 
   again.recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-7`));
   assert.equal(again.parts().length, 1);
   assert.equal((again.parts()[0] as { givenUp: string }).givenUp, `${uuid}:8-9`);
+});
+
+Deno.test("only the first election after a forced failover is recorded as forced", () => {
+  for (const [term, name] of [[5, "forced_failover"], [3, "silence"]] as const) {
+    const { recorder, parts } = member("b");
+    const membership = { cluster: "c", members: [], override: { term } };
+    elects(recorder, { durable: { term: 5, lastLeader: a, membership } });
+    assert.equal(changesOf(readParts(parts()), "c")[0]?.cause.name, name);
+  }
 });

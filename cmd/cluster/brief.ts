@@ -33,7 +33,7 @@ export function nodeLines(
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
   return shown.flatMap(({ node, help }) => {
-    const { role, state } = wordsOf(node);
+    const { role, state } = wordsOf(node, nodes);
     const line = `${help ? "!" : " "} ${role.padEnd(9)} ${node.id.padEnd(idWidth)}  ${state}`;
     return [line, ...(help ? wrap(whyOf(node), columns, "    ") : [])];
   });
@@ -53,7 +53,10 @@ function needsHelp(node: NodeAnswer, view: (Gathered | Unanswered)["view"]): boo
 }
 
 /** The role and a few words; the sentence of who needs help stands below. */
-function wordsOf(node: NodeAnswer): { readonly role: string; readonly state: string } {
+function wordsOf(
+  node: NodeAnswer,
+  all: readonly NodeAnswer[],
+): { readonly role: string; readonly state: string } {
   if (node.kind === "missing") return { role: "SILENT", state: "does not answer" };
   const { role, mysql, leader, ageMs, backup } = node.status;
   const state = () => {
@@ -63,11 +66,18 @@ function wordsOf(node: NodeAnswer): { readonly role: string; readonly state: str
     if (leader === "") return "waits for a leader";
     if (!mysql.receiverRunning || !mysql.applierRunning) return "does not replicate";
     const behind = secondsBehind(node.status);
-    return behind === "" || behind === "0" ? "in step" : `${behind} s behind`;
+    if (behind !== "" && behind !== "0") return `${behind} s behind`;
+    // MySQL reports no lag until it notices that its source is gone.
+    const known = behind === "0" && ageMs < staleMs && isUp(all.find(({ id }) => id === leader));
+    return known ? "in step" : "lag unknown";
   };
   const age = ageMs >= staleMs ? [`seen ${Math.round(ageMs / 1_000)} s ago`] : [];
   const job = jobWords[backup.state];
   return { role, state: [state(), ...age, ...job === undefined ? [] : [job]].join(", ") };
+}
+
+function isUp(node: NodeAnswer | undefined): boolean {
+  return node?.kind === "answered" && node.status.mysql.state === "ALIVE";
 }
 
 function whyOf(node: NodeAnswer): string {

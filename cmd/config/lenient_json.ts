@@ -19,8 +19,8 @@ export function parseLenientJson(text: string): LenientJson {
   const plain = withoutTrailingCommas(asPlainJson(text.replace(/\r\n?/g, "\n")));
   try {
     return { kind: "value", value: JSON.parse(plain), twice: namesTwice(plain) };
-  } catch (error) {
-    const offset = offsetOf(error, plain);
+  } catch {
+    const offset = offsetOfMistake(plain);
     const before = plain.slice(0, offset).split("\n");
     return { kind: "wrong", line: before.length, column: (before.at(-1)?.length ?? 0) + 1 };
   }
@@ -67,8 +67,24 @@ function blanks(token: string): string {
   return token.replace(/[^\n]/g, " ");
 }
 
-/** The engine names the position in words; without it the end is as good as any place. */
-function offsetOf(error: unknown, text: string): number {
-  const position = /at position (\d+)/.exec(error instanceof Error ? error.message : "")?.[1];
-  return position === undefined ? text.length : Number(position);
+/** V8 names no position for an unexpected token, so this finds the longest prefix that could still be JSON. */
+function offsetOfMistake(text: string): number {
+  let [good, bad] = [0, text.length + 1];
+  while (bad - good > 1) {
+    const middle = Math.floor((good + bad) / 2);
+    if (beginsJson(text.slice(0, middle))) good = middle;
+    else bad = middle;
+  }
+  return good;
+}
+
+function beginsJson(prefix: string): boolean {
+  try {
+    JSON.parse(prefix);
+    return true;
+  } catch (error) {
+    const said = String(error);
+    const position = /at position (\d+) \(line \d+ column \d+\)$/.exec(said)?.[1];
+    return said.endsWith("Unexpected end of JSON input") || Number(position) >= prefix.length;
+  }
 }

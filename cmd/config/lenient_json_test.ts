@@ -45,3 +45,27 @@ Deno.test("parseLenientJson() names what stands twice in one object, whatever it
   );
   assert.deepEqual(read.kind === "value" && read.twice, ["a.x", "a"]);
 });
+
+Deno.test("parseLenientJson() names the line of every kind of bad value", () => {
+  for (
+    const value of [
+      "yes",
+      "True",
+      "'x'",
+      "tru",
+      "",
+      "01",
+      "1.",
+      "-",
+      '"a\\q"',
+      '"open',
+      "[1 2]",
+      "NaN",
+    ]
+  ) {
+    const read = parseLenientJson(
+      `{\n  "a": [true, -1.5e3, "\\u00e4"],\n  "b": ${value}, "c": 1,\n  "d": 2\n}\n`,
+    );
+    assert.equal(read.kind === "wrong" && read.line, 3, value);
+  }
+});

@@ -1,5 +1,6 @@
 /** The open pages of one agent, for whoever waits for it from outside. */
 import { decodeNodeStatus, type NodeStatus } from "../../agent/status/wire_status.ts";
+import { getPage, type Page } from "./get_page.ts";
 
 const answerMs = 500;
 
@@ -28,11 +29,9 @@ export abstract class AskedAgent {
     return (await this.#page("health"))?.ok ?? false;
   }
 
-  async #page(page: string): Promise<{ readonly ok: boolean; readonly value: unknown } | null> {
+  async #page(page: string): Promise<Page | null> {
     try {
-      const signal = AbortSignal.timeout(answerMs);
-      const response = await fetch(`http://${this.id}/${page}`, { signal });
-      return { ok: response.ok, value: await response.json() };
+      return await getPage(`http://${this.id}/${page}`, AbortSignal.timeout(answerMs));
     } catch {
       // Nobody there, frozen, or out of reach: no answer is the answer.
       return null;

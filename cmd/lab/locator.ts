@@ -3,6 +3,7 @@
  * and keeps the latest answers. Nobody waits for it; a dead or frozen agent only makes its own
  * answer missing.
  */
+import { getPage } from "./get_page.ts";
 
 /** Where writes should go now. */
 export interface Target {
@@ -124,10 +125,9 @@ export function bestClaim(claims: readonly Claim[]): Claim | null {
 async function ask(agent: string, ended: AbortSignal): Promise<Claim | null> {
   try {
     const signal = AbortSignal.any([AbortSignal.timeout(askMs), ended]);
-    const response = await fetch(`http://${agent}/leader`, { signal });
-    const said = await response.json() as Readonly<Record<string, unknown>>;
-    if (!response.ok) return null;
-    const { leader, mysql, term } = said;
+    const { ok, value } = await getPage(`http://${agent}/leader`, signal);
+    if (!ok) return null;
+    const { leader, mysql, term } = value as Readonly<Record<string, unknown>>;
     if (typeof leader !== "string" || typeof mysql !== "string") return null;
     return { agent, leader, mysql, term: typeof term === "number" ? term : 0 };
   } catch {
