@@ -66,8 +66,6 @@ repair_cache() {
   rm -rf -- "$stamp" "${program%/*}" "$cache/code-$user" "$cache/agent-$user"
   "$runtime" run --quiet --no-config --no-lock -A "$pack" "${program%/*}" ||
     die "Cannot write \"${program%/*}\""
-  # Without this, a power loss could leave a valid stamp beside files with no content.
-  sync -- "$runtime" "${program%/*}"/* 2>/dev/null
   describe_files >"$pack" && mv -f "$pack" "$stamp" || die "Cannot write \"$stamp\""
 }
 
