@@ -7,10 +7,12 @@ import { messageOf } from "../mysql/message_of.ts";
 import { describeEffect, describeEvent } from "../raft/describe.ts";
 import type { Event } from "../raft/event.ts";
 import type { State } from "../raft/state.ts";
+import { isManaged } from "../raft/managed.ts";
 import { memberOf } from "../raft/quorum.ts";
 import { takesWrites } from "../raft/stage.ts";
 import { leaseEnd } from "../raft/timing.ts";
 import type { NodeId, ServerView } from "../raft/types.ts";
+import { AdoptionSteps } from "./adoption/steps.ts";
 import { AwayEstimate } from "./status/away.ts";
 import { Counters } from "./status/counters.ts";
 import { Exchanges } from "./rpc/exchanges.ts";
@@ -50,6 +52,7 @@ export class Node {
   readonly #health: Health;
   readonly #rounds: TroubleRounds;
   readonly #membership: MembershipCalls;
+  readonly #adoption: AdoptionSteps;
   readonly #operations: Operations;
   readonly #exchanges: Exchanges;
   readonly #counters = new Counters();
@@ -92,26 +95,16 @@ export class Node {
       ...options,
       watch: this.#watch,
       state,
-      monitored: () => this.#monitored(),
+      monitored: () => this.#monitored() && !this.#watch.observesOnly,
       held: () => options.jobs().holds,
       open: () => this.open(),
       leave: () => this.leave(),
     });
-    this.#membership = new MembershipCalls({
+    this.#membership = this.#createMembership();
+    this.#adoption = new AdoptionSteps({
       ...options,
-      self: config.id,
-      source: config.source,
-      trials: config.witness ? null : options.trials,
-      introduce: () => this.#introduce(),
+      watch: this.#watch,
       own: (envelope) => this.#exchanges.ask(envelope),
-      leader: () => leaderOf(config, this.#loop.state),
-      change: (change) =>
-        this.#exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
-      spread: () => listSpread(config, this.#loop.state),
-      means: (change) => changeMeans(this.#loop.state.durable.membership, change),
-      isWitness: (id) => isWitness(this.#loop.state.durable.membership, id),
-      member: () => memberOf(this.#loop.state.durable.membership, config.id) !== undefined,
-      deadlineMs: config.handoverMs,
     });
     this.#silence = new SilenceProbe({
       ...options,
@@ -198,7 +191,7 @@ export class Node {
       mysqlEndpoint,
       serverRuns: this.#watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
-      monitor: this.#monitored(),
+      monitor: this.#monitored() && !this.#watch.observesOnly,
       notes: [...this.#operations.notes(), ...[this.#rewind.note ?? []].flat()],
       troubles: this.#health.troubles,
       memory: this.#options.store.current.memory,
@@ -237,6 +230,7 @@ export class Node {
       "node.status": () => Promise.resolve(this.status()),
       "node.introduce": () => Promise.resolve(this.#introduce()),
       ...this.#membership.methods(),
+      ...this.#adoption.methods(),
       ...new FailoverCalls({ ...this.#options, exchanges: this.#exchanges }).methods(),
       ...this.#operations.methods(),
     };
@@ -247,6 +241,27 @@ export class Node {
     if (trace()) log.write("debug", describeEvent(event), {});
     if (event.kind === "tookBack") chronicle?.tookBack(event.before, event.held);
     this.#loop.post(event);
+  }
+
+  #createMembership(): MembershipCalls {
+    const options = this.#options;
+    const { config } = options;
+    return new MembershipCalls({
+      ...options,
+      self: config.id,
+      source: config.source,
+      trials: config.witness ? null : options.trials,
+      introduce: () => this.#introduce(),
+      own: (envelope) => this.#exchanges.ask(envelope),
+      leader: () => leaderOf(config, this.#loop.state),
+      change: (change) =>
+        this.#exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
+      spread: () => listSpread(config, this.#loop.state),
+      means: (change) => changeMeans(this.#loop.state.durable.membership, change),
+      isWitness: (id) => isWitness(this.#loop.state.durable.membership, id),
+      member: () => memberOf(this.#loop.state.durable.membership, config.id) !== undefined,
+      deadlineMs: config.handoverMs,
+    });
   }
 
   #createRounds(state: () => State): TroubleRounds {
@@ -275,10 +290,14 @@ export class Node {
       // Nobody would take over, and the next run of the server would wait for the same disk.
       stillMs: () => this.#loop.state.paused ? Infinity : this.#options.stillMs(),
       monitor: () => this.#monitored() && !store.current.memory.stopped,
+      managed: () => isManaged(this.#loop.state.durable),
       unwanted: () => store.current.memory.stopped ? { name: "server_stopped" } : null,
       apart: () => this.#options.jobs().apart,
       errant: { get: () => store.current.memory.errant, set: setErrant },
-      following: () => this.#loop.state.role === "follower" && !this.#interpreter.busy,
+      following: () => {
+        const { role, durable } = this.#loop.state;
+        return role === "follower" && isManaged(durable) && !this.#interpreter.busy;
+      },
       leaderEnd: () => this.#leaderEnd,
       report: (view, facts) => this.#seen(view, facts),
     });
@@ -327,7 +346,9 @@ export class Node {
       at,
       view: { ...known, trouble: this.#health.short, unappliedMs },
     });
-    if (facts !== null) this.#upkeep.seen(view, facts);
+    if (facts === null) return;
+    this.#upkeep.seen(view, facts);
+    this.#adoption.seen();
   }
 
   /** After every event: role changes are counted, and a new sentence is logged. */

@@ -1,5 +1,6 @@
 /** What a node is built of: its ports, and the settings that it asks for. */
 import type { Config } from "../raft/types.ts";
+import type { AdoptingServer } from "./adoption/steps.ts";
 import type { Part } from "./history/part.ts";
 import type { ConfigTraits } from "./members/alike.ts";
 import type { PurgeSettings } from "./operations/operations.ts";
@@ -48,6 +49,7 @@ export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly purge: () => PurgeSettings;
   readonly takesConnections: TakesConnections;
   readonly trials: Trials;
+  readonly adopting: AdoptingServer;
   /** What the others compare with their own configuration. */
   readonly traits: () => ConfigTraits;
   /** What restarts of a server cost that has the settings of a follower. */

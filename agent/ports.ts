@@ -150,6 +150,8 @@ export interface Database {
       readonly replica: ReplicaName;
       /** Whose accounts a promotion here would look after. */
       readonly replicas: readonly ReplicaName[];
+      /** The cluster may date from version 0.1.0, whose members shared one account. */
+      readonly mayShareAccount: boolean;
       /** This node is uncertain: what it received may be thrown away where it cannot be read. */
       readonly mayForget: boolean;
       /** An applier that stopped for want of space, memory or a lock tries again. */

@@ -3,6 +3,7 @@
  * A missing file is a new node; a damaged one stops the agent and is never replaced.
  */
 import * as v from "valibot";
+import { type AdoptionJournal, journalSchema } from "./adoption/journal.ts";
 import { decodeState, encodeState } from "./durable.ts";
 import type { Json } from "./envelope.ts";
 import type { Files } from "./ports.ts";
@@ -36,6 +37,8 @@ export interface NodeMemory {
   readonly purge: boolean | null;
   /** Is the semi-sync setting of an open leader verified and repaired at every look? */
   readonly semiSyncCheck: boolean;
+  /** Null unless an adoption is unfinished. */
+  readonly adoption: AdoptionJournal | null;
 }
 
 /** What a new node remembers. */
@@ -47,6 +50,7 @@ export const freshMemory: NodeMemory = {
   switchover: null,
   purge: null,
   semiSyncCheck: true,
+  adoption: null,
 };
 
 export interface Stored {
@@ -73,6 +77,7 @@ const storedSchema = v.object({
     ),
     purge: v.optional(v.nullable(v.boolean()), freshMemory.purge),
     semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
+    adoption: v.optional(v.nullable(journalSchema), freshMemory.adoption),
   }),
 });
 

@@ -7,6 +7,7 @@ import { applierMayResume, type ServerFacts } from "../mysql/facts.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { brake } from "../mysql/plans/plan_brake.ts";
 import { purposeUuid } from "../mysql/purpose_uuid.ts";
+import { isManaged } from "../raft/managed.ts";
 import { quorum, replicas } from "../raft/quorum.ts";
 import { mayForget } from "../raft/receipt.ts";
 import { hasMarker, takesWrites } from "../raft/stage.ts";
@@ -54,7 +55,7 @@ export class Upkeep {
 
   /** After a look that was answered. Never rejects; what fails is said once and tried again. */
   seen(view: ServerView, facts: ServerFacts): void {
-    if (this.#running) return;
+    if (this.#running || !isManaged(this.#options.state().durable)) return;
     this.#running = true;
     this.#round(view, facts).then((because) => this.#say(because ?? ""), (error) => {
       this.#say(messageOf(error));
@@ -108,7 +109,8 @@ export class Upkeep {
     const { membership } = state.durable;
     const all = membership === null ? [] : replicas(membership);
     const may = { mayForget: mayForget(state), mayResume: this.#mayResume(facts) };
-    const wish = { source, acknowledge, replica, replicas: all, ...may };
+    const mayShareAccount = membership?.ownAccounts !== true;
+    const wish = { source, acknowledge, replica, replicas: all, mayShareAccount, ...may };
     const { because } = await database.follow(wish, facts);
     return because;
   }

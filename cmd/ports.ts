@@ -21,6 +21,8 @@ export type Answer =
     readonly reasons?: readonly string[];
     /** One of the two did not prove to the other that it knows the secret. */
     readonly denied?: boolean;
+    /** The same request may succeed later. */
+    readonly busy?: boolean;
   }
   /** No agent answered within the deadline: dead, frozen, unreachable or nobody there. */
   | {

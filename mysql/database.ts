@@ -5,6 +5,8 @@
  * changes go through one queue, a fence ends whatever is in it, and nothing given up is forgotten.
  */
 import { Administration } from "./administration.ts";
+import { AdoptingPrimary } from "./adopting_primary.ts";
+import { AdoptingReplica } from "./adopting_replica.ts";
 import { type Arrangement, runArrangement } from "./arranging.ts";
 import { Channel } from "./channel.ts";
 import { Cloning, type CloningParts } from "./cloning.ts";
@@ -28,6 +30,7 @@ import { semiSync } from "./leader_settings.ts";
 import { Logins } from "./client/logins.ts";
 import { endOtherAgents, endStrays } from "./other_sessions.ts";
 import { brake } from "./plans/plan_brake.ts";
+import { persistReadOnly } from "./plans/plan_prepare.ts";
 import { runPreparation } from "./preparing.ts";
 import { missingPrivileges } from "./privileges.ts";
 import { EventKeeper } from "./event_keeper.ts";
@@ -64,6 +67,7 @@ export class MysqlDatabase implements AsyncDisposable {
   /** New logins that prove what a failover needs: of others here, and of this agent everywhere. */
   readonly trials: TrialAccounts;
   readonly logins: Logins;
+  readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
@@ -105,6 +109,19 @@ export class MysqlDatabase implements AsyncDisposable {
     const changed: TrialParts["changed"] = (name, work) =>
       this.#change(name, {}, async (runner) => work(runner, await this.#lookOver("work")));
     this.trials = new TrialAccounts({ ...settings, ...parts, changed });
+    const adopting = {
+      ...parts,
+      changed,
+      accounts: this.#accounts,
+      logins: this.logins,
+      facts: () => this.#lookOver("work"),
+      follow: (following: Following, facts: ServerFacts) => this.follow(following, facts),
+      leaderSysvars: () => settings.leaderSysvars,
+    };
+    this.adopting = {
+      primary: new AdoptingPrimary(adopting),
+      replica: new AdoptingReplica(adopting),
+    };
   }
 
   /** Reads all facts; about 4 ms on an idle server. Never rejects. */
@@ -216,7 +233,9 @@ export class MysqlDatabase implements AsyncDisposable {
     const warn = (sentence: string) => void warnings.push(sentence);
     return await this.#change("follow", { warn }, async (runner) => {
       const seen = fresh ? facts : await this.#lookOver("work");
-      const user = isOwn ? own : await this.#accounts.login(wish.replica, seen);
+      const user = isOwn || wish.mayShareAccount !== true
+        ? own
+        : await this.#accounts.login(wish.replica, seen);
       const plan = this.#channel.plan(wish, seen, user);
       if (plan.kind === "refuse") return { settled: false, because: plan.because };
       if (sysvarsDue) {
@@ -282,7 +301,7 @@ export class MysqlDatabase implements AsyncDisposable {
     await this.#sessions.open();
     await this.#change("prepare", {}, async (runner) => {
       await endOtherAgents(this.#sessions, this.#settings.statementMs);
-      if (leads) return;
+      if (leads) return await runner.run(persistReadOnly(await this.#lookOver("work")));
       await this.trials.sweep(runner);
       const facts = await this.#lookOver("work");
       const work = await this.#sessions.get("work");

@@ -82,6 +82,8 @@ export interface Following {
   readonly replica: ReplicaName;
   /** Whose accounts a promotion here would look after. */
   readonly replicas?: readonly ReplicaName[];
+  /** The cluster may date from version 0.1.0, whose members shared one account. */
+  readonly mayShareAccount?: boolean;
   /** See `FollowGoal`. */
   readonly mayForget?: boolean;
   readonly mayResume?: boolean;

@@ -7,6 +7,7 @@ import type { ReplicationAccount } from "./plans/plan_promote.ts";
 import {
   accountRows,
   accountsQuery,
+  allAccountsQuery,
   chooseAccount,
   createAccounts,
   givePassword,
@@ -153,8 +154,23 @@ export class ReplicaAccounts {
     const { sessions, statementMs, replication: { user: shared } } = this.#parts;
     const deadlineMs = statementMs();
     const work = await sessions.get("work");
-    const rows = accountRows(await work.query(accountsQuery([own, shared]), { deadlineMs }));
+    const rows = accountRows(await work.query(allAccountsQuery(shared), { deadlineMs }));
     return chooseAccount({ own, shared }, { rows, receiver: facts.replication });
+  }
+
+  /** On a primary that is being adopted: all accounts, with the configured password, in the binary log. */
+  async create(
+    runner: StatementRunner,
+    { replicas, facts }: { readonly replicas: readonly ReplicaName[]; readonly facts: ServerFacts },
+  ): Promise<void> {
+    const users = replicas.map((replica) => this.nameOf(replica));
+    const work = await this.#parts.sessions.get("work");
+    const deadlineMs = this.#parts.statementMs();
+    const rows = accountRows(await work.query(accountsQuery(users), { deadlineMs }));
+    const due = users.filter((user) => !isUsable(rows, user) || !this.#spread.has(user));
+    await runner.run(createAccounts(due, this.#parts.replication.password, { deadline: "thread" }));
+    this.gave(facts.serverUuid, users);
+    for (const user of users) this.#spread.add(user);
   }
 
   /** On a leader: for those who joined since its promotion, and the password for all servers. */

@@ -128,7 +128,10 @@ export function chooseAccount(
 ): string {
   const { own, shared } = between;
   const { rows, receiver } = seen;
-  if (isUsable(rows, own) || !isUsable(rows, shared)) return own;
+  const hasOwnAccounts = rows.some(({ user }) =>
+    user !== shared && isReplicationAccount(shared, user)
+  );
+  if (isUsable(rows, own) || hasOwnAccounts || !isUsable(rows, shared)) return own;
   const refused = receiver?.sourceUser === shared && receiver.receiverErrorNumber === accountLocked;
   return refused ? own : shared;
 }

@@ -34,6 +34,13 @@ export function unfit(facts: ServerFacts, purpose: Purpose): readonly string[] {
   return reasons;
 }
 
+/** The reasons that do not affect a running primary, and that only a restart removes. */
+export function needRestart(facts: ServerFacts): readonly string[] {
+  const names = /^(log_(replica|slave)_updates|performance_schema.*)$/;
+  return misfits(facts).filter(({ line }) => names.test(line?.name ?? ""))
+    .map(({ because, cure }) => `${because}: ${cure}`);
+}
+
 /**
  * Settings that must hold while a leader is open. A leader that loses its last commits in a power cut
  * would give their numbers out a second time: sets would look equal while the data differs.

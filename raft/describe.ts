@@ -5,6 +5,7 @@ import type { Message } from "./message.ts";
 import type { Leader, State, Unfollowable } from "./state.ts";
 import type { Config, NodeId, Replica } from "./types.ts";
 import { replicates } from "./answers.ts";
+import { isManaged } from "./managed.ts";
 import { unfitNow } from "./may_lead.ts";
 import { closedBy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
@@ -15,7 +16,12 @@ import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 export function describe(config: Config, state: State): string {
   const because = state.why === null ? "" : `: ${say(state.why)}`;
   const { term, membership } = state.durable;
-  if (membership === null) return `In no cluster yet: waiting for "xenon cluster add"`;
+  if (membership === null) {
+    return `In no cluster yet: the agent only observes, and the server is not protected before "xenon cluster add"`;
+  }
+  if (!isManaged(state.durable)) {
+    return `The cluster is not yet protected: "xenon cluster add" has not finished; repeat it if it failed`;
+  }
   switch (state.role) {
     case "leader":
       return describeLeader(config, state) + because;

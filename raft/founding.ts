@@ -7,8 +7,9 @@
  */
 import type { Effect } from "./effect.ts";
 import type { FoundingMessage, Message } from "./message.ts";
-import type { Follower } from "./state.ts";
+import type { Common, Follower } from "./state.ts";
 import type { Config, Durable, Founding, Membership, Millis, NodeId } from "./types.ts";
+import { adoptionRefusal, leadAdopted } from "./adoption.ts";
 import { persisting, type Step, verdict } from "./common.ts";
 import type { Reason } from "./reason.ts";
 import { electionTimer } from "./timing.ts";
@@ -105,6 +106,12 @@ function go(
     return refuse(state, asked, { name: "member_list_missing" });
   }
   if (durable.founding === null) return accept(state, asked, durable);
+  if (durable.membership.adoptedPrimary === config.id) {
+    const refused = adoptionRefusal(config, state, durable.membership);
+    if (refused !== null) return refuse(state, asked, refused);
+    const [leader, effects] = leadAdopted(config, state, asked.at);
+    return [leader, [...effects, ...reply(leader, asked, null)]];
+  }
   const [seed, timer] = electionTimer(config, state, asked.at);
   const electionAt = asked.first === config.id ? asked.at : timer;
   return accept({ ...state, seed, electionAt }, asked, { ...durable, founding: null });
@@ -120,7 +127,7 @@ function refuse(state: Follower, asked: FoundingAsked, because: Reason): Step {
   return [state, reply(state, asked, because)];
 }
 
-function reply(state: Follower, asked: FoundingAsked, refused: Reason | null): readonly Effect[] {
+function reply(state: Common, asked: FoundingAsked, refused: Reason | null): readonly Effect[] {
   if (asked.request === null) return [];
   return [{ kind: "reply", request: asked.request, message: verdict(state, refused) }];
 }

@@ -4,6 +4,7 @@ import type { Heartbeat } from "./message.ts";
 import type { Ballot, Common, Follower, Unfollowable } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
+import { isAdoptedTerm } from "./adoption.ts";
 import { persisting, pointAt, startBallot, stayApart, type Step, withTerm } from "./common.ts";
 import { invariant } from "./invariant.ts";
 import { giveUpCopy, lostOwn } from "./lost.ts";
@@ -107,11 +108,12 @@ function outOfCluster(config: Config, state: Follower, heard: HeardHeartbeat): R
 }
 
 /**
- * The receiver reads from the new leader already, since a vote or a hand-over. Stopping it now could
+ * The receiver reads from the new leader already, since a vote, a switchover or an adoption. Stopping it could
  * cut off the acknowledgement that the leader waits for, and a lost one is never sent again.
  */
 function pointedAlready(config: Config, state: Follower, heard: HeardHeartbeat): boolean {
-  if (state.following?.source.id !== heard.from) return false;
+  const { heartbeat, from } = heard;
+  if (state.following?.source.id !== from && !isAdoptedTerm(heartbeat, from)) return false;
   return unfollowableBy(config, state, { held: state.server.held, ...heard }) === null;
 }
 

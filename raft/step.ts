@@ -16,6 +16,7 @@ import { leaveClosed } from "./handover.ts";
 import { unreachable } from "./invariant.ts";
 import { closeServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
 import { inStepWithLeader, missingOf, noticeSkipped } from "./lost.ts";
+import { isManaged } from "./managed.ts";
 import { notHandedOver, wished } from "./operator.ts";
 import { pauseWatched } from "./pause.ts";
 import { receiptSeen } from "./receipt.ts";
@@ -26,7 +27,7 @@ import { successionReady, successionTick } from "./succession.ts";
 
 export { nextDeadline } from "./timing.ts";
 
-/** The first state of a process. The server may be open: it is closed before anything is said. */
+/** The first state of a process. A member's server may be writable: it is fenced before anything is sent. */
 export function start(
   config: Config,
   durable: Durable,
@@ -58,11 +59,9 @@ export function start(
     electionAt: begin.at,
     ballot: null,
   };
-  if (config.witness) {
-    return [
-      toFollower(config, blank, { at: begin.at, why: { name: "agent_started", witness: true } }),
-      [],
-    ];
+  if (config.witness || !isManaged(durable)) {
+    const why = { name: "agent_started", witness: config.witness } as const;
+    return [toFollower(config, blank, { at: begin.at, why }), []];
   }
   if (mayReturn(config.id, durable, begin.date)) return returning(blank, begin.at);
   return closeServer(blank, { name: "agent_started", witness: false });
@@ -175,7 +174,8 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
     const [lost, told] = giveWay(config, seen, { at, why: { name: "vote_interrupted" } });
     return [lost, [...written, ...told]];
   }
-  if (seen.role === "fencing" || !view.open || view.health === "dead") return [seen, written];
+  const mustFence = isManaged(durable) && view.open && view.health !== "dead";
+  if (seen.role === "fencing" || !mustFence) return [seen, written];
   const why = { name: "server_open" } as const;
   const from = seen.role === "candidate" ? giveWay(config, seen, { at, why }) : [seen, []] as const;
   const [closing, effects] = closeServer(from[0], why);
@@ -191,7 +191,10 @@ function incarnationSeen(config: Config, state: State, view: ServerView): Durabl
   const { durable } = state;
   // Of a dead server the last look is told again: its UUID may have been taken away since.
   if (view.incarnation === null || view.health === "dead") return durable;
-  const next = receiptSeen(config, state, { durable: runSeen(config, durable, view), view });
+  const run = runSeen(config, durable, view);
+  // Outside a cluster the server acknowledged nothing that counts, so a restart or a reset loses nothing.
+  if (durable.membership === null) return run === durable ? run : { ...run, uncertain: null };
+  const next = receiptSeen(config, state, { durable: run, view });
   if (!inStepWithLeader(state, view)) return next;
   if (missingOf(config, state, view) !== EMPTY_POSITION) return next;
   const kept = config.positions.contains(view.held, next.promised);

@@ -80,6 +80,13 @@ export interface Membership {
   readonly newVoter?: NodeId;
   /** An operator gave a lost majority up. Every later list keeps it. */
   readonly override?: Override;
+  /** The node whose running primary was adopted, see `adoption.ts`. Every later list keeps it. */
+  readonly adoptedPrimary?: NodeId;
+  /**
+   * The members never shared one replication account, as those of version 0.1.0 did: an account with the
+   * configured name belongs to the operator. Every later list keeps it.
+   */
+  readonly ownAccounts?: true;
 }
 
 /** The last time that a cluster went on without a majority of its voters, see `override.ts`. */

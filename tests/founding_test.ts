@@ -10,7 +10,6 @@ const config = configOf(id);
 
 Deno.test("a node that got its first member list no longer says that it is in no cluster", () => {
   let [state] = start(config, freshDurable("m"), { at: 0, date: 0, seed: 7 });
-  [state] = step(config, state, { kind: "fenced", at: 10, op: 1 });
   [state] = step(config, state, { kind: "tick", at: 5_000 });
   assert.match(describe(config, state), /^In no cluster yet/);
   const members = [{ id, member: "m", kind: "voter" }] as const;
@@ -18,5 +17,5 @@ Deno.test("a node that got its first member list no longer says that it is in no
   const message = { kind: "foundingStore", membership, begun: true } as const;
   const envelope = { from: id, to: id, member: "m", cluster: null, message } as const;
   [state] = step(config, state, { kind: "received", at: 5_010, request: 1, envelope });
-  assert.equal(describe(config, state), "No leader in term 0");
+  assert.match(describe(config, state), /^The cluster is not yet protected/);
 });

@@ -49,6 +49,8 @@ export const impureFiles: readonly string[] = [
   "mysql/binary_log/binary_log_end.ts",
   "mysql/binary_log/binary_log_files.ts",
   "mysql/administration.ts",
+  "mysql/adopting_primary.ts",
+  "mysql/adopting_replica.ts",
   "mysql/arranging.ts",
   "mysql/client/client.ts",
   "mysql/client/client_wire.ts",

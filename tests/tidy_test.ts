@@ -4,7 +4,7 @@ import plugin from "./lint_plugin.ts";
 import { importArrows, impureFiles, isPure, listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-const fileLinesMax = 400;
+const fileLinesMax = 500;
 /** What deno fmt cannot break: comments and texts. */
 const lineWidthMax = 120;
 

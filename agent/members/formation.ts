@@ -4,6 +4,9 @@
  */
 import * as v from "valibot";
 import { EMPTY_POSITION, type Position } from "../../raft/types.ts";
+import { type Joiner, readJoiners } from "../adoption/joining.ts";
+import { describePlan, readPlan, startCluster } from "../adoption/start_cluster.ts";
+import type { StartOptions } from "../adoption/start_plan.ts";
 import { type Contested, endRivals, finish, found } from "./founding_steps.ts";
 import {
   type FormationOptions,
@@ -23,12 +26,15 @@ const turnsMax = 5;
 const turnMs = 200;
 /** A member proves first that the new node can work with all the others. */
 const joinMs = 28_000;
-const sentencesSchema = v.object({ sentences: v.array(v.string()) });
+const lines = v.optional(v.array(v.string()));
+const sentencesSchema = v.object({ sentences: lines, report: lines, obstacles: lines });
 
 /** What the operator said beside the names. */
-export interface FormWish {
+export interface FormWish extends StartOptions {
   /** A cluster of this node only is what is wanted. */
   readonly alone: boolean;
+  /** Only describes what would be done. */
+  readonly dryRun?: boolean;
 }
 
 /**
@@ -38,13 +44,13 @@ export interface FormWish {
 export async function form(
   options: FormationOptions,
   others: readonly string[],
-  { alone }: FormWish = { alone: false },
+  wish: FormWish = { alone: false },
 ): Promise<Formed> {
   const place = others.filter((id) => id < options.self).length;
   let proven = false;
   for (let turn = 1;;) {
     const formed = await formOnce(options, others, {
-      alone,
+      ...wish,
       proven,
       begins: turn === 1 && !proven,
     });
@@ -62,32 +68,70 @@ export async function form(
   }
 }
 
+type Turn = FormWish & { readonly proven: boolean; readonly begins: boolean };
+type TurnResult = Formed | Contested | { readonly kind: "proven" };
+
 async function formOnce(
   options: FormationOptions,
   others: readonly string[],
-  { alone, proven, begins }: FormWish & { readonly proven: boolean; readonly begins: boolean },
-): Promise<Formed | Contested | { readonly kind: "proven" }> {
+  turn: Turn,
+): Promise<TurnResult> {
   const { self, nodes, silent } = await introduced(options, others);
+  const hadList = self?.cluster !== null;
   if (settled(self)) {
-    await finish(options, self, nodes);
-    return await joiningProven(options, self, { nodes, silent, idle: false });
+    if (!turn.dryRun) await finish(options, self, nodes);
+    return await joiningProven(options, self, { ...turn, nodes, silent, idle: false });
   }
   const begun = nodes.some((node) => node.founding);
-  const slip = begun ? null : slipOf(options.self, others, alone);
+  const slip = begun ? null : slipOf(options.self, others, turn.alone);
   if (slip !== null) return { kind: "refused", because: [slip] };
   // A cluster that others founded meanwhile is not what was meant.
-  const home = begins ? homeOf(options.self, nodes) : null;
-  if (home !== null && silent.length === 0) return await joinThere(options, home);
+  const home = turn.begins ? homeOf(options.self, nodes) : null;
+  if (home !== null && silent.length === 0) return await joinThere(options, home, turn);
   const because = [...silent.map((one) => one.because), ...obstacles(options, nodes)];
   if (because.length > 0) return refused(nodes, because);
-  const first = firstOf(nodes);
-  if (first === null) return { kind: "refused", because: [diverged(nodes)] };
-  const old = nodes.flatMap((node) => tooOld(first, node));
-  if (old.length > 0) return { kind: "refused", because: old };
+  const started = await start(options, nodes, turn);
+  const failed = started.kind === "refused" || started.kind === "interrupted";
+  // Another command may have started the same cluster while the servers were being read.
+  const overtaken = failed && !hadList && options.introduce().cluster !== null;
+  return overtaken ? { kind: "contested", because: started.because, rivals: [] } : started;
+}
+
+async function start(
+  options: FormationOptions,
+  nodes: readonly Introduction[],
+  turn: Turn,
+): Promise<TurnResult> {
+  const stored = nodes.find((node) => node.founding && node.cluster !== null);
+  // The servers were prepared before the list was stored. An adoption is checked again until its primary leads.
+  const onlyCompletes = stored !== undefined &&
+    (stored.adoptedPrimary === undefined || nodes.some(settled));
+  const plan = onlyCompletes ? null : await readPlan(options, nodes, turn);
+  const first = plan === null ? firstOf(nodes) : null;
+  const because = plan === null ? againstElection(nodes, first) : [];
+  if (plan?.kind === "refused") return turn.dryRun ? plan : refused(nodes, plan.because);
+  if (because.length > 0) return refused(nodes, because);
+  if (turn.dryRun) {
+    const sentences = [`${first?.id} would run for election first`];
+    return plan === null ? { kind: "done", sentences } : describePlan(plan, nodes);
+  }
   // What was begun is completed, as its nodes are promised to it.
-  if (proven || begun) return await found(options, nodes, first);
-  const unproven = await options.prove({ members: [], strangers: nodes });
-  return unproven.length > 0 ? refused(nodes, unproven) : { kind: "proven" };
+  if (!turn.proven && !nodes.some((node) => node.founding)) {
+    const unproven = await options.prove({ members: [], strangers: nodes });
+    return unproven.length > 0 ? refused(nodes, unproven) : { kind: "proven" };
+  }
+  if (plan !== null) return await startCluster(options, nodes, plan);
+  return await found(options, nodes, first ?? { id: options.self });
+}
+
+/** By the GTID sets alone. */
+function againstElection(
+  nodes: readonly Introduction[],
+  first: Introduction | null,
+): readonly string[] {
+  if (nodes.some(settled)) return [];
+  if (first === null) return [diverged(nodes)];
+  return [...problems(nodes), ...nodes.flatMap((node) => tooOld(first, node))];
 }
 
 /** A cluster of one takes writes and a virtual address: nobody founds it without having meant to. */
@@ -111,12 +155,18 @@ function homeOf(self: string, nodes: readonly Introduction[]): Introduction | nu
 }
 
 /** A node joins through a member, which proves and decides everything. */
-async function joinThere(options: FormationOptions, home: Introduction): Promise<Formed> {
-  const question = { method: "cluster.add", params: { nodes: [options.self] } };
+async function joinThere(
+  options: FormationOptions,
+  home: Introduction,
+  { dryRun }: FormWish,
+): Promise<Formed> {
+  const method = dryRun ? "cluster.planAdd" : "cluster.add";
+  const question = { method, params: { nodes: [options.self] } };
   const answer = await options.peers.call(home.id, question, { deadlineMs: joinMs });
   const where = `${home.id} belongs to cluster ${home.cluster}`;
   if ("failed" in answer) {
     const { because, reasons = [because] } = answer.failed;
+    if (answer.failed.name === "busy") return { kind: "pending", because: [because] };
     const [first = because, ...others] = reasons;
     return {
       kind: "refused",
@@ -124,8 +174,9 @@ async function joinThere(options: FormationOptions, home: Introduction): Promise
     };
   }
   const joined = v.safeParse(sentencesSchema, answer.ok);
-  const sentences = joined.success ? joined.output.sentences : [];
-  return { kind: "done", sentences: [`${where}: this node joins that one`, ...sentences] };
+  const { sentences = [], report = [], obstacles = [] } = joined.success ? joined.output : {};
+  if (obstacles.length > 0) return { kind: "refused", because: obstacles, report };
+  return { kind: "done", sentences: [`${where}: this node joins that one`, ...sentences], report };
 }
 
 /** With those whose agents do not know yet what their operators corrected. */
@@ -154,7 +205,7 @@ function settled(self: Introduction | undefined): self is Introduction {
   return self !== undefined && self.cluster !== null && !self.founding;
 }
 
-interface Asked {
+interface Asked extends Pick<FormWish, "dryRun" | "primary"> {
   readonly nodes: readonly Introduction[];
   readonly silent: readonly Silent[];
   readonly idle: boolean;
@@ -170,13 +221,24 @@ async function joiningProven(
   const formed = joining(leader, asked);
   if (formed.kind !== "join") return formed;
   const { strangers } = formed;
+  const { joiners, report } = await readJoiners(options, leader, strangers);
+  const against = [
+    ...strangers.flatMap((node) => unlikeData(leader, node, joiners)),
+    ...problems(strangers),
+    ...asked.primary === undefined || asked.primary === leader.id ? [] : [
+      `the cluster has a primary already: leave --primary out, and run "xenon cluster switchover --to ${asked.primary}" afterwards`,
+    ],
+  ];
+  if (against.length > 0) return { ...refused(strangers, against), ...asked.dryRun && { report } };
   const isStranger = (id: string) => strangers.some((node) => node.id === id);
   const present = await introduced(options, leader.members);
   const members = present.nodes.filter(({ id }) => leader.members.includes(id) && !isStranger(id));
   const useless = uselessWitnesses(leader, { members, strangers, idle: asked.idle });
   if (useless.length > 0) return { kind: "refused", because: useless };
+  if (asked.dryRun) return { ...formed, joiners, report };
   const unproven = await options.prove({ members, strangers, leader: options.leader() });
-  return unproven.length > 0 ? refused(strangers, unproven) : formed;
+  if (unproven.length > 0) return refused(strangers, unproven);
+  return joiners.length === 0 ? formed : { ...formed, joiners };
 }
 
 /**
@@ -205,9 +267,6 @@ function joining(self: Introduction, asked: Asked): Formed {
       `${node.id} belongs to another cluster, ${node.cluster}; ${leaveFirst}`
     ),
     ...(idle ? [] : stayingIdle(strangers)),
-    ...strangers.flatMap((node) => foreign(self, node)),
-    ...strangers.flatMap((node) => tooOld(self, node)),
-    ...problems(strangers),
   ];
   return because.length > 0 ? refused(strangers, because) : { kind: "join", strangers };
 }
@@ -244,12 +303,22 @@ function stayingIdle(nodes: readonly Introduction[]): readonly string[] {
   );
 }
 
-/** A node with transactions of its own could only become INVALID: it is said before it joins. */
-function foreign(self: Introduction, node: Introduction): readonly string[] {
-  const extra = gtidPositions.subtract(node.held as Position, self.held as Position);
-  return extra === EMPTY_POSITION ? [] : [
+/** A server with other data than the cluster's could only become INVALID, so it is refused before it joins. */
+function unlikeData(
+  leader: Introduction,
+  node: Introduction,
+  joiners: readonly Joiner[],
+): readonly string[] {
+  const joiner = joiners.find(({ id }) => id === node.id);
+  const extra = joiner?.extra ??
+    gtidPositions.subtract(node.held as Position, leader.held as Position);
+  const foreign = extra === EMPTY_POSITION || joiner?.isReplica ? [] : [
     `${node.id} has transactions that this cluster lacks: ${extra}; where they are not wanted, copy a ` +
     'server to it first, with "xenon mysql rebuildme"',
+  ];
+  return [
+    ...foreign,
+    ...joiner === undefined ? tooOld(leader, node) : [joiner.obstacle ?? []].flat(),
   ];
 }
 
@@ -290,7 +359,12 @@ function obstacles(options: FormationOptions, nodes: readonly Introduction[]): r
       "none of them would take writes: set [raft] priority above 0 on one and restart its agent",
     );
   }
-  return [...because, ...stayingIdle(nodes), ...problems(nodes)];
+  // The plan decides about those that a running primary may keep.
+  const urgent = nodes.map((node) => ({
+    ...node,
+    problems: node.problems.filter((one) => !node.needRestart?.includes(one)),
+  }));
+  return [...because, ...stayingIdle(nodes), ...problems(urgent)];
 }
 
 function problems(nodes: readonly Introduction[]): readonly string[] {

@@ -170,6 +170,7 @@ Deno.test("cluster add of a member, said on a new node, joins the cluster of tha
   assert.deepEqual(calls, [["b:1", "cluster.add", { nodes: ["a:1"] }]]);
   assert.deepEqual(formed, {
     kind: "done",
+    report: [],
     sentences: ["b:1 belongs to cluster c: this node joins that one", "a:1 joined"],
   });
 });

@@ -18,24 +18,12 @@ export interface Contested {
 export async function found(
   options: FormationOptions,
   nodes: readonly Introduction[],
-  first: Introduction,
+  first: { readonly id: string },
 ): Promise<Formed | Contested> {
+  const stored = await storeList(options, nodes);
+  if (stored.kind !== "stored") return stored;
+  const { cluster } = stored;
   const ids = nodes.map((node) => node.id as NodeId);
-  const begun = nodes.find((node) => node.founding && node.cluster !== null);
-  const cluster = begun?.cluster ?? options.newUuid();
-  if (begun === undefined) {
-    const founding = { cluster, founder: options.self, members: ids };
-    const promised = await tellHereFirst(options, ids, { kind: "foundingPromise", founding });
-    if (promised.some(isRefused)) return await givenUp(options, { ids, cluster, told: promised });
-  }
-  const membership: Membership = { cluster, epoch: 1, members: nodes.map(memberOf) };
-  const store = { kind: "foundingStore", membership, begun: begun !== undefined } as const;
-  const stored = await tellHereFirst(options, ids, store);
-  if (stored.some(isRefused)) {
-    const onlyAsked = begun === undefined && stored.length === 1;
-    if (onlyAsked) return await givenUp(options, { ids, cluster, told: stored });
-    return { kind: "incomplete", because: refusals(stored) };
-  }
   const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
   const gone = refusals(await tellEach(options, ids, go));
   const sentences = [
@@ -44,6 +32,49 @@ export async function found(
     ...gone.map((because) => `${because}: it will hear of it from the leader`),
   ];
   return { kind: "done", sentences };
+}
+
+/** What an adoption adds to the first two steps. */
+export interface Adoption {
+  readonly adoptedPrimary: NodeId;
+  /** Runs when all nodes have promised. If it throws, the promises are released. */
+  readonly before: (cluster: string) => Promise<unknown>;
+}
+
+/** The first two steps. No node campaigns or changes its server because of them. */
+export async function storeList(
+  options: FormationOptions,
+  nodes: readonly Introduction[],
+  adoption?: Adoption,
+): Promise<Formed | Contested | { readonly kind: "stored"; readonly cluster: string }> {
+  const ids = nodes.map((node) => node.id as NodeId);
+  const begun = nodes.find((node) => node.founding && node.cluster !== null);
+  const cluster = begun?.cluster ?? options.newUuid();
+  if (begun === undefined) {
+    const founding = { cluster, founder: options.self, members: ids };
+    const promised = await tellHereFirst(options, ids, { kind: "foundingPromise", founding });
+    if (promised.some(isRefused)) return await givenUp(options, { ids, cluster, told: promised });
+  }
+  try {
+    await adoption?.before(cluster);
+  } catch (error) {
+    if (begun === undefined) await tellEach(options, ids, { kind: "foundingRelease", cluster });
+    throw error;
+  }
+  const adoptedPrimary = (begun?.adoptedPrimary ?? adoption?.adoptedPrimary) as NodeId | undefined;
+  const membership: Membership = {
+    cluster,
+    epoch: 1,
+    members: nodes.map(memberOf),
+    ...adoptedPrimary === undefined ? {} : { adoptedPrimary },
+    ...nodes.every(({ priority }) => priority !== undefined) ? { ownAccounts: true } : {},
+  };
+  const store = { kind: "foundingStore", membership, begun: begun !== undefined } as const;
+  const stored = await tellHereFirst(options, ids, store);
+  if (!stored.some(isRefused)) return { kind: "stored", cluster };
+  const onlyAsked = begun === undefined && stored.length === 1;
+  if (onlyAsked) return await givenUp(options, { ids, cluster, told: stored });
+  return { kind: "incomplete", because: refusals(stored) };
 }
 
 /** Nobody was asked to store the list but this node, which refused: everybody is free again. */

@@ -1,7 +1,7 @@
 /** What nodes say about themselves before a cluster is founded or joined, and how they are asked. */
 import * as v from "valibot";
 import type { ServerFacts } from "../../mysql/facts.ts";
-import { unfit } from "../../mysql/unfit.ts";
+import { needRestart, unfit } from "../../mysql/unfit.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import { closedBy } from "../../raft/priority.ts";
 import { say } from "../../raft/reason_words.ts";
@@ -9,6 +9,7 @@ import type { Config, Durable, NodeId, ServerView } from "../../raft/types.ts";
 import { type ConfigTraits, serverTraits, type Traits } from "./alike.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Clock, Peers } from "../ports.ts";
+import type { Joiner } from "../adoption/joining.ts";
 import type { Company } from "./proof.ts";
 import { heldOf } from "../watch/view.ts";
 import { wait } from "../waiting.ts";
@@ -45,6 +46,12 @@ export interface Introduction extends Traits {
   readonly purged: string;
   /** Why its server cannot be managed; empty when it can. */
   readonly problems: readonly string[];
+  /** Those of the problems with which a running primary can be adopted, and restarted after a switchover. */
+  readonly needRestart?: readonly string[] | undefined;
+  /** Its [raft] priority. Absent from agents before 0.3.0, which do not know the steps of an adoption either. */
+  readonly priority?: number | undefined;
+  /** As in its member list. */
+  readonly adoptedPrimary?: string | undefined;
   /** Its agent has just started and has not looked at its server yet. */
   readonly starting: boolean;
 }
@@ -64,6 +71,9 @@ const introductionSchema = v.object({
   held: v.string(),
   purged: v.optional(v.string(), ""),
   problems: v.array(v.string()),
+  needRestart: v.optional(v.array(v.string())),
+  priority: v.optional(v.number()),
+  adoptedPrimary: v.optional(v.string()),
   // Agents of the first version do not say it.
   starting: v.optional(v.boolean(), false),
   config: v.optional(v.object({
@@ -99,12 +109,24 @@ export interface FormationOptions {
 
 /** What happened, one sentence a node, or the reasons why nothing did. */
 export type Formed =
-  | { readonly kind: "done"; readonly sentences: readonly string[] }
-  | { readonly kind: "refused"; readonly because: readonly string[] }
-  /** Some nodes stored the list and some did not: the same command again completes it. */
-  | { readonly kind: "incomplete"; readonly because: readonly string[] }
-  /** This node is in a cluster already: the named strangers must be added by its leader. */
-  | { readonly kind: "join"; readonly strangers: readonly Introduction[] };
+  /** The existing replication and the planned changes, as lines for a terminal. */
+  & { readonly report?: readonly string[] }
+  & (
+    | { readonly kind: "done"; readonly sentences: readonly string[] }
+    | { readonly kind: "refused"; readonly because: readonly string[] }
+    /** Some nodes stored the list and some did not: the same command again completes it. */
+    | { readonly kind: "incomplete"; readonly because: readonly string[] }
+    /** A step on a server failed. No cluster has started, and the command can be repeated. */
+    | { readonly kind: "interrupted"; readonly because: readonly string[] }
+    /** A replica has to catch up first. */
+    | { readonly kind: "pending"; readonly because: readonly string[] }
+    /** This node is in a cluster already: the named strangers must be added by its leader. */
+    | {
+      readonly kind: "join";
+      readonly strangers: readonly Introduction[];
+      readonly joiners?: readonly Joiner[];
+    }
+  );
 
 /** The words of this node about itself. */
 export function introduce(
@@ -131,6 +153,9 @@ export function introduce(
     held: facts === null ? "" : heldOf(facts, errant),
     purged: facts?.purged ?? "",
     problems: config.witness ? [] : facts === null ? [unseen] : unfit(facts, "manage"),
+    needRestart: facts === null ? [] : needRestart(facts),
+    priority: config.priority,
+    adoptedPrimary: membership?.adoptedPrimary,
     starting: !config.witness && facts === null && isUnseen(view),
     config: traits,
     ...(facts === null ? {} : { server: serverTraits(facts) }),

@@ -5,6 +5,9 @@
 import * as v from "valibot";
 import type { MemberChange } from "../../raft/event.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { type Joiner, prepareJoiner } from "../adoption/joining.ts";
+import { NotCaughtUp, verifyTables } from "../adoption/node_calls.ts";
+import { errantWarning } from "../adoption/plan_text.ts";
 import type { Clock } from "../ports.ts";
 import { nobodyLeads } from "../nobody_leads.ts";
 import type { KnownChange } from "./list_words.ts";
@@ -45,11 +48,17 @@ const leaderLost = new Set(["leader_resigned", "not_leading"]);
 /** Of calls: nobody knows what became of the question. */
 const leaderSilent = new Set(["refused", "timeout", "unreachable"]);
 const asWitness = "as witness, and gets its vote as soon as the servers acknowledge for it";
+const notProtected = "The cluster has not started, and the servers are not protected yet";
 const nodesMax = 64;
 const nodesSchema = v.object({
   nodes: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(nodesMax)),
 });
-const addSchema = v.object({ ...nodesSchema.entries, alone: v.optional(v.boolean(), false) });
+const addSchema = v.object({
+  ...nodesSchema.entries,
+  alone: v.optional(v.boolean(), false),
+  primary: v.optional(v.string()),
+  ignoreManagers: v.optional(v.boolean(), false),
+});
 /** What the leader's agent adds to a change; agents of the first version add nothing. */
 const changedSchema = v.object({ sentences: v.optional(v.array(v.string()), []) });
 const changeSchema = v.variant("kind", [
@@ -84,6 +93,8 @@ export class MembershipCalls {
     return {
       ...this.#proof.methods(),
       "cluster.add": (params) => this.#add(decodeParams(addSchema, params)),
+      // A method of its own, because an older agent would ignore a parameter and make the change.
+      "cluster.planAdd": (params) => this.#planAdd(decodeParams(addSchema, params)),
       "cluster.addIdle": (params) => this.#addIdle(nodesOf(params)),
       "cluster.remove": (params) => this.#remove(nodesOf(params)),
       "cluster.removeIdle": (params) => this.#removeIdle(nodesOf(params)),
@@ -93,9 +104,23 @@ export class MembershipCalls {
     };
   }
 
-  async #add({ nodes, alone }: v.InferOutput<typeof addSchema>): Promise<unknown> {
+  async #planAdd({ nodes, ...wish }: v.InferOutput<typeof addSchema>): Promise<unknown> {
+    const formed = await form(this.#options, nodes, { ...wish, dryRun: true });
+    const { report = [] } = formed;
+    if (formed.kind === "done") return { report, sentences: formed.sentences };
+    if (formed.kind !== "join") return { report, sentences: [], obstacles: formed.because };
+    const sentences = formed.strangers.map(({ id, witness }) =>
+      witness
+        ? `${id} would join as a witness`
+        : `${id} would be set to super_read_only, replicate from the primary with its own ` +
+          "account, and vote once it has caught up"
+    );
+    return { report, sentences: [...errantWarnings(formed.joiners), ...sentences] };
+  }
+
+  async #add({ nodes, ...wish }: v.InferOutput<typeof addSchema>): Promise<unknown> {
     return await this.#join(
-      await form(this.#options, nodes, { alone }),
+      await form(this.#options, nodes, wish),
       { idle: false, as: "as learner and gets its vote once it is in step with the leader" },
     );
   }
@@ -132,15 +157,36 @@ export class MembershipCalls {
         const sentence = `The founding is not complete, add the same nodes again: ${because}`;
         throw new RpcError("refused", sentence);
       }
+      case "interrupted":
+        throw new RpcError("refused", `${formed.because.join("; ")}. ${notProtected}`);
+      case "pending":
+        throw new RpcError("busy", formed.because.join("; "));
       case "join": {
         const { idle, as } = how;
-        const changes = formed.strangers.map(({ id, member, witness }) =>
-          ({ kind: "add", id: id as NodeId, member, idle, ...witness && { witness } }) as const
-        );
-        return await this.#changeAll(
-          changes,
+        await this.#prepare(formed, idle).catch((error) => {
+          throw new RpcError(error instanceof NotCaughtUp ? "busy" : "refused", messageOf(error));
+        });
+        const { sentences } = await this.#changeAll(
+          formed.strangers.map((node) => addition(node, idle)),
           ({ id, witness }) => `${id} joined ${witness === true ? asWitness : as}`,
         );
+        return { sentences: [...sentences, ...errantWarnings(formed.joiners)] };
+      }
+    }
+  }
+
+  /** In an adopted cluster, a server without a source is idle until its tables were compared with the primary's. */
+  async #prepare(formed: Formed & { readonly kind: "join" }, idle: boolean): Promise<void> {
+    const options = this.#options;
+    const { joiners = [], strangers } = formed;
+    for (const joiner of joiners) await prepareJoiner(options, joiner);
+    const own = options.introduce();
+    if (idle || own.adoptedPrimary === undefined) return;
+    for (const node of strangers) {
+      const standalone = joiners.some(({ id, standalone }) => id === node.id && standalone);
+      if (standalone) await this.#throughLeader(addition(node, true));
+      if (standalone || own.idle.includes(node.id)) {
+        await verifyTables(options, options.leader(), node.id);
       }
     }
   }
@@ -173,7 +219,7 @@ export class MembershipCalls {
   async #changeAll(
     changes: readonly KnownChange[],
     done: (change: KnownChange) => string,
-  ): Promise<unknown> {
+  ): Promise<{ readonly sentences: readonly string[] }> {
     const sentences: string[] = [];
     let stored: readonly string[] = [];
     for (const change of changes) {
@@ -252,6 +298,16 @@ type ChangeAnswer =
   | { readonly sentences: readonly string[] }
   /** lost: the leader is, and the change may go on under the next one. */
   | { readonly because: string; readonly lost: boolean };
+
+function addition({ id, member, witness }: Introduction, idle: boolean): KnownChange {
+  return { kind: "add", id: id as NodeId, member, idle, ...witness && { witness } };
+}
+
+function errantWarnings(joiners: readonly Joiner[] = []): readonly string[] {
+  return joiners.filter(({ extra }) => extra !== "").map(({ id, extra }) =>
+    errantWarning(id, extra)
+  );
+}
 
 /** Is the list of this node already as the change wants it? */
 function isDone(change: MemberChange, { members, idle }: Introduction): boolean {

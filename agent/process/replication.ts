@@ -5,6 +5,7 @@ import { argumentsOf, homeOf } from "../../mysql/server/server_process.ts";
 import { findManagers, type RunningProcess } from "../adoption/other_managers.ts";
 import { type NodeReplication, type VipState } from "../adoption/wire_replication.ts";
 import type { Config } from "../config/config_shape.ts";
+import { formatEndpoint } from "../config/endpoint.ts";
 import { hostAddresses } from "../real/addresses.ts";
 import { connectAsAgent } from "./server_sight.ts";
 
@@ -21,7 +22,7 @@ export async function readNodeReplication(config: Config): Promise<NodeReplicati
   });
   return {
     id: config.server.id,
-    mysql: `${config.server.endpoint.host}:${config.mysql.port}`,
+    mysql: formatEndpoint({ host: config.server.endpoint.host, port: config.mysql.port }),
     witness,
     server,
     error,

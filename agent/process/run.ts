@@ -41,6 +41,7 @@ import { createDatabase } from "../../mysql/database.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { InvariantError } from "../../raft/invariant.ts";
+import { isManaged } from "../../raft/managed.ts";
 import { leadsOn, mayReturn } from "../../raft/returning.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import {
@@ -199,8 +200,12 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
   const history = await openHistory({ ...parts, log: logger, peers });
   resources.defer(() => history.close());
   const vip = createAddress(parts);
-  await vip.removeAtBoot(mayReturn(config.server.id as NodeId, store.current.durable, Date.now()));
+  const { durable } = store.current;
+  await vip.removeAtBoot(
+    !isManaged(durable) || mayReturn(config.server.id as NodeId, durable, Date.now()),
+  );
   resources.defer(() => {
+    if (!isManaged(store.current.durable)) return;
     const state = parts.node()?.state;
     return state !== undefined && leadsOn(state) ? vip.leave() : vip.drop();
   });
@@ -217,6 +222,7 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
     logins: database.logins,
     takesConnections,
     trials: database.trials,
+    adopting: database.adopting,
     traits: parts.traits,
     server: serverPort(server),
     hooks: hooksOf(config),

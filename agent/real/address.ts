@@ -104,10 +104,8 @@ export class VirtualAddress implements VirtualIp {
 
   /** Rejected where the agent could not remove the address later either; the error names the fix. */
   async removeAtBoot(stays = false): Promise<void> {
-    if (!stays) {
-      await this.#here.tryRights();
-      await this.drop();
-    }
+    await this.#here.tryRights();
+    if (!stays) await this.drop();
     await this.#moved.begin();
     await this.#neighbours.check();
     await prepareLooks(this.#options);
@@ -121,6 +119,11 @@ export class VirtualAddress implements VirtualIp {
     // It ended meanwhile, and another node may have taken it.
     if (left === null) await this.#proveFree(signal);
     if (turn !== this.#turn) return;
+    if (left?.validSeconds === Infinity) {
+      // The address of an adopted primary: the lease is added first, so that there is no gap.
+      await this.#waitUntilFresh(signal);
+      return await this.#add(turn, signal, () => this.#here.removePermanent());
+    }
     this.#wanted = true;
     this.#lifeMs = 1000 * (left?.validSeconds ?? 0);
     this.#expiresAt = clock.now() + this.#lifeMs;
@@ -246,7 +249,7 @@ export class VirtualAddress implements VirtualIp {
     signal.throwIfAborted();
   }
 
-  async #add(turn: number, signal: AbortSignal): Promise<void> {
+  async #add(turn: number, signal: AbortSignal, added?: () => Promise<void>): Promise<void> {
     const { vip, clock } = this.#options;
     const givenUp = () => this.#here.cannot("take", "it was given up meanwhile");
     await this.#moved.admit();
@@ -262,6 +265,7 @@ export class VirtualAddress implements VirtualIp {
     if (this.#standing() === "over") throw this.#here.cannot("take", "this node leads no longer");
     this.#expiresAt = startedAt + this.#lifeMs;
     this.announce();
+    await added?.();
     await this.#verify();
     this.#moved.renewed(this.#options.paused());
     this.#options.log.write("info", `This host has ${vip.address} on ${vip.interface} now`, {});

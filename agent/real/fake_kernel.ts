@@ -4,6 +4,7 @@
  */
 import type { ProcessEnd, ProcessResult, RunOptions } from "../../mysql/process.ts";
 import type { VipConfig } from "../config/config_shape.ts";
+import { placed } from "../vip/vip_commands.ts";
 import type { FakeClock } from "../fake_clock.ts";
 
 /** The hardware address of another host that has the address. */
@@ -77,6 +78,10 @@ export class FakeKernel {
     return Promise.resolve();
   };
 
+  get #placed(): string {
+    return `${this.#vip.address}/${placed(this.#vip).prefix}`;
+  }
+
   get #taken(): boolean {
     return this.clock.now() < this.otherUntil;
   }
@@ -103,7 +108,9 @@ export class FakeKernel {
     }
     if (text.startsWith("arping -V")) return { code: 0, stdout: "arping from iputils" };
     if (text.startsWith("ss")) return { code: 0, stdout: this.#sockets(text.includes("--kill")) };
-    if (text.includes("-force")) return { ...this.#act("ip addr del"), stdout: this.#list() };
+    if (text.includes("-force")) {
+      return { ...this.#act(`ip addr del ${this.#placed}`), stdout: this.#list() };
+    }
     if (text.includes("show")) return { code: 0, stdout: this.#list() };
     if (!text.startsWith("ip")) return { code: 0 };
     if (!this.permitted) return { code: 2, stderr: "RTNETLINK answers: Operation not permitted" };
@@ -112,7 +119,9 @@ export class FakeKernel {
       this.expiresAt = this.clock.now() + seconds * 1000;
       return { code: 0 };
     }
-    if (!this.present) return { code: 2, stderr: "Error: ipv4: Address not found." };
+    if (!this.present || !text.includes(this.#placed)) {
+      return { code: 2, stderr: "Error: ipv4: Address not found." };
+    }
     if (this.removable) this.expiresAt = -Infinity;
     return { code: 0 };
   }
@@ -127,7 +136,7 @@ export class FakeKernel {
     const seconds = Math.ceil((this.expiresAt - this.clock.now()) / 1000);
     const entry = {
       local: this.#vip.address,
-      prefixlen: this.#vip.prefix,
+      prefixlen: placed(this.#vip).prefix,
       valid_life_time: seconds,
     };
     return JSON.stringify([{

@@ -55,6 +55,15 @@ export class KernelAddress {
     }
   }
 
+  /** Removes the entries that an operator or another tool added; the lease stays. */
+  async removePermanent(): Promise<void> {
+    for (const listed of await this.#list()) {
+      if (listed.validSeconds !== Infinity) continue;
+      const result = await this.#command(removeCommand(listed));
+      if (!succeeded(result)) throw this.cannot("take over", whyFailed(result));
+    }
+  }
+
   /** Where it should be; null where it is not. */
   async find(): Promise<ListedAddress | null> {
     return (await this.#list()).find((one) => isOn(one, this.#vip.interface)) ?? null;
@@ -63,7 +72,10 @@ export class KernelAddress {
   /** Rejects where the agent could not remove the address later either; the error names the fix. */
   async tryRights(): Promise<void> {
     // Removing what is not there is refused, but for want of a right it is refused in other words.
-    const result = await this.#command(removeCommand(placed(this.#vip)));
+    const present = (await this.#list().catch(() => [])).map(({ prefix }) => prefix);
+    let { prefix } = placed(this.#vip);
+    while (present.includes(prefix)) prefix--;
+    const result = await this.#command(removeCommand({ ...this.#vip, prefix }));
     const fix = succeeded(result) ? null : fixOf(result);
     if (fix !== null) throw this.cannot("manage", `${describeResult(result)}; ${fix}`);
   }

@@ -29,4 +29,6 @@ export const membershipSchema = v.object({
   unsettled: v.exactOptional(v.boolean()),
   newVoter: v.exactOptional(id),
   override: v.exactOptional(overrideSchema),
+  adoptedPrimary: v.exactOptional(id),
+  ownAccounts: v.exactOptional(v.literal(true)),
 });

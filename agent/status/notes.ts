@@ -1,5 +1,6 @@
 /** What an operator switched off or stopped, said with every status: nothing of it may be forgotten. */
 import type { ServerFacts } from "../../mysql/facts.ts";
+import { isManaged } from "../../raft/managed.ts";
 import { quorum } from "../../raft/quorum.ts";
 import { takesWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
@@ -25,7 +26,7 @@ export function notesOf(
   if (unsafe !== null && !memory.semiSyncCheck) notes.push(unsafe);
   else if (!memory.semiSyncCheck) notes.push(uncheckedNote);
   if (memory.stopped) notes.push(stoppedNote(facts !== null));
-  else if (leftDown) notes.push(leftDownNote);
+  else if (leftDown && isManaged(state.durable)) notes.push(leftDownNote);
   if (memory.disabledUntil !== null && state.durable.disabled) {
     notes.push(`it is switched on again at ${new Date(memory.disabledUntil).toISOString()}`);
   }

@@ -14,8 +14,8 @@ export interface VirtualIp {
   /** The kernel removes it so long after its last renewal; 0 where there is none. */
   readonly leaseMs: number;
   /**
-   * Before anything else at the start: an earlier run of this agent may have left the address. `stays`: this
-   * host may lead on, and keeps it.
+   * Before anything else at the start: an earlier run of this agent may have left the address. `stays`: the
+   * address is left alone, because this host may continue to lead or is in no cluster.
    */
   removeAtBoot(stays?: boolean): Promise<void>;
   /** The server was open all the time, and the address that is left is renewed from now on. */

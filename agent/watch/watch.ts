@@ -77,6 +77,8 @@ export class Watch {
   #unfit = { because: null as Reason | null, until: -Infinity };
   /** It was started here and has not answered since. */
   #starting = false;
+  /** Who runs the server; null until it is found or started. */
+  #startedBy: "agent" | "other" | null = null;
   /** Somebody waits for a start that he asked for, whatever the monitor thinks. */
   #startWish: PromiseWithResolvers<void> | null = null;
   #soughtAt = -Infinity;
@@ -105,6 +107,11 @@ export class Watch {
   get starting(): boolean {
     const tookMs = this.#options.clock.now() - (this.#restarts.startedAt ?? -Infinity);
     return this.#starting && this.#view.health === "dead" && tookMs < usualStartMsMax;
+  }
+
+  /** Is the server left to whoever started it, also after a crash? */
+  get observesOnly(): boolean {
+    return this.#startedBy === "other" && !this.#options.managed();
   }
 
   /** Monotonic time of the last look that was answered. */
@@ -214,9 +221,9 @@ export class Watch {
 
   /** Without its files a server goes on from memory, and what it acknowledges dies with it. */
   async #checkData(): Promise<void> {
-    const { server, log, apart } = this.#options;
+    const { server, log, apart, managed } = this.#options;
     const identity = this.#identity;
-    if (identity === null || !this.run.answered || apart() !== null) return;
+    if (identity === null || !this.run.answered || apart() !== null || !managed()) return;
     const folder = await server.emptyDataFolder();
     if (folder === null || identity !== this.#identity || apart() !== null) return;
     const why = `its data folder ${JSON.stringify(folder)} holds no data any more`;
@@ -254,6 +261,7 @@ export class Watch {
     const { clock, server, log, monitor } = this.#options;
     this.#identity = await server.identify();
     this.#stranger = this.#identity === null ? server.stranger?.() ?? null : null;
+    if (this.#identity !== null || this.#stranger !== null) this.#startedBy ??= "other";
     const waits = this.#identity === null ? null : await noSpace(server);
     if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
     if (this.#identity !== null) return;
@@ -272,7 +280,7 @@ export class Watch {
     if (wished) {
       this.#restarts = noRestarts;
     } else {
-      if (clock.now() < this.#restartAt || !monitor()) return;
+      if (clock.now() < this.#restartAt || !monitor() || this.observesOnly) return;
       if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#heldBack();
     }
     const hindrance = await this.#options.hindrance(wished);
@@ -283,6 +291,7 @@ export class Watch {
     const why = wished ? "an operator asked for it" : "it is not running";
     log.write("warning", `Starting the server, as ${why}`, {});
     this.#starting = true;
+    this.#startedBy = "agent";
     try {
       await server.start();
       this.#silent("dead", "it was started and does not answer yet");

@@ -16,6 +16,8 @@ export interface WatchOptions {
   readonly server: Server;
   readonly log: Log;
   readonly monitor: () => boolean;
+  /** False outside a cluster: a server that the agent did not start is then neither started nor killed. */
+  readonly managed: () => boolean;
   /** A reason of the operator's against leading; null when there is none. */
   readonly unwanted: () => Reason | null;
   /** Why the server is left to a job: it is neither started nor looked at meanwhile. Else null. */

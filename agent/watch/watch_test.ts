@@ -71,6 +71,7 @@ class Stage {
     },
     log: { write: (_, sentence) => void this.lines.push(sentence) },
     monitor: () => true,
+    managed: () => true,
     unwanted: () => null,
     apart: () => this.apart,
     errant: { get: () => "", set: () => {} },

@@ -7,24 +7,31 @@ import type { CommonOptions } from "../options.ts";
 import type { Cluster, World } from "../ports.ts";
 import { tellSentences } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
+import { showAddPlan } from "./add_plan.ts";
 
-export interface ChangeRequest {
-  /** The agents to add or to remove, as `host:port`. */
-  readonly nodes: readonly string[];
+/** The options of `add`. The agent gets those that were given. */
+export interface AddOptions {
   /** A cluster of this node only is wanted. */
   readonly alone?: boolean;
+  readonly primary?: string;
+  readonly ignoreManagers?: boolean;
+}
+
+export interface ChangeRequest extends AddOptions {
+  /** The agents to add or to remove, as `host:port`. */
+  readonly nodes: readonly string[];
   readonly deadlineMs: number;
 }
 
 export type ChangeWord = "add" | "addidle" | "remove" | "removeidle";
 
 /** Such a change as it was typed. */
-export interface ChangeCommand<Kind extends ChangeWord = ChangeWord> {
+export interface ChangeCommand<Kind extends ChangeWord = ChangeWord> extends AddOptions {
   readonly kind: Kind;
   readonly nodes: readonly string[];
   /** Until the change is complete, not only stored. */
   readonly wait: boolean;
-  readonly alone?: boolean;
+  readonly dryRun?: boolean;
   readonly common: CommonOptions;
 }
 
@@ -36,6 +43,7 @@ interface Change {
   readonly complete: (nodes: readonly string[]) => Condition;
 }
 
+const askAgainMs = 500;
 const addAgain = "correct what it names (an agent takes its configuration after xenon config " +
   "reload, or a restart), then add again; it is safe to repeat";
 const lookAround = "see every node's own sentence with xenon cluster status";
@@ -70,11 +78,18 @@ const changes: Readonly<Record<ChangeWord, Change>> = {
 /** Makes the change and, where the operator wants that, waits until it is complete. */
 export async function runChange(
   cluster: Cluster,
-  { kind, nodes, wait, alone = false, common }: ChangeCommand,
+  command: ChangeCommand,
   world: World,
 ): Promise<Outcome> {
-  const request = { nodes, alone, deadlineMs: changeDeadlineMs(common) };
-  const told = await changeCluster(cluster, kind, request);
+  const { kind, nodes, wait, dryRun = false, common } = command;
+  const request = { ...command, deadlineMs: changeDeadlineMs(common) };
+  // An older agent would ignore --primary. It does not know the dry run either, and says so.
+  if (dryRun || command.primary !== undefined) {
+    const plan = await showAddPlan(cluster, { ...request, params: paramsOf(request) });
+    if (dryRun) return plan;
+  }
+  const change = () => changeCluster(cluster, kind, request);
+  const told = await whileCatchingUp(change, waitMs(common), world);
   if (!wait) return told;
   const { failed, tookMs } = await waitUntil(cluster, {
     condition: changes[kind].complete(nodes),
@@ -86,20 +101,55 @@ export async function runChange(
   return success(`${told.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
 }
 
+/** The agent waits some seconds for a replica to catch up, and then has to be asked again. */
+class CatchingUp extends CommandError {}
+
+async function whileCatchingUp(
+  change: () => Promise<Outcome>,
+  limitMs: number,
+  world: World,
+): Promise<Outcome> {
+  const endsAt = world.now() + limitMs;
+  while (true) {
+    try {
+      return await change();
+    } catch (error) {
+      if (!(error instanceof CatchingUp) || world.now() >= endsAt) throw error;
+      world.say(`Waiting: ${error.details.join("; ")}`);
+      await world.sleep(askAgainMs);
+    }
+  }
+}
+
+function paramsOf({ nodes, alone, primary, ignoreManagers }: ChangeRequest) {
+  return {
+    nodes,
+    ...alone && { alone },
+    ...primary !== undefined && { primary },
+    ...ignoreManagers && { ignoreManagers },
+  };
+}
+
 /** The local agent forms the cluster, or brings the wish to the leader and tells what happened. */
 export async function changeCluster(
   cluster: Cluster,
   word: ChangeWord,
   request: ChangeRequest,
 ): Promise<Outcome> {
-  const { nodes, alone = false, deadlineMs } = request;
+  const { nodes, deadlineMs } = request;
   const { method, cannot, next } = changes[word];
-  const params = alone ? { nodes, alone } : { nodes };
+  const params = paramsOf(request);
   const answer = await cluster.call(cluster.local, { method, params, deadlineMs });
   if (answer.kind === "answered") return tellSentences(cluster.local, answer);
   if (answer.kind === "silent") throw silentAgent(cluster.local, answer);
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
   const { because, reasons = [] } = answer;
+  if (answer.busy) {
+    throw new CatchingUp(`Cannot ${cannot(quoted)} yet`, {
+      next: "repeat the command later, or let it wait longer with --timeout SECONDS",
+      details: [because],
+    });
+  }
   if (reasons.length < 2) throw new CommandError(`Cannot ${cannot(quoted)}: ${because}`, { next });
   const above = `Nothing was changed: see the ${reasons.length} reasons above`;
   throw new CommandError(`Cannot ${cannot(quoted)}: ${above}`, {

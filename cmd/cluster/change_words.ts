@@ -1,6 +1,6 @@
 /** The words that change the cluster, which `xenon cluster` and `xenon raft` share. */
 import type { ChangeCommand, ChangeWord } from "./change.ts";
-import { commonOf, examples, type Found, parseNodes, type Tree } from "../words.ts";
+import { commonOf, examples, type Found, parseNode, parseNodes, type Tree } from "../words.ts";
 
 const waitHelp: Readonly<Record<ChangeWord, string>> = {
   add: "Until they have their vote and follow; up to --timeout, else 60 s",
@@ -21,11 +21,20 @@ export function addChange<Kind extends ChangeWord>(
     .description(description)
     .argument("<nodes>", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
     .option("--wait", waitHelp[kind], false);
-  if (kind === "add") command.option("--alone", "Found a cluster of this node only");
+  if (kind === "add") {
+    command.option("--alone", "Found a cluster of this node only")
+      .option("--dry-run", "Print the existing replication and every change; change nothing")
+      .option(
+        "--primary <node>",
+        "The server with the correct data, if that is ambiguous",
+        parseNode,
+      )
+      .option("--ignore-managers", "Continue although keepalived or another manager is running");
+  }
   command
     .addHelpText("after", examples(`${words} 10.0.0.2:8801,10.0.0.3:8801 --wait`))
     .action((nodes, { wait }, self) => {
-      const alone = self.getOptionValue("alone") === true ? { alone: true } : {};
-      found({ kind, nodes, wait, ...alone, common: commonOf(self) });
+      const { wait: _, ...given } = self.opts();
+      found({ kind, nodes, wait, ...given, common: commonOf(self) });
     });
 }

@@ -64,7 +64,7 @@ export function addCluster(tree: Tree, found: Found<ClusterCommand>): void {
   const changed = (change: ChangeCommand) => found({ group: "cluster", ...change });
   addChange(group, changed, {
     kind: "add",
-    description: "Form a cluster with these nodes, or join them to the one there is",
+    description: "Form a cluster with these nodes, adopting their replication, or join them to it",
   });
   addChange(group, changed, {
     kind: "addidle",

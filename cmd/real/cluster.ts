@@ -66,6 +66,9 @@ export function createCluster(peers: Peers, local: string): Cluster {
       if (kind === "denied") return { kind: "refused", because, denied: true };
       const reasons = failed.kind === "rpc" ? failed.reasons : undefined;
       if (reasons !== undefined) return { kind: "refused", because, reasons };
+      if (failed.kind === "rpc" && failed.name === "busy") {
+        return { kind: "refused", because, busy: true };
+      }
       if (kind === "rpc" || kind === "decode") return { kind: "refused", because };
       if (kind === "refused") return { kind: "silent", because, gone: true };
       return { kind: "silent", because, ...(kind === "timeout" ? { late: true } : {}) };

@@ -51,6 +51,15 @@ export function preparePlan(facts: ServerFacts): Plan {
   );
 }
 
+/** For a primary that was adopted while it ran: only its next start is affected. */
+export function persistReadOnly(facts: ServerFacts): readonly Statement[] {
+  return dialectOfFacts(facts).persistClosed.map((sql) =>
+    statement(sql.replace("SET PERSIST ", "SET PERSIST_ONLY "), "make the next start read-only", {
+      mayFail: true,
+    })
+  );
+}
+
 const twins = [
   ["rpl_semi_sync_master", "rpl_semi_sync_source"],
   ["rpl_semi_sync_slave", "rpl_semi_sync_replica"],

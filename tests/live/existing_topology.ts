@@ -168,6 +168,12 @@ export class ExistingTopology implements AsyncDisposable {
     );
   }
 
+  /** A session of the application's account. */
+  connect(node: LabNode): Promise<Connection> {
+    const address = { host: "127.0.0.1", port: node.sandbox.port };
+    return Connection.connect({ ...address, ...application, connectMs: statementMs });
+  }
+
   /** Starts a client that inserts into `shop.writes` on the server's own address. */
   startWriter(node = this.primary): Promise<Writer> {
     return Writer.start({ host: "127.0.0.1", port: node.sandbox.port });

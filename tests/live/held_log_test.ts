@@ -105,6 +105,7 @@ class Seen implements Disposable {
       },
       log: { write: () => {} },
       monitor: () => false,
+      managed: () => true,
       unwanted: () => null,
       apart: () => null,
       errant: { get: () => "", set: () => {} },

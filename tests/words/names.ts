@@ -34,6 +34,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     processlist_user received_transaction_set
     repl_slave_priv service_state space state super_priv thread_id time time_zone timer_wait total_extents
     trx_id trx_mysql_thread_id trx_query trx_rows_modified variable_name variable_value`),
+  ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(`member_state replication_group_members schema_name schemata`),
   ...list(`
     autocommit bind_address character_set_filesystem character_set_server collation_server completion_type

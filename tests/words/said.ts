@@ -14,6 +14,7 @@ import type { ServerFacts } from "../../mysql/facts.ts";
 import { followerWith, statementsOf } from "../../mysql/fake_server.ts";
 import { endHalfApplied } from "../../mysql/half_applied.ts";
 import { installSource, semiSync, sourceOff } from "../../mysql/leader_settings.ts";
+import { enableSemiSync, tolerateRestarts } from "../../mysql/plans/plan_adopt.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
 import { rowWaitsQuery } from "../../mysql/plans/plan_held_up.ts";
 import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
@@ -57,6 +58,10 @@ export async function saidTo(
       ...installSource(facts, "thread"),
       ...semiSync(facts, 1),
       sourceOff(facts),
+    ].map(({ sql }) => sql),
+    "mysql/plans/plan_adopt.ts": [
+      ...statementsOf(tolerateRestarts(facts, 1)),
+      ...enableSemiSync(whole(facts), 1),
     ].map(({ sql }) => sql),
     "mysql/plans/plan_follow.ts": followed(facts),
     "mysql/plans/plan_held_up.ts": [rowWaitsQuery(version)],

@@ -1,0 +1,57 @@
+/** Prepares servers that join a running cluster: replicas that were set up by hand, and empty hosts. */
+import type { Position } from "../../raft/types.ts";
+import type { FormationOptions, Introduction } from "../members/introduction.ts";
+import { gtidPositions } from "../positions.ts";
+import { descendsFrom, extraOver } from "./choose_primary.ts";
+import { readTopology, runStep } from "./node_calls.ts";
+import { cannotCatchUp } from "./start_plan.ts";
+import { topologyLines } from "./topology_text.ts";
+
+/** What the existing replication says about a node that is in no cluster. */
+export interface Joiner {
+  readonly id: string;
+  /** What it has and the primary lacks. */
+  readonly extra: Position;
+  /** It replicates from a member, so `extra` are errant transactions and not another server's data. */
+  readonly isReplica: boolean;
+  /** It has no source: nothing shows that replication alone brings it all data. */
+  readonly standalone: boolean;
+  readonly obstacle: string | null;
+}
+
+/** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
+export async function readJoiners(
+  options: FormationOptions,
+  leader: Introduction,
+  strangers: readonly Introduction[],
+): Promise<{ readonly joiners: readonly Joiner[]; readonly report: readonly string[] }> {
+  const ids = strangers.filter((node) => node.cluster === null && node.priority !== undefined)
+    .map(({ id }) => id);
+  if (ids.length === 0) return { joiners: [], report: [] };
+  const present = await Promise.all(leader.members.map(async (id) => {
+    const answer = await options.peers.call(id, { method: "node.ping", params: {} }, options);
+    return "ok" in answer ? [id] : [];
+  }));
+  const topology = await readTopology(options, [...new Set([...present.flat(), ...ids])]);
+  const primary = topology.servers.find(({ id }) => id === leader.id);
+  const joiners = primary === undefined
+    ? []
+    : topology.servers.filter(({ id }) => ids.includes(id)).map((node) => {
+      const extra = extraOver(node, primary);
+      const isAhead = gtidPositions.ofOrigin(extra, primary.server.serverUuid) !== "";
+      return {
+        id: node.id,
+        extra,
+        isReplica: descendsFrom(topology, node, primary) && !isAhead,
+        standalone: node.sources.length === 0,
+        obstacle: cannotCatchUp(node, primary),
+      };
+    });
+  return { joiners, report: topologyLines(topology) };
+}
+
+/** Sets super_read_only without ending a session, and records the errant transactions. */
+export async function prepareJoiner(options: FormationOptions, joiner: Joiner): Promise<void> {
+  await runStep(options, joiner.id, { step: "replica", source: null, acknowledge: false });
+  await runStep(options, joiner.id, { step: "errant", gtids: joiner.extra });
+}

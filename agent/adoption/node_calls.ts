@@ -1,0 +1,117 @@
+/** How the agent that runs `cluster add` reads and instructs the nodes, its own included. */
+import * as v from "valibot";
+import type { Clock, Peers } from "../ports.ts";
+import { gtidPositions, position } from "../positions.ts";
+import { wait } from "../waiting.ts";
+import { collectTopology, type Topology } from "./topology.ts";
+import {
+  decodeNodeReplication,
+  type NodeReplication,
+  replicationMethod,
+} from "./wire_replication.ts";
+import { type AdoptionStep, stepMethod, tablesSchema } from "./wire_steps.ts";
+
+export interface Caller {
+  readonly peers: Peers;
+  readonly clock: Pick<Clock, "after">;
+}
+
+/** A replica has not caught up yet, or is in a long statement. The same command continues later. */
+export class NotCaughtUp extends Error {
+  override readonly name = "NotCaughtUp";
+}
+
+const readMs = 10_000;
+const stepMs = 25_000;
+const pollMs = 200;
+/** So many polls one call of `cluster add` waits for a replica. */
+const pollsMax = 25;
+
+/** A node that cannot be read, for example with an agent of an older version, has no server in the result. */
+export function readTopology(caller: Caller, ids: readonly string[]): Promise<Topology> {
+  return collectTopology(ids, (id) => readNode(caller, id));
+}
+
+async function readNode({ peers }: Caller, id: string): Promise<NodeReplication> {
+  const question = { method: replicationMethod, params: {} };
+  const answer = await peers.call(id, question, { deadlineMs: readMs });
+  const read = "ok" in answer ? decodeNodeReplication(answer.ok) : null;
+  const error = "failed" in answer && answer.failed.name !== "methodNotFound"
+    ? answer.failed.because
+    : "its agent is too old: upgrade it";
+  return read ?? { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
+}
+
+/** @throws {Error} with the node's name and its reason. */
+export async function runStep({ peers }: Caller, id: string, step: AdoptionStep): Promise<unknown> {
+  const answer = await peers.call(id, { method: stepMethod, params: step }, { deadlineMs: stepMs });
+  if ("ok" in answer) return answer.ok;
+  const { name, because } = answer.failed;
+  throw new (name === "busy" ? NotCaughtUp : Error)(`${id}: ${because}`);
+}
+
+/**
+ * Waits until `needed` of the replicas have received, or applied, what the primary had executed a moment before.
+ *
+ * @throws {NotCaughtUp} after some seconds.
+ */
+export async function untilCaughtUp(
+  caller: Caller,
+  { primary, replicas, needed, applied }: {
+    readonly primary: string;
+    readonly replicas: readonly string[];
+    readonly needed: number;
+    readonly applied: boolean;
+  },
+): Promise<void> {
+  for (let polls = 1; needed > 0; polls++) {
+    const goal = position((await readServer(caller, primary)).gtidExecuted);
+    await wait(caller.clock, pollMs);
+    const behind: string[] = [];
+    for (const id of replicas) {
+      const { gtidExecuted, channels: [channel] } = await readServer(caller, id);
+      if (applied && channel?.applier === "stopped" && channel.applierError !== "") {
+        throw new Error(lacksData({ id, primary, evidence: channel.applierError }));
+      }
+      const held = position(applied ? gtidExecuted : `${gtidExecuted},${channel?.retrieved ?? ""}`);
+      if (!gtidPositions.contains(held, goal)) behind.push(id);
+    }
+    if (replicas.length - behind.length >= needed) return;
+    if (polls === pollsMax) {
+      throw new NotCaughtUp(`${behind.join(", ")} has not caught up with ${primary} yet`);
+    }
+  }
+}
+
+/**
+ * The binary logs of a server with a history may not hold all its data: what was loaded before GTIDs or the binary
+ * log were turned on has no GTID. A replica that started empty then lacks tables, although its GTID set is complete.
+ *
+ * @throws {Error} with the schema that differs.
+ */
+export async function verifyTables(caller: Caller, primary: string, id: string): Promise<void> {
+  const tables = async (node: string) =>
+    v.parse(tablesSchema, await runStep(caller, node, { step: "tables" })).tables;
+  const before = await tables(primary);
+  await untilCaughtUp(caller, { primary, replicas: [id], needed: 1, applied: true });
+  const copy = await tables(id);
+  const after = await tables(primary);
+  for (const [schema, count] of Object.entries(before)) {
+    const found = copy[schema] ?? 0;
+    // The applications may create and drop tables meanwhile.
+    if (found >= Math.min(count, after[schema] ?? 0)) continue;
+    const evidence = `${found} of ${count} tables in schema ${JSON.stringify(schema)}`;
+    throw new Error(lacksData({ id, primary, evidence }));
+  }
+}
+
+function lacksData({ id, primary, evidence }: Readonly<Record<string, string>>): string {
+  return `${id} did not get all data from the binary logs of ${primary} (${evidence}): run ` +
+    `"xenon mysql rebuildme --from=${primary}" on ${id}`;
+}
+
+async function readServer(caller: Caller, id: string) {
+  const { server, error } = await readNode(caller, id);
+  if (server === null) throw new Error(`${id}: ${error}`);
+  return server;
+}

@@ -1,0 +1,145 @@
+/** What `cluster add` will do to start a cluster from the existing servers, or what prevents it. */
+import { counted } from "../../mysql/counted.ts";
+import { formatLine, fromInterval, lastOf, parse } from "../../mysql/gtid.ts";
+import { quorumOf } from "../../raft/quorum.ts";
+import type { Position } from "../../raft/types.ts";
+import type { Introduction } from "../members/introduction.ts";
+import { gtidPositions, position } from "../positions.ts";
+import { choosePrimary, descendsFrom, extraOver, heldBy } from "./choose_primary.ts";
+import type { Topology, TopologyServer } from "./topology.ts";
+
+export interface StartOptions {
+  /** The operator's `--primary`. */
+  readonly primary?: string | undefined;
+  /** The operator has made sure that the other managers that run do not act on these servers. */
+  readonly ignoreManagers?: boolean | undefined;
+}
+
+export interface StartPlan {
+  /** adopt: the running primary continues to take writes. bootstrap: there is none, and one is elected. */
+  readonly kind: "adopt" | "bootstrap";
+  readonly primary: TopologyServer;
+  readonly replicas: readonly PlannedReplica[];
+  /** The number of acknowledgements that a commit will need. */
+  readonly k: number;
+}
+
+export interface PlannedReplica {
+  readonly node: TopologyServer;
+  readonly errant: Position;
+  /** An operator stopped one of its replication threads, so its replication is left as it is. */
+  readonly stopped: boolean;
+}
+
+export type Planned = StartPlan | { readonly kind: "refused"; readonly because: readonly string[] };
+
+export function planStart(
+  topology: Topology,
+  nodes: readonly Introduction[],
+  options: StartOptions,
+): Planned {
+  const choice = choosePrimary(topology, nodes, options.primary);
+  if (choice.kind === "refused") return choice;
+  const { kind, primary } = choice;
+  const replicas = topology.servers.filter((node) => node !== primary).map((node) => ({
+    node,
+    errant: extraOver(node, primary),
+    stopped: descendsFrom(topology, node, primary) &&
+      node.sources.some(({ channel }) => [channel.receiver, channel.applier].includes("stopped")),
+  }));
+  const plan = { kind, primary, replicas, k: quorumOf(nodes.length).k };
+  const because = [
+    ...nodes.flatMap((node) => needsRestart(node, plan)),
+    ...replicas.flatMap(({ node }) => cannotCatchUp(node, primary) ?? []),
+    ...options.ignoreManagers ? [] : otherManagers(topology),
+    ...kind === "adopt"
+      ? [...brokenReplicas(plan), ...misplacedVip(topology, primary), ...foreignAcks(plan)]
+      : [],
+  ];
+  return because.length > 0 ? { kind: "refused", because } : plan;
+}
+
+/** A running primary keeps such settings until it has been switched over. */
+function needsRestart({ id, needRestart = [] }: Introduction, plan: StartPlan): readonly string[] {
+  if (plan.kind === "adopt" && id === plan.primary.id) return [];
+  return needRestart.map((problem) => `${id}: ${problem}`);
+}
+
+/** Why `node` cannot get what it lacks from the binary logs of `primary`; null if it can. */
+export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): string | null {
+  const { subtract } = gtidPositions;
+  const byPosition = node.sources.some(({ channel }) => !channel.autoPosition);
+  // A change to auto-position discards the relay log.
+  const kept = byPosition ? position(node.server.gtidExecuted) : heldBy(node);
+  const rebuild = `run "xenon mysql rebuildme --from=${primary.id}" on ${node.id} first`;
+  const purged = subtract(position(primary.server.gtidPurged), kept);
+  if (purged !== "") {
+    return `${node.id} lacks ${purged}, which the binary logs of ${primary.id} have no more: ` +
+      rebuild;
+  }
+  const skipped = byPosition ? skippedBy(node, primary) : "";
+  return skipped === "" ? null : `${node.id} replicates by file position and has no record of ` +
+    `${skipped}, so auto-position would apply them again: if it has their data, add them to its ` +
+    `gtid_purged; otherwise ${rebuild}`;
+}
+
+/** The primary's transactions that are older than the first one that the replica has of the same server. */
+function skippedBy(node: TopologyServer, primary: TopologyServer): Position {
+  const { subtract, union } = gtidPositions;
+  const held = parse(heldBy(node));
+  const older = [...held.sources.keys()].map((source) =>
+    position(formatLine(fromInterval(source, { first: 1n, last: lastOf(held, source) })))
+  ).reduce(union, position(""));
+  const missing = subtract(position(primary.server.gtidExecuted), heldBy(node));
+  const atEnd = node.sources.some(({ channel: { read } }) =>
+    read.file === primary.server.binlogEnd?.file &&
+    read.position >= primary.server.binlogEnd.position
+  );
+  return atEnd ? missing : subtract(missing, subtract(missing, older));
+}
+
+function brokenReplicas({ replicas, k }: StartPlan): readonly string[] {
+  const failed = replicas.flatMap(({ node: { id, sources } }) =>
+    sources.filter(({ channel }) => channel.applier === "stopped" && channel.applierError !== "")
+      .map(({ channel }) =>
+        `the applier of ${id} stopped with an error (${channel.applierError}): repair or rebuild ` +
+        "that replica, or leave it out and add it later"
+      )
+  );
+  const stopped = replicas.filter((one) => one.stopped).map(({ node }) => node.id);
+  if (failed.length > 0 || replicas.length - stopped.length >= k) return failed;
+  return [
+    `commits will need ${counted(k, "acknowledgement")}, but replication is stopped on ` +
+    `${stopped.join(", ")}: start it there`,
+  ];
+}
+
+function misplacedVip(
+  { servers, withoutServer }: Topology,
+  primary: TopologyServer,
+): readonly string[] {
+  return [...servers, ...withoutServer].flatMap(({ id, vip }) =>
+    id === primary.id || vip === null || vip.interface === "" ? [] : [
+      `the virtual IP ${vip.address} is on ${id}, but the primary is ${primary.id}: move it there, ` +
+      "or correct [vip] address",
+    ]
+  );
+}
+
+/** MySQL counts an acknowledgement whoever sends it, and a failover sees only the members. */
+function foreignAcks({ primary, k }: StartPlan): readonly string[] {
+  return primary.unmanaged.filter(({ semiSync }) => semiSync && k > 0).map(({ host, user }) =>
+    `the unmanaged replica at ${host} (account ${user}) uses semi-sync, so a write that only it ` +
+    "acknowledged could be lost in a failover: add it too, or set rpl_semi_sync_replica_enabled " +
+    "to OFF there and restart its receiver"
+  );
+}
+
+function otherManagers({ servers, withoutServer }: Topology): readonly string[] {
+  const found = [...servers, ...withoutServer].flatMap(({ id, managers }) =>
+    managers.map(({ name, advice }) => `${name} is running on ${id}: ${advice}`)
+  );
+  return found.length === 0
+    ? []
+    : [...found, "if those programs do not act on these servers, add --ignore-managers"];
+}

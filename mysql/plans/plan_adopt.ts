@@ -1,0 +1,87 @@
+/**
+ * Turns semi-sync on for a primary that is serving clients. Until the replicas are proven to acknowledge, a commit
+ * waits for a short timeout at most, and the server then falls back to asynchronous replication.
+ */
+import { dialectOfFacts, type SemiSyncSourceFacts, type ServerFacts } from "../facts.ts";
+import { durable, installSource, sourceOff } from "../leader_settings.ts";
+import { type Plan, run, type Statement, statement } from "./plan.ts";
+import { applyReceived, stopReceiver } from "./plan_apply.ts";
+
+/** The longest that a commit waits for a replica during an adoption. */
+export const adoptionTimeoutMs = 100;
+
+/** The settings of the source plugin that an adoption changes, and restores if it fails. */
+export type SemiSyncSettings = Pick<
+  SemiSyncSourceFacts,
+  "enabled" | "waitForCount" | "timeoutMs" | "waitNoReplica" | "waitPoint"
+>;
+
+export function semiSyncSettingsOf({ semiSyncSource }: ServerFacts): SemiSyncSettings {
+  const { enabled, waitForCount, timeoutMs, waitNoReplica, waitPoint } = semiSyncSource;
+  return { enabled, waitForCount, timeoutMs, waitNoReplica, waitPoint };
+}
+
+/** The statements for the settings that differ; the timeout first, and the switch last. */
+export function setSemiSync(
+  facts: ServerFacts,
+  wanted: Partial<SemiSyncSettings>,
+): readonly Statement[] {
+  const names = dialectOfFacts(facts).semiSyncSource;
+  const seen = facts.semiSyncSource;
+  if (!seen.installed) return [];
+  const goal = { ...seen, ...wanted };
+  const set = (name: string, value: string | number) =>
+    statement(`SET GLOBAL ${name} = ${value}`, `set ${name} to ${value}`);
+  const statements: Statement[] = [];
+  if (goal.timeoutMs !== seen.timeoutMs) statements.push(set(names.timeout, goal.timeoutMs));
+  if (goal.waitNoReplica !== seen.waitNoReplica) {
+    statements.push(set(names.waitNoReplica, goal.waitNoReplica ? "ON" : "OFF"));
+  }
+  if (goal.waitPoint !== seen.waitPoint) {
+    const point = goal.waitPoint === "AFTER_COMMIT" ? "'AFTER_COMMIT'" : "'AFTER_SYNC'";
+    statements.push(set(names.waitPoint, point));
+  }
+  if (goal.waitForCount !== seen.waitForCount) {
+    statements.push(set(names.waitCount, goal.waitForCount));
+  }
+  if (goal.enabled !== seen.enabled) {
+    statements.push(goal.enabled ? set(names.enabled, "ON") : sourceOff(facts));
+  }
+  return statements;
+}
+
+/** Makes sure that restarting the receivers of the replicas stalls no commit. */
+export function tolerateRestarts(facts: ServerFacts, k: number): Plan {
+  if (k === 0) return run(...setSemiSync(facts, { enabled: false }));
+  if (facts.semiSyncSource.installed) {
+    return run(...setSemiSync(facts, { timeoutMs: adoptionTimeoutMs }));
+  }
+  // An option file can enable the plugin as it is loaded, before any replica acknowledges.
+  const { timeout, enabled } = dialectOfFacts(facts).semiSyncSource;
+  return run(
+    ...installSource(facts, "thread"),
+    statement(`SET GLOBAL ${timeout} = ${adoptionTimeoutMs}`, "limit the semi-sync timeout"),
+    statement(`SET GLOBAL ${enabled} = OFF`, "keep semi-sync off", { deadline: "thread" }),
+  );
+}
+
+/** Stops the primary's own channel, such as the reverse direction of a pair, after applying what it received. */
+export function stopOwnChannel(facts: ServerFacts): Plan {
+  const stop = statement(dialectOfFacts(facts).stopReplica, "stop the primary's own applier", {
+    deadline: "thread",
+  });
+  return stopReceiver(facts) ?? applyReceived(facts) ??
+    (facts.replication?.applier === "running" ? run(stop) : run());
+}
+
+/** Semi-sync for `k` replicas with the short timeout, and durable commits. */
+export function enableSemiSync(facts: ServerFacts, k: number): readonly Statement[] {
+  const wanted = {
+    enabled: true,
+    waitForCount: k,
+    timeoutMs: adoptionTimeoutMs,
+    waitNoReplica: true,
+    waitPoint: "AFTER_SYNC",
+  };
+  return [...durable(facts), ...setSemiSync(facts, k === 0 ? { enabled: false } : wanted)];
+}

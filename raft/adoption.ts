@@ -1,0 +1,67 @@
+/**
+ * The first term of an adopted cluster. Its primary is writable already, so its agent becomes the leader without
+ * an election, which would stop the receivers. No other node can lead that term: the member list names the primary,
+ * and the others do not campaign before they have heard from it.
+ */
+import type { Heartbeat } from "./message.ts";
+import type { Follower, Leader } from "./state.ts";
+import type { Config, Durable, Membership, Millis, NodeId } from "./types.ts";
+import { commonOf, persisting, type Step } from "./common.ts";
+import { beginning, heartbeats } from "./leader.ts";
+import { otherVoters } from "./quorum.ts";
+import type { Reason } from "./reason.ts";
+import { checkedBy } from "./stray.ts";
+
+/** The term that an adopted primary leads, and the number of the marker that it commits beforehand. */
+export const ADOPTED_TERM = 1;
+
+/** Why the adopted primary cannot begin its term; null if it can. */
+export function adoptionRefusal(
+  config: Config,
+  { durable, server }: Follower,
+  membership: Membership,
+): Reason | null {
+  if (durable.term >= ADOPTED_TERM) return { name: "term_passed", term: durable.term };
+  const marked = config.positions.markerTerm(server.held, membership.cluster) === ADOPTED_TERM;
+  return server.health === "alive" && server.writable && marked ? null : { name: "server_changed" };
+}
+
+/** Begins the first term. The agent has verified semi-sync, and the term marker was acknowledged. */
+export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
+  const { held, origin } = state.server;
+  const self = { term: ADOPTED_TERM, id: config.id };
+  const durable: Durable = {
+    ...state.durable,
+    term: ADOPTED_TERM,
+    votedFor: config.id,
+    founding: null,
+    promised: held,
+    lastLeader: self,
+    checked: checkedBy(config, state.durable, { leader: { ...self, origin }, held }),
+    uncertain: null,
+    relayLog: null,
+  };
+  const leader: Leader = {
+    ...commonOf(state),
+    durable,
+    leaderHeardAt: at,
+    ...beginning(config, at),
+    stage: "leading",
+    votes: {},
+    promoteOp: 0,
+    base: { position: held, origin },
+    // No voter starts its election timer before the first heartbeat, so the lease may run from now.
+    acks: Object.fromEntries(otherVoters(durable.membership, config.id).map((id) => [id, at])),
+  };
+  return [leader, [
+    persisting(durable),
+    { kind: "leadOn", term: ADOPTED_TERM },
+    ...heartbeats(config, leader, at),
+    { kind: "log", sentence: `Adopted the running primary: leading term ${ADOPTED_TERM}` },
+  ]];
+}
+
+/** Is this a heartbeat of the term that began without an election? */
+export function isAdoptedTerm({ membership, term }: Heartbeat, from: NodeId): boolean {
+  return term === ADOPTED_TERM && membership.adoptedPrimary === from;
+}
