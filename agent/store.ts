@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import { decodeState, encodeState } from "./durable.ts";
 import type { Json } from "./envelope.ts";
+import type { ThreadRecord } from "../mysql/replication_threads.ts";
 import type { Files } from "./ports.ts";
 import { type Durable, freshDurable } from "../raft/types.ts";
 import { durableSchema } from "./rpc/wire_raft.ts";
@@ -36,6 +37,10 @@ export interface NodeMemory {
   readonly purge: boolean | null;
   /** Is the semi-sync setting of an open leader verified and repaired at every look? */
   readonly semiSyncCheck: boolean;
+  /** Who stopped the replication threads; null before the first poll. */
+  readonly threads: ThreadRecord | null;
+  /** The last "xenon mysql hold", with its end by the wall clock. */
+  readonly hold: { readonly until: number; readonly reason: string } | null;
 }
 
 /** What a new node remembers. */
@@ -47,12 +52,23 @@ export const freshMemory: NodeMemory = {
   switchover: null,
   purge: null,
   semiSyncCheck: true,
+  threads: null,
+  hold: null,
 };
 
 export interface Stored {
   readonly durable: Durable;
   readonly memory: NodeMemory;
 }
+
+const threadState = v.picklist(["running", "stopped", "operator"]);
+const threadsSchema = v.object({
+  server: v.string(),
+  startedAt: v.number(),
+  receiver: threadState,
+  applier: threadState,
+  delaySeconds: v.number(),
+});
 
 const storedSchema = v.object({
   durable: durableSchema,
@@ -73,6 +89,8 @@ const storedSchema = v.object({
     ),
     purge: v.optional(v.nullable(v.boolean()), freshMemory.purge),
     semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
+    threads: v.optional(v.nullable(threadsSchema), null),
+    hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
   }),
 });
 

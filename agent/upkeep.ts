@@ -12,6 +12,7 @@ import { mayForget } from "../raft/receipt.ts";
 import { hasMarker, takesWrites } from "../raft/stage.ts";
 import type { Leader, State } from "../raft/state.ts";
 import type { ServerView } from "../raft/types.ts";
+import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
 import type { Interpreter } from "./interpret.ts";
 import type { Clock, Database, Log } from "./ports.ts";
 
@@ -37,6 +38,7 @@ export interface UpkeepOptions {
 /** Keeps the server as the protocol wants it, one round at a time. */
 export class Upkeep {
   readonly #options: UpkeepOptions;
+  readonly #held = new HeldReplica();
   #running = false;
   #prepared = "";
   #nudgedAt = -Infinity;
@@ -50,6 +52,12 @@ export class Upkeep {
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+  }
+
+  /** The view with what operators hold. The protocol must get it before `seen` does. */
+  annotate(view: ServerView, facts: ServerFacts | null): ServerView {
+    const acknowledges = this.#options.interpreter.following?.acknowledge ?? false;
+    return this.#held.annotate(view, facts, acknowledges);
   }
 
   /** After a look that was answered. Never rejects; what fails is said once and tried again. */
@@ -74,7 +82,7 @@ export class Upkeep {
       await this.#options.database.prepare();
       this.#prepared = run;
     }
-    return await this.#follows(facts);
+    return await this.#follows(view, facts);
   }
 
   /** On, off, or null where it stays. Once on it stays for the hand-over, or the backlog would come back. */
@@ -95,21 +103,24 @@ export class Upkeep {
     log.write("info", sentence, {});
   }
 
-  async #follows(facts: ServerFacts): Promise<string | null> {
+  async #follows(view: ServerView, facts: ServerFacts): Promise<string | null> {
     const { database, interpreter } = this.#options;
-    const { following } = interpreter;
+    const state = this.#options.state();
+    const replaceRelayLog = relayLogReplacement(state, facts);
+    // A replica that has diverged was told to follow no source since its receiver was stopped.
+    const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;
     if (following === undefined) return null;
     const source = following === null
       ? null
       : { host: following.source.host, port: following.source.port };
     const acknowledge = following?.acknowledge ?? false;
     const replica = following?.replica ?? { id: "", since: 0 };
-    const state = this.#options.state();
     const { membership } = state.durable;
     const all = membership === null ? [] : replicas(membership);
     const may = { mayForget: mayForget(state), mayResume: this.#mayResume(facts) };
-    const wish = { source, acknowledge, replica, replicas: all, ...may };
-    const { because } = await database.follow(wish, facts);
+    const wish = { source, acknowledge, replica, replicas: all, replaceRelayLog, ...may };
+    const { settled, because } = await database.follow(wish, facts);
+    if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
     return because;
   }
 

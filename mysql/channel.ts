@@ -4,7 +4,7 @@ import type { Following } from "./database_types.ts";
 import type { ServerFacts } from "./facts.ts";
 import type { Plan } from "./plans/plan.ts";
 import { stopReceiver } from "./plans/plan_apply.ts";
-import { follow, points } from "./plans/plan_follow.ts";
+import { discardRelayLog, follow, points } from "./plans/plan_follow.ts";
 import type { ReplicaAccounts } from "./replica_accounts.ts";
 import type { Sessions } from "./client/sessions.ts";
 import { isLonger, waitLonger } from "./client/slow_logins.ts";
@@ -36,6 +36,7 @@ export class Channel {
 
   /** The next statements towards what is wished. */
   plan(wish: Following, facts: ServerFacts, user: string): Plan {
+    if (wish.replaceRelayLog === "diverged") return discardRelayLog(facts, "diverged");
     if (wish.source === null) return stopReceiver(facts) ?? { kind: "done" };
     const longer = this.#patient ? null : waitLonger(facts);
     if (longer !== null) return longer;

@@ -5,6 +5,7 @@ import type { DatabaseErrorKind } from "./client/client_error.ts";
 import type { ServerFacts } from "./facts.ts";
 import type { Waiting } from "./plans/plan_fence.ts";
 import type { ReplicaName } from "./replication_account.ts";
+import type { ReplicationThreads } from "./replication_threads.ts";
 import type { SourceTransport } from "./source_tls.ts";
 import type { Sysvars } from "./sysvars.ts";
 
@@ -35,6 +36,8 @@ export interface DatabaseSettings {
   readonly now: () => number;
   /** A connection that is kept open was closed by the server. */
   readonly lost?: () => void;
+  /** Tracks which replication threads an operator stopped. */
+  readonly threads?: ReplicationThreads;
   /** Hears of settings of the operator that the server refused. */
   readonly warn?: (sentence: string) => void;
   /** Hears how many milliseconds each statement took. */
@@ -85,6 +88,7 @@ export interface Following {
   /** See `FollowGoal`. */
   readonly mayForget?: boolean;
   readonly mayResume?: boolean;
+  readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 
 /** What a round of upkeep came to. */

@@ -60,6 +60,8 @@ export interface SourceAddress {
    * and keeps the setting that it has.
    */
   readonly autoPosition?: boolean;
+  /** Left out, the channel keeps its delay. The server refuses it while the applier runs. */
+  readonly delaySeconds?: number;
   /** Asks the source for its RSA key, which caching_sha2_password needs without TLS: true unless given. */
   readonly getPublicKey?: boolean;
   /** True demands TLS, false forbids it; left out, the server keeps what it has. */
@@ -78,6 +80,7 @@ export interface Dialect {
   readonly stopReceiver: string;
   readonly startReceiver: string;
   readonly startApplier: string;
+  readonly stopApplier: string;
   readonly stopReplica: string;
   readonly startReplica: string;
   /** Throws the relay log away; where the source is stays known. */
@@ -124,6 +127,7 @@ export function dialectOf(
     stopReceiver: `STOP ${replica} IO_THREAD FOR CHANNEL ''`,
     startReceiver: `START ${replica} IO_THREAD FOR CHANNEL ''`,
     startApplier: `START ${replica} SQL_THREAD FOR CHANNEL ''`,
+    stopApplier: `STOP ${replica} SQL_THREAD FOR CHANNEL ''`,
     stopReplica: `STOP ${replica} FOR CHANNEL ''`,
     startReplica: `START ${replica} FOR CHANNEL ''`,
     resetReplica: `RESET ${replica} FOR CHANNEL ''`,
@@ -183,6 +187,17 @@ export function changeSource(dialect: Dialect, to: SourceAddress): string {
   if (has(dialect.version, "GET_SOURCE_PUBLIC_KEY")) {
     options.push(`GET_${word}_PUBLIC_KEY = ${to.getPublicKey ?? true ? 1 : 0}`);
   }
+  if (to.delaySeconds) options.push(`${word}_DELAY = ${to.delaySeconds}`);
+  return changeStatement(word, options);
+}
+
+/** The statement that changes one option of the default channel; `value` is SQL. */
+export function changeOption(version: Version, option: "DELAY" | "USER", value: string): string {
+  const word = sourceWord(version);
+  return changeStatement(word, [`${word}_${option} = ${value}`]);
+}
+
+function changeStatement(word: "SOURCE" | "MASTER", options: readonly string[]): string {
   const verb = word === "SOURCE" ? "CHANGE REPLICATION SOURCE TO" : "CHANGE MASTER TO";
   return `${verb} ${options.join(", ")} FOR CHANNEL ''`;
 }

@@ -8,10 +8,17 @@ import { type ServerFacts, unapplied } from "./facts.ts";
  */
 export class EndedAppliers {
   #state: "none" | "ending" | "ended" = "none";
+  readonly #killed: () => void;
+
+  constructor(killed: () => void = () => {}) {
+    this.#killed = killed;
+  }
 
   /** So many were told to end. */
   note(count: number): void {
-    if (count > 0) this.#state = "ending";
+    if (count === 0) return;
+    this.#state = "ending";
+    this.#killed();
   }
 
   /** The facts without such an error. One that runs again speaks for itself. */

@@ -21,11 +21,15 @@ export function factQueries(dialect: Dialect): FactQueries {
     semiSync: "SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value " +
       "FROM performance_schema.global_variables WHERE VARIABLE_NAME LIKE 'rpl|_semi|_sync|_%' ESCAPE '|' " +
       "UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status " +
-      "WHERE VARIABLE_NAME LIKE 'Rpl|_semi|_sync|_%' ESCAPE '|' OR VARIABLE_NAME = 'Uptime'",
+      "WHERE VARIABLE_NAME LIKE 'Rpl|_semi|_sync|_%' ESCAPE '|' OR VARIABLE_NAME = 'Uptime' " +
+      `UNION ALL ${serverTime}`,
     replication: dialect.showReplicaStatus,
     binaryLog: dialect.showBinaryLogStatus,
   };
 }
+
+/** Within one statement, this time less Uptime is exactly the start time of the server. */
+const serverTime = "SELECT 'now', UNIX_TIMESTAMP()";
 
 const plainVariables = [
   "version",
@@ -72,6 +76,7 @@ export function namedSemiSyncQuery(
     ...variables.map((name) => `SELECT ${quoteString(name)} AS name, @@GLOBAL.${name} AS value`),
     "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status " +
     `WHERE VARIABLE_NAME IN (${counters.map(quoteString).join(", ")})`,
+    serverTime,
   ].join(" UNION ALL ");
 }
 

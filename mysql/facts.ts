@@ -64,6 +64,21 @@ export interface ServerFacts {
    */
   readonly binlogHeld: string | null;
   readonly uptimeSeconds: number;
+  /** When this run of the server began, in Unix seconds. */
+  readonly startedAt?: number;
+  /** Left out where nothing tracks the replication threads. */
+  readonly operator?: OperatorHolds;
+}
+
+/** What an operator did to replication; see `replication_threads.ts`. */
+export interface OperatorHolds {
+  /** The thread was stopped by hand. */
+  readonly receiver: boolean;
+  readonly applier: boolean;
+  /** An "xenon mysql hold" that has not expired. */
+  readonly hold: { readonly until: string; readonly reason: string } | null;
+  /** The last SOURCE_DELAY that was seen. */
+  readonly delaySeconds: number;
 }
 
 /** The source half of semi-synchronous replication; the settings are defaults when not installed. */
@@ -108,6 +123,8 @@ export interface ReplicationFacts {
   readonly secondsBehind: number | null;
   /** The delay that SOURCE_DELAY asks for. */
   readonly delaySeconds: number;
+  /** The UNTIL condition of the applier's last start, such as "SQL_BEFORE_GTIDS"; left out for none. */
+  readonly until?: string;
   readonly autoPosition: boolean;
   readonly sourceLogFile: string;
   readonly readSourceLogPosition: number;
@@ -176,6 +193,7 @@ export function readFacts(rows: FactRows): ServerFacts {
   const channels = rowsOf(rows.replication);
   const channel = channels.find((row) => text(row, "Channel_Name", "") === "");
   const binaryLog = rowsOf(rows.binaryLog)[0];
+  const uptimeSeconds = Number(names.get("uptime") ?? 0);
   return {
     version,
     serverUuid: text(settings, "server_uuid").toLowerCase(),
@@ -216,7 +234,8 @@ export function readFacts(rows: FactRows): ServerFacts {
       ? null
       : { file: text(binaryLog, "File"), position: integer(binaryLog, "Position") },
     binlogHeld: null,
-    uptimeSeconds: Number(names.get("uptime") ?? 0),
+    uptimeSeconds,
+    ...names.has("now") ? { startedAt: Number(names.get("now")) - uptimeSeconds } : {},
   };
 }
 
@@ -316,6 +335,7 @@ function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
 
 function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
   const columns = dialect.columns;
+  const until = text(row, "Until_Condition", "None");
   return {
     sourceHost: text(row, columns.sourceHost),
     sourcePort: integer(row, columns.sourcePort),
@@ -330,6 +350,7 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
     workerError: "",
     secondsBehind: integerOrNull(row, columns.secondsBehind),
     delaySeconds: integerOrNull(row, "SQL_Delay") ?? 0,
+    ...until === "None" ? {} : { until },
     autoPosition: flag(row, "Auto_Position"),
     sourceLogFile: text(row, columns.sourceLogFile, ""),
     readSourceLogPosition: integerOrNull(row, columns.readSourceLogPosition) ?? 0,

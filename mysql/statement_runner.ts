@@ -95,6 +95,7 @@ export class StatementRunner implements AsyncDisposable {
   async #runOne(next: Statement): Promise<void> {
     const { sessions, signal } = this.#options;
     if (signal.aborted) throw overError(next.what, signal);
+    if (next.warning !== undefined) this.#options.warn(next.warning);
     const elapsedMs = stopwatch();
     if (next.connection === "marker") this.prepareMarker();
     try {
@@ -102,8 +103,9 @@ export class StatementRunner implements AsyncDisposable {
         ? this.#marker
         : sessions.get(next.connection === "marker" ? "work" : next.connection));
       const waits = next.deadline === "acknowledged";
-      const send = () =>
+      const untracked = () =>
         this.#send(connection, next);
+      const send = () => sessions.threads?.track(next.sql, untracked) ?? untracked();
       const run = () => next.stalls ? sessions.stalls.during(send) : send();
       await this.guarded(connection, { what: next.what, waits, run });
     } catch (error) {

@@ -4,7 +4,7 @@ import type { BinaryLogEnd } from "./binary_log/binary_log_end.ts";
 import type { Connection, QueryOptions, Row } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
 import { type Dialect, dialectOf } from "./dialect.ts";
-import type { EndedAppliers } from "./ended_appliers.ts";
+import type { Sessions } from "./client/sessions.ts";
 import { applierGaveUp, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
 import { factQueries, namedSemiSyncQuery, shortLook } from "./fact_queries.ts";
 import { parse } from "./gtid.ts";
@@ -21,17 +21,18 @@ export interface Viewpoint {
   readonly connection: Connection;
   readonly log: BinaryLogEnd;
   /** Left out where nobody asks how the applier is. */
-  readonly ended?: EndedAppliers;
+  readonly sessions?: Pick<Sessions, "endedAppliers" | "threads">;
 }
 
 /** Reads all facts. The end of the binary log is null where the server is late with it or refuses it. */
 export async function takeLook(
-  { connection, log, ended }: Viewpoint,
+  { connection, log, sessions }: Viewpoint,
   deadlineMs: number,
 ): Promise<ServerFacts> {
   const dialect = dialects.get(connection) ?? await askDialect(connection, deadlineMs);
   const queries = factQueries(dialect);
   const limits = { deadlineMs };
+  const mark = sessions?.threads?.mark ?? 0;
   // The connection runs them one after the other, without a pause between them.
   const rest = Promise.all([
     connection.query(queries.settings, limits),
@@ -45,8 +46,9 @@ export async function takeLook(
   const read = readFacts({ settings, semiSync, replication, binaryLog });
   const named = namedSemiSyncQuery(read);
   if (named !== null) namedQueries.set(connection, named);
+  const told = sessions?.endedAppliers.told(read) ?? read;
   const facts = await withWorker(
-    ended?.told(read) ?? read,
+    sessions?.threads?.observe(told, mark) ?? told,
     (sql) => connection.query(sql, limits),
   );
   if (!facts.logBin || facts.binlogEnd !== null) return facts;

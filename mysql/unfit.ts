@@ -1,8 +1,9 @@
 /** Why a server cannot be managed, cannot follow or cannot lead: sentences that name the fix. */
 
-import { dialectOf, sourceWord } from "./dialect.ts";
+import { dialectOf } from "./dialect.ts";
 import { applierGaveUp, type ServerFacts, unapplied } from "./facts.ts";
 import { isEmpty } from "./gtid.ts";
+import { describeDelay, describeHolds } from "./operator_holds.ts";
 import { privilegesLacking } from "./privileges.ts";
 
 /**
@@ -143,9 +144,6 @@ function unableToStand(facts: ServerFacts): readonly string[] {
         "repair the replica or rebuild it",
     );
   }
-  if (replication !== null && replication.delaySeconds > 0) {
-    const option = `${sourceWord(facts.version)}_DELAY`;
-    reasons.push(`the replica is delayed by ${replication.delaySeconds} s: set ${option} to 0`);
-  }
-  return reasons;
+  const held = [describeDelay(facts), describeHolds(facts)];
+  return [...reasons, ...held.filter((reason) => reason !== null)];
 }

@@ -58,9 +58,9 @@ const cases: readonly (readonly [Purpose, ServerFacts, readonly RegExp[]])[] = [
   // As a KILL leaves an applier that waited for the rest of a transaction.
   ["stand", followerWith({ replication: { applier: "stopped", applierErrorNumber: 13121 } }), []],
   ["stand", followerWith({ replication: { delaySeconds: 3600 } }), [
-    /delayed by 3600 s: set SOURCE_/,
+    /delayed replica \(SOURCE_DELAY = 3600/,
   ]],
-  ["stand", followerWith({ version: old, replication: { delaySeconds: 1 } }), [/set MASTER_DELAY/]],
+  ["stand", followerWith({ version: old, replication: { delaySeconds: 1 } }), [/MASTER_DELAY = 1/]],
 ];
 
 for (const [purpose, facts, wanted] of cases) {

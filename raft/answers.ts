@@ -73,10 +73,10 @@ export function firstWord(
   return first.length === 0 ? {} : { first };
 }
 
-/** Did it say that it never takes writes, and could lead otherwise? */
+/** Did it say that it never takes writes, by its configuration or as a delayed replica, and is healthy otherwise? */
 export function isClosed({ replies }: Leader, id: NodeId): boolean {
   const reply = replies[id];
-  return reply !== undefined && isOnlyClosed(reply);
+  return reply !== undefined && (isOnlyClosed(reply) || reply.unfitName === "replica_delayed");
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Reason } from "./reason.ts";
 import { toldUnfit } from "./reason_words.ts";
 import { failureOf, refuseVote, type Step, withWhy } from "./common.ts";
 import { judge } from "./heartbeat.ts";
+import { binding } from "./held.ts";
 import { unfitNow } from "./may_lead.ts";
 import { isFrozen } from "./restart.ts";
 import { decideVote } from "./voting.ts";
@@ -43,7 +44,7 @@ function tellResigned(
   const { ballot, at } = told;
   const reply = resignReply(known, ballot, {
     ...policyWord(config),
-    held: known.frozen?.held,
+    held: binding(config, known, known.frozen?.held ?? known.server.held),
     unfit: unfitNow(config, known),
   });
   if (ballot.next === null) return [known, reply];

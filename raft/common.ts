@@ -5,6 +5,7 @@ import type { Message } from "./message.ts";
 import type { Ballot, Common, Follower, State, Wish } from "./state.ts";
 import type { Config, Durable, Membership, Millis, NodeId, Source } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
+import { isSpare } from "./held.ts";
 import { ackers, memberOf, quorum, quorumOf, replicaOf } from "./quorum.ts";
 import type { Cause, Reason } from "./reason.ts";
 import { toldRefusal } from "./reason_words.ts";
@@ -106,7 +107,7 @@ export function pointAt<S extends State>(
   const mine = memberOf(membership, config.id);
   const waits = membership !== null && willWait(membership);
   const counts = membership !== null && ackers(membership).some(({ id }) => id === config.id);
-  const acknowledge = waits && counts && mine?.member === member && !disabled;
+  const acknowledge = waits && counts && mine?.member === member && !disabled && !isSpare(state);
   const replica = replicaOf(mine ?? { id: config.id });
   const following: Following = { ...to, acknowledge, replica };
   if (same(state.following, following)) return [state, []];

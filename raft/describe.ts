@@ -178,7 +178,8 @@ function describeMessage(message: Message): string {
     (key !== "trouble" || value !== null) && (key !== "loaded" || value !== "")
   );
   const words = shown.map(([key, value]) => `${key}=${text(value)}`);
-  return [message.kind, ...words].join(" ");
+  const spare = message.kind === "heartbeat" && message.forHeld?.spare === true;
+  return [message.kind, ...words, ...spare ? ["spare"] : []].join(" ");
 }
 
 function text(value: unknown): string {

@@ -4,6 +4,7 @@ import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { campaign } from "./candidate.ts";
 import { silence, startBallot, type Step, verdict } from "./common.ts";
+import { binding } from "./held.ts";
 import { unfitNow } from "./may_lead.ts";
 import { policyWord } from "./priority.ts";
 import type { Reason } from "./reason.ts";
@@ -42,7 +43,7 @@ export function leaderResigned(
   const silent: Follower = { ...state, seed, electionAt, leader: null };
   const { unapplied, trouble } = state.server;
   if (state.frozen !== null || config.witness) {
-    const held = state.frozen?.held ?? state.durable.promised;
+    const held = binding(config, state, state.frozen?.held ?? state.durable.promised);
     const unfit = toldUnfit(unfitNow(config, state));
     const said = { term, held, unapplied, trouble, ...policyWord(config), ...unfit };
     const message = { kind: "resignReply", ...said } as const;

@@ -5,6 +5,7 @@ import type { Ballot, Common, Follower, Unfollowable } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { persisting, pointAt, startBallot, stayApart, type Step, withTerm } from "./common.ts";
+import { isHeld } from "./held.ts";
 import { invariant } from "./invariant.ts";
 import { giveUpCopy, lostOwn } from "./lost.ts";
 import { unfitNow } from "./may_lead.ts";
@@ -51,6 +52,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: HeardH
       opened: heartbeat.opened,
       interim: heartbeat.interim ?? false,
       handover: heartbeat.handover,
+      forHeld: heartbeat.forHeld,
     },
     invalid: isNew ? null : state.invalid,
     why: null,
@@ -82,7 +84,10 @@ function replicate(config: Config, state: Follower, heard: HeardHeartbeat): Step
     return state.invalid === null ? followLeader(config, state, heard) : [state, []];
   }
   // A new leader: the receiver stops before extra transactions are looked for, once a term.
-  if (state.frozen !== null || pointedAlready(config, state, heard)) {
+  // A held replica may have deleted the relay log in which its extra transactions were.
+  const discarded = state.invalid?.kind === "extra" && isHeld(state.server) &&
+    !config.positions.contains(state.server.held, state.invalid.set);
+  if ((state.frozen !== null && !discarded) || pointedAlready(config, state, heard)) {
     return judge(config, state, heard);
   }
   if (state.server.health !== "alive") {

@@ -17,6 +17,7 @@ import {
 } from "./common.ts";
 import { changeArranged, changeProgress } from "./change.ts";
 import { handoverClosed, handoverTick, handoverView } from "./handover.ts";
+import { heldWord } from "./held.ts";
 import { handOn, interim } from "./interim.ts";
 import { invariant } from "./invariant.ts";
 import { pauseWord, sincePause } from "./pause.ts";
@@ -136,6 +137,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     opened: takesWrites(state),
     ...state.stage === "interim" ? { interim: true } : {},
     ...firstWord(config, state, at),
+    ...heldWord(config, state, at),
     handover: handover === null || candidate === undefined
       ? null
       : { candidate, repointed: handover.repointed },

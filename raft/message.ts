@@ -51,6 +51,11 @@ export interface Heartbeat {
   readonly interim?: boolean;
   /** These should stand before the others, if this leader dies; left out where nobody is preferred. */
   readonly first?: readonly NodeId[];
+  /**
+   * For members whose replication is held or delayed, see held.ts. `spare`: enough others acknowledge.
+   * `purged`: what the leader's binary log cannot send again.
+   */
+  readonly forHeld?: { readonly spare: boolean; readonly purged: Position };
   /** A planned hand-over is being prepared: these nodes replicate from the candidate meanwhile. */
   readonly handover: Handover | null;
   readonly pause?: PauseWord;

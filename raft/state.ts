@@ -79,6 +79,7 @@ export interface KnownLeader {
   /** Its promotion is complete and its server stays closed; see interim.ts. */
   readonly interim: boolean;
   readonly handover: Handover | null;
+  readonly forHeld?: Heartbeat["forHeld"];
 }
 
 /** A question that waits for the frozen server: a vote, or a resigned leader's "what do you hold?". */

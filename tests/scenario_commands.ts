@@ -158,7 +158,10 @@ function view(words: Words, state: State): ServerView {
     purged: position(words, "purged"),
     open: words.given.has("open"),
     writable: words.given.has("open") && !words.given.has("readOnly"),
-    unfit: words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+    unfit: words.given.has("delayed")
+      ? { name: "replica_delayed", seconds: 3600 }
+      : words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+    ...words.given.has("acknowledged") ? { acknowledged: position(words, "acknowledged") } : {},
     receivingFrom: from === undefined ? null : `${from}:3306`,
     logEnd: words.given.get("logEnd") ?? null,
     logEndAt: number(words, "logEndAt", 0),
@@ -219,6 +222,7 @@ function toMessage(words: Words, state: State): Message {
       const said = {
         ...{ term, membership, source, sentAt: words.at, base, loaded, opened },
         ...words.given.has("interim") ? { interim: true } : {},
+        ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };
       return { kind: "heartbeat", ...said, logEnd: null, handover: null, ...pauseWord(words) };

@@ -9,6 +9,7 @@ import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { notesOf } from "../status/notes.ts";
 import type { Administration, Clock, Database, Log, Peers, Server } from "../ports.ts";
+import { holdMethods } from "./holds.ts";
 import { PurgeRounds } from "./purge.ts";
 import { ServerCommands } from "./server_commands.ts";
 import { leaderOf } from "../status/snapshot.ts";
@@ -81,6 +82,7 @@ export class Operations {
         member: () => memberOf(options.state().durable.membership, config.id) !== undefined,
       }).methods(),
       ...this.#switchover.methods(),
+      ...holdMethods(options),
       ...switchMethods({ ...options, witness }),
       "raft.successors": async () => ({
         successors: this.#successors(),

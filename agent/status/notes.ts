@@ -1,5 +1,11 @@
 /** What an operator switched off or stopped, said with every status: nothing of it may be forgotten. */
 import type { ServerFacts } from "../../mysql/facts.ts";
+import {
+  describeDelay,
+  describeHolds,
+  isApplierHeld,
+  isReceiverHeld,
+} from "../../mysql/operator_holds.ts";
 import { quorum } from "../../raft/quorum.ts";
 import { takesWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
@@ -26,6 +32,7 @@ export function notesOf(
   else if (!memory.semiSyncCheck) notes.push(uncheckedNote);
   if (memory.stopped) notes.push(stoppedNote(facts !== null));
   else if (leftDown) notes.push(leftDownNote);
+  notes.push(...heldNotes(state, facts));
   if (memory.disabledUntil !== null && state.durable.disabled) {
     notes.push(`it is switched on again at ${new Date(memory.disabledUntil).toISOString()}`);
   }
@@ -49,6 +56,27 @@ export function looseSemiSync(state: State, facts: ServerFacts | null): string |
     enabled ? `waiting for ${waitForCount}` : "OFF"
   } and ` +
     `must wait for ${k}; repair it with "xenon raft enablechecksemisync"`;
+}
+
+/** A held or delayed replica. Without a leader, it may be the reason why there is none. */
+function heldNotes(state: State, facts: ServerFacts | null): readonly string[] {
+  if (facts === null || state.role !== "follower") return [];
+  const [delay, holds] = [describeDelay(facts), describeHolds(facts)];
+  const notes = [delay, holds].filter((note) => note !== null);
+  if (notes.length === 0 || state.durable.membership === null) return notes;
+  if (state.leader !== null) {
+    const stopped = state.following !== null && facts.replication?.receiver === "stopped";
+    const keeps = stopped && isApplierHeld(facts) && !isReceiverHeld(facts);
+    return keeps
+      ? [...notes, "it keeps its relay log and follows the new primary after that"]
+      : notes;
+  }
+  const release = `xenon mysql release${delay === null ? "" : " --clear-delay"}`;
+  return [
+    ...notes,
+    `if only this replica has the last acknowledged writes, no member is promoted until the ` +
+    `former primary returns or "${release}" is run on this host`,
+  ];
 }
 
 const uncheckedNote = "semi-sync is not checked here: an operator switched that off";

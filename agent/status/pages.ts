@@ -42,7 +42,11 @@ function leaderPage(node: ShownNode): Page {
 }
 
 /** Why this is no follower whose replication is healthy; null when it is. */
-function whyNoReplica({ role, mysql }: NodeStatus): string | null {
+function whyNoReplica({ role, mysql, unfit }: NodeStatus): string | null {
+  const stale = unfit?.reasons.some(({ name }) =>
+    name === "replica_delayed" || name === "replication_held"
+  );
+  if (stale === true) return "this replica is delayed or held, so its data is stale";
   const healthy = role === "FOLLOWER" && mysql.receiverRunning && mysql.applierRunning;
   return healthy ? null : `this node is ${role} and no healthy replica`;
 }

@@ -110,7 +110,6 @@ const sentences: readonly (readonly [string, Partial<ServerFacts>, RegExp])[] = 
     },
     /\(1396: Error 'Operation CREATE USER failed' on query\): /,
   ],
-  ["replica_delayed", { replication: { ...replication, delaySeconds: 60 } }, /60 s: set SOURCE_D/],
   ["replica_filtered", { filters: ["Replicate_Do_DB"] }, /Replicate_Do_DB.*my\.cnf/],
   [
     "semi_sync_missing",

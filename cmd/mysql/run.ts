@@ -4,6 +4,7 @@ import { printFacts } from "../output/facts.ts";
 import { mysqlBackup, mysqlRebuild } from "./copies.ts";
 import { killServer, setVariables, workOnServer } from "./server.ts";
 import { mysqlStatus, takenBack } from "./facts.ts";
+import { holdOrRelease } from "./hold.ts";
 import { changeUser, getUsers } from "./users.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster, workDeadlineMs } from "../calls/open.ts";
 import type { Surroundings } from "../ports.ts";
@@ -45,6 +46,9 @@ export async function runMysql(command: MysqlCommand, around: Surroundings): Pro
         deadlineMs: limitMs,
       });
     }
+    case "hold":
+    case "release":
+      return await holdOrRelease(cluster, command);
     case "kill":
       return await killServer(cluster, deadlineMs);
     case "startmonitor":

@@ -1,6 +1,7 @@
 /** The words of `xenon mysql ...`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { addBackups, addRebuild, type BackupCommand, type RebuildCommand } from "./copies_words.ts";
+import { addHoldWords, type HoldCommand } from "./hold_words.ts";
 import { addUserWords, type UserCommand } from "./users_words.ts";
 import { commonOf, examples, type Found, outputOption, type Tree } from "../words.ts";
 
@@ -8,6 +9,7 @@ export type MysqlCommand =
   | StatusCommand
   | BackupCommand
   | ServerCommand
+  | HoldCommand
   | UserCommand
   | RebuildCommand;
 
@@ -52,6 +54,7 @@ export function addMysql(tree: Tree, found: Found<MysqlCommand>): void {
       })
     );
   addServerWords(group, found);
+  addHoldWords(group, found);
   addUserWords(group, found);
 }
 

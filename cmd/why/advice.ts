@@ -22,6 +22,7 @@ const ofReasons: Readonly<Record<string, string>> = {
   server_stopped: 'start MySQL again, there: "xenon mysql start"',
   transactions_extra: 'replace its copy, there: "xenon mysql rebuildme"',
   transactions_skipped: 'replace its copy, there: "xenon mysql rebuildme"',
+  replication_held: 'when the work there is done, resume replication: "xenon mysql release"',
   transactions_uncertain: "nothing: it heals in step with a leader, or when all voters answer",
   transactions_lost: "bring back the data it had, or let another node lead",
   state_file_new: "remove it on another member, then add it again: xenon cluster add",
@@ -46,7 +47,9 @@ export function adviceFor(node: NodeAnswer): readonly Advice[] {
   const { id, status } = node;
   const { reasons, unfit, troubles, mysql, mysqld, witness, role } = status;
   // It does what it is set to do.
-  const closed = isOnlyClosed({ unfitName: unfit?.reasons[0]?.name ?? "" });
+  const unfitName = unfit?.reasons[0]?.name ?? "";
+  const closed = isOnlyClosed({ unfitName }) ||
+    (unfitName === "replica_delayed" && status.leader !== "");
   const named = [...new Set([...unfit?.reasons ?? [], ...reasons].map(({ name }) => name))];
   // Who follows an open leader in a pause needs no help.
   const awaited = status.leader === "" && unfit?.reasons[0]?.name === "paused";
@@ -69,6 +72,10 @@ export function adviceFor(node: NodeAnswer): readonly Advice[] {
       ? "its agent starts MySQL by itself; if that lasts, mend what the node says above"
       : 'start MySQL, there: "xenon mysql start"';
     return [{ node: id, name: "server_unavailable", sentence }];
+  }
+  if (unfitName === "replica_delayed" && !closed) {
+    const sentence = 'if only it has the last writes, there: "xenon mysql release --clear-delay"';
+    return [{ node: id, name: unfitName, sentence }];
   }
   if (awaited) return [{ node: id, name: "paused", sentence: letOthers }];
   if (unfit !== null && !closed && unfit.reasons[0]?.name !== "paused") {

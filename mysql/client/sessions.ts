@@ -9,6 +9,7 @@ import { Connection, type ConnectOptions, type Endpoint } from "./client.ts";
 import { DatabaseError } from "./client_error.ts";
 import { Login } from "./login.ts";
 import { EndedAppliers } from "../ended_appliers.ts";
+import type { ReplicationThreads } from "../replication_threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
 import { within } from "../time_left.ts";
@@ -28,6 +29,8 @@ export interface SessionSettings {
   readonly connectMs: number;
   /** A kept connection was closed by the other side: the first sign of a server that goes down. */
   readonly lost?: () => void;
+  /** Left out, no thread counts as stopped by an operator. */
+  readonly threads?: ReplicationThreads;
 }
 
 /** How the server shows our sessions: the attribute program_name. */
@@ -53,7 +56,8 @@ const straysMax = 64;
 export class Sessions implements AsyncDisposable {
   /** What the statements of these sessions keep others from. */
   readonly stalls = new OwnStalls(() => performance.now());
-  readonly endedAppliers = new EndedAppliers();
+  readonly endedAppliers: EndedAppliers;
+  readonly threads: ReplicationThreads | undefined;
   readonly #settings: SessionSettings;
   readonly #kept = new Map<SessionName, Connection>();
   readonly #opening = new Map<SessionName, Promise<Connection>>();
@@ -73,6 +77,8 @@ export class Sessions implements AsyncDisposable {
 
   constructor(settings: SessionSettings) {
     this.#settings = settings;
+    this.threads = settings.threads;
+    this.endedAppliers = new EndedAppliers(() => settings.threads?.applierKilled());
     const usual = {
       ...settings,
       connect: (options: ConnectOptions) => Connection.connect(options),

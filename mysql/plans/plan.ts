@@ -57,6 +57,8 @@ export interface Statement {
   readonly stalls: boolean;
   /** True for a setting of the operator: its failure is a warning, and the next statement runs. */
   readonly mayFail: boolean;
+  /** Logged when it runs, for a statement that operators must know about. */
+  readonly warning?: string;
 }
 
 /** A statement of the work queue; the options overrule the defaults. */

@@ -4,6 +4,8 @@
  * What was received but not applied is never thrown away. A change of the source would do that while the
  * applier stands still, so it happens only beside a running applier or when nothing is left to apply. A stop
  * of the receiver ends a list, so that the caller can record what was received before the source changes.
+ *
+ * A thread that an operator holds is never started, and the delay of a delayed replica is kept.
  */
 
 import { addressProblem, changeSource, type SourceAddress } from "../dialect.ts";
@@ -19,6 +21,8 @@ import { isEmpty } from "../gtid.ts";
 import { sourceOff, wholeAfterCrash } from "../leader_settings.ts";
 import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
 import { applierFailed, applyReceived, startApplier, stopReceiver } from "./plan_apply.ts";
+import { setDelay } from "./plan_hold.ts";
+import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
 import { quoteString } from "../text.ts";
 
@@ -39,6 +43,8 @@ export interface FollowGoal {
   readonly mayForget?: boolean;
   /** True when an applier that stopped for want of space, memory or a lock is to try again. */
   readonly mayResume?: boolean;
+  /** Set when the source can send the unapplied relay log again; see `agent/held_replica.ts`. */
+  readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 
 /** What following still needs. Asked at each tick, it keeps a healthy follower untouched. */
@@ -56,11 +62,16 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   if (problem !== null) return refuse(`the leader's address does not fit: ${problem}`);
   const replication = facts.replication;
   const settings = settle(facts, goal.acknowledge);
+  if (isReceiverHeld(facts)) {
+    // The channel stays as it is. An operator who starts the receiver finds the right settings.
+    const resumes = replication !== null && !applierGaveUp(replication);
+    return run(...settings, ...resumes ? startStopped(facts, replication) : []);
+  }
   if (replication === null) {
     return run(...settings, pointFirst(facts, goal.source), ...startAll(facts));
   }
   if (goal.mayForget === true && relayLogLost(facts) !== null) return forgetReceived(facts);
-  const resumes = goal.mayResume === true && applierMayResume(replication);
+  const resumes = goal.mayResume === true && !isApplierHeld(facts) && applierMayResume(replication);
   if (applierGaveUp(replication) && !resumes) {
     // It is reported and never pointed elsewhere, but it may go on receiving and acknowledging.
     const receiving = replication.receiver !== "stopped" || !reads(replication, goal);
@@ -81,6 +92,25 @@ function forgetReceived(facts: ServerFacts): Plan {
   return run(
     statement(stopReplica, "stop receiver and applier", { deadline: "thread" }),
     statement(resetReplica, "throw the unreadable relay log away", { deadline: "thread" }),
+    ...delaySecondsOf(facts) === 0 ? [] : [setDelay(facts)],
+  );
+}
+
+const discarded = {
+  diverged:
+    "Deleting the relay log, as it has unacknowledged transactions that the primary lacks; " +
+    "the rest is fetched again",
+  needed: "Deleting the relay log and fetching it again from the new primary, as writes wait for " +
+    "this replica; the applier stays stopped",
+} as const;
+
+/** Deletes the relay log, for the source to send it again. Both threads end stopped. */
+export function discardRelayLog(facts: ServerFacts, why: keyof typeof discarded): Plan {
+  if (isEmpty(unapplied(facts))) return run();
+  const { stopReplica } = dialectOfFacts(facts);
+  return run(
+    statement(stopReplica, "stop receiver and applier", { deadline: "thread" }),
+    { ...setDelay(facts), what: "delete the relay log", warning: discarded[why] },
   );
 }
 
@@ -120,6 +150,9 @@ function reads(replication: ReplicationFacts, goal: FollowGoal): boolean {
     replication.sourceUser === user && replication.autoPosition && goal.renew !== true;
 }
 
+const keepsRelayLog = "the receiver stays stopped while the applier is held, as a change of the " +
+  'source would delete the relay log: "xenon mysql release" resumes replication';
+
 /** Points an existing channel at another source, step by step. */
 function point(
   facts: ServerFacts,
@@ -129,6 +162,11 @@ function point(
   const stop = stopReceiver(facts);
   if (stop !== undefined) return stop;
   const drained = isEmpty(unapplied(facts));
+  if (isApplierHeld(facts) && !drained) {
+    // Also an applier that runs may reach its UNTIL at any moment, and the change would delete the relay log.
+    if (by.goal.replaceRelayLog !== "needed") return refuse(keepsRelayLog);
+    return discardRelayLog(facts, "needed");
+  }
   if (!replication.autoPosition) return pointFromFilePosition(facts, replication, by);
   if (replication.applier === "stopped" && !drained) return run(startApplier(facts));
   return run(
@@ -144,7 +182,8 @@ function pointFromFilePosition(
   replication: ReplicationFacts,
   by: { readonly goal: FollowGoal; readonly settings: readonly Statement[] },
 ): Plan {
-  const waiting = applyReceived(facts);
+  // The source sends a delayed replica its relay log again, where applying it would take as long as the delay.
+  const waiting = replication.delaySeconds > 0 ? undefined : applyReceived(facts);
   if (waiting !== undefined) return waiting;
   if (replication.applier === "running") {
     const sql = dialectOfFacts(facts).stopReplica;
@@ -154,7 +193,7 @@ function pointFromFilePosition(
 }
 
 function pointFirst(facts: ServerFacts, source: SourceAddress): Statement {
-  return changed(facts, { ...source, autoPosition: true });
+  return changed(facts, { ...source, autoPosition: true, delaySeconds: delaySecondsOf(facts) });
 }
 
 /** Beside a running applier the server refuses the word; the channel keeps the setting. */
@@ -179,15 +218,15 @@ function changed(facts: ServerFacts, source: SourceAddress): Statement {
 
 /** Starting a thread that runs is a note, not an error. */
 function startAll(facts: ServerFacts): readonly Statement[] {
+  if (isApplierHeld(facts)) return [startReceiver(facts)];
   const sql = dialectOfFacts(facts).startReplica;
   return [statement(sql, "start receiver and applier", { deadline: "thread" })];
 }
 
 function startStopped(facts: ServerFacts, replication: ReplicationFacts): readonly Statement[] {
-  const statements: Statement[] = [];
-  if (replication.receiver === "stopped") statements.push(startReceiver(facts));
-  if (replication.applier === "stopped") statements.push(startApplier(facts));
-  return statements;
+  const receiver = replication.receiver === "stopped" && !isReceiverHeld(facts);
+  const applier = replication.applier === "stopped" && !isApplierHeld(facts);
+  return [...applier ? [startApplier(facts)] : [], ...receiver ? [startReceiver(facts)] : []];
 }
 
 function startReceiver(facts: ServerFacts): Statement {

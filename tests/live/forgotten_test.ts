@@ -37,6 +37,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   });
   assert.equal(outcome, "lost", await sentencesOf(lab));
 
+  await lab.xenon(other, ["mysql", "release"]);
   await leader.startAgent();
   const next = await lab.waitForLeader(patienceMs);
   assert.ok(next !== null, await sentencesOf(lab));
@@ -45,7 +46,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
   assert.ok(await hasRows(keeper), await sentencesOf(lab));
 
-  // The same by hand, while the server runs on: it is noticed, and the agent starts what was stopped.
+  // The same by hand, while the server runs on: it is noticed, and heals once replication is released.
   const follower = lab.nodes.find((node) => node !== next);
   assert.ok(follower !== undefined);
   await using hands = await follower.root(statementMs);
@@ -55,6 +56,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
     return status?.sentence.includes("uncertain: somebody emptied its relay log") ? true : null;
   });
   assert.ok(noticed, await sentencesOf(lab));
+  await lab.xenon(follower, ["mysql", "release"]);
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
 });
 

@@ -32,13 +32,13 @@ Deno.test("the last of three goes on without the others, and they come back as n
 });
 
 async function lose({ lab, led, burned, last }: Cast): Promise<void> {
-  // Its agent would start the receiver again.
   last.signalAgent("SIGSTOP");
   await execute(last, "STOP REPLICA IO_THREAD");
   await execute(led, `INSERT INTO ${tableName} VALUES (${lostNumber})`);
   await Promise.all([led, burned].map((node) => node.end()));
   Deno.removeSync(burned.sandbox.dataFolder, { recursive: true });
   last.signalAgent("SIGCONT");
+  await lab.xenon(last, ["mysql", "release"]);
 
   const refused = await lab.xenon(last, ["cluster", "failover", "--to", last.id]);
   assert.ok(!succeeded(refused), describeResult(refused));

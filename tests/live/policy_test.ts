@@ -30,7 +30,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
   });
 
   await test.step("it alone has the last writes, the leader's host dies, and the other one leads", async () => {
-    // Frozen, its agent does not start the receiver again.
+    // Frozen, its agent reports nothing of the stopped receiver.
     other.signalAgent("SIGSTOP");
     await run(other, "STOP REPLICA IO_THREAD");
     for (let number = 1; number <= writes; number++) {
@@ -41,6 +41,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     leader.signalAgent("SIGKILL");
     await leader.signalServer("SIGKILL");
     other.signalAgent("SIGCONT");
+    await lab.xenon(other, ["mysql", "release"]);
     const next = await lab.waitForLeader(patienceMs);
     assert.equal(next, other, await sentencesOf(lab));
     assert.equal(await rowsOf(other), writes);

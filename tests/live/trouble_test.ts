@@ -60,7 +60,7 @@ Deno.test("what would spoil the next failover is named while the leader lives", 
     const sentence = await named(lab, one, "replica_login_failed");
     assert.match(sentence, /refuses replication\.passwd of this node \(1045: Access denied/);
     assert.ok((await one.status())?.mysql.receiverRunning);
-    await run(one, "STOP REPLICA IO_THREAD");
+    await run(one, "STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD");
     assert.match(
       await named(lab, one, "receiver_refused"),
       /1045: Access denied.*replication\.passwd/,
