@@ -321,7 +321,7 @@ export class Node {
     this.#health.seen(facts);
     const at = clock.now();
     const unappliedMs = this.#away.seen(this.#loop.state, view, at);
-    const known = withSettings(view, followerForgets());
+    const known = this.#upkeep.annotate(withSettings(view, followerForgets()), facts);
     this.#post({
       kind: "server",
       at,

@@ -249,6 +249,8 @@ export interface Administration {
   acknowledgers(): Promise<readonly Acknowledger[]>;
   /** Whose work would stretch a switchover, and what to do about it; null for nobody. */
   largeTransaction(): Promise<string | null>;
+  /** Runs the statements that `plan` makes of fresh facts, in the one queue of changes. */
+  changeReplication(plan: (facts: ServerFacts) => readonly Statement[]): Promise<void>;
   setGlobals(settings: Statement): Promise<void>;
   binaryLogs(): Promise<readonly BinaryLog[]>;
   /** Removes all binary logs before this one. */

@@ -99,6 +99,11 @@ export class Administration {
     }
   }
 
+  /** Starts or stops replication threads for an operator, in the one queue. */
+  async changeReplication(plan: (facts: ServerFacts) => readonly Statement[]): Promise<void> {
+    await this.#parts.queued("change replication", plan(await this.#parts.facts()));
+  }
+
   /** Whose acknowledgements count on this server now, members or not. */
   async acknowledgers(): Promise<readonly Acknowledger[]> {
     return acknowledgersOf(await this.#ask(acknowledgersQuery), this.#parts.replicationUser);

@@ -383,7 +383,7 @@ export class MysqlDatabase implements AsyncDisposable {
   async #lookOver(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
     const readAt = this.#queue.changes;
     const connection = await this.#sessions.get(name, deadlineMs);
-    const from = { connection, log: this.#log, ended: this.#sessions.endedAppliers };
+    const from = { connection, log: this.#log, sessions: this.#sessions };
     const read = await takeLook(from, deadlineMs ?? this.#settings.statementMs);
     const seen = name === "look" && this.#queue.workedSince(readAt) ? closedButForUs(read) : read;
     const facts = { ...seen, privileges: missingPrivileges(this.#sessions.grants, seen.version) };

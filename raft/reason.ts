@@ -81,6 +81,8 @@ export interface Facts {
   agent_started: { readonly witness: boolean };
   server_unavailable: { readonly health?: ServerView["health"]; readonly slow?: true };
   server_unfit: Because;
+  replication_held: Because;
+  replica_delayed: { readonly seconds: number };
   transactions_lost: Transactions;
   transactions_extra: Transactions;
   transactions_skipped: Transactions;

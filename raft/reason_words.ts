@@ -54,6 +54,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   agent_started: ({ witness }) => witness ? "started" : "the agent starts",
   server_unavailable: ({ health }) => `my server is ${health ?? "not alive"}`,
   server_unfit: ({ because }) => say(because),
+  replication_held: ({ because }) => say(because),
+  replica_delayed: ({ seconds }) => `it is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>
     `my server lost ${transactions}, which it may have acknowledged`,
   transactions_extra: ({ transactions }) => `it holds ${transactions}, which the leader lacks`,

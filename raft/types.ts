@@ -147,6 +147,8 @@ export interface ServerView {
   readonly incarnation: Incarnation | null;
   /** executed ∪ received, without known errant transactions. True only while nobody commits here. */
   readonly held: Position;
+  /** Of `held`, nothing beyond this was acknowledged or applied; left out unless replication is held. See held.ts. */
+  readonly acknowledged?: Position;
   /** There are errant transactions, which `held` leaves out; whoever replicates from here gets them. */
   readonly errant: boolean;
   /** UUID of the server: its own transactions carry it. */

@@ -13,6 +13,7 @@ import {
   type Step,
   withTerm,
 } from "./common.ts";
+import { binding } from "./held.ts";
 import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
 import { asVoter, copyRefusal, isStray, isUnchecked } from "./stray.ts";
@@ -166,7 +167,7 @@ export function decideVote(
     return [state, [refuseVote(state, { request, term: vote.term, refused })]];
   }
   const held = config.witness ? termed.promised : state.frozen?.held ?? state.server.held;
-  const promised = positions.union(termed.promised, held);
+  const promised = positions.union(termed.promised, binding(config, state, held));
   const { cluster } = vote.membership;
   const voter = { ...termed, promised, held: promised };
   const refused = copyRefusal(config, cluster, { candidate: vote, voter });

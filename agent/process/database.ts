@@ -3,6 +3,10 @@ import type { Config } from "../config/config_shape.ts";
 import type { Node } from "../node.ts";
 import type { Clock, Log } from "../ports.ts";
 import type { LoadedSecrets } from "../real/secrets.ts";
+import { threadMemory } from "../operations/holds.ts";
+import type { Store } from "../store.ts";
+import { ReplicationThreads } from "../../mysql/replication_threads.ts";
+import type { NodeId } from "../../raft/types.ts";
 import type { Endpoint } from "../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../mysql/database.ts";
 import type { Transport } from "../../mysql/client/transport.ts";
@@ -15,11 +19,12 @@ export interface DatabaseParts {
   readonly clock: Pick<Clock, "now">;
   readonly node: () => Pick<Node, "hurry"> | null;
   readonly logger: Log;
+  readonly store: Store;
 }
 
 /** The settings that the configuration decides. */
 export async function databaseSettings(
-  { config, secrets, renewPassword, clock, node, logger }: DatabaseParts,
+  { config, secrets, renewPassword, clock, node, logger, store }: DatabaseParts,
 ): Promise<DatabaseSettings> {
   const { mysql, replication, raft } = config;
   const transport = await transportOf(config);
@@ -34,6 +39,9 @@ export async function databaseSettings(
       ...placeOf(config),
     },
     renewPassword,
+    threads: new ReplicationThreads(
+      threadMemory({ id: config.server.id as NodeId, store, log: logger, date: Date.now }),
+    ),
     replication: {
       user: replication.user,
       password: secrets.replicationPassword.reveal(),

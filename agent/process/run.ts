@@ -184,7 +184,7 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
     nowMs: clock.now,
   });
   resources.defer(() => peers.close());
-  const settings = await databaseSettings(parts);
+  const settings = await databaseSettings({ ...parts, store });
   const database = resources.use(createDatabase(settings));
   const place = await readServerPlace(config);
   const { endpoint: account } = settings;

@@ -92,6 +92,7 @@ const messageSchema = v.variant("kind", [
     opened: v.boolean(),
     interim: v.exactOptional(v.boolean()),
     first: v.exactOptional(v.array(id)),
+    forHeld: v.exactOptional(v.object({ spare: v.boolean(), purged: text })),
     handover: handoverSchema,
     pause: pauseWord,
   }),

@@ -2,7 +2,6 @@
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { acknowledges, isClosed, outOfReach } from "../../raft/answers.ts";
 import { answering } from "../../raft/describe.ts";
-import { isOnlyClosed } from "../../raft/priority.ts";
 import { ackers, counted, margin, quorum, voters } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Member } from "../../raft/types.ts";
@@ -89,7 +88,7 @@ function hindrance(
   if (!answers || (reply === undefined && kind !== "witness")) return "silent";
   if (kind === "witness" || reply === undefined) return null;
   // One that never takes writes votes, acknowledges, and keeps what only it has for the others.
-  if (reply.unfit !== null && !isOnlyClosed(reply)) return reply.unfitName ?? "server_unfit";
+  if (reply.unfit !== null && !isClosed(state, id)) return reply.unfitName ?? "server_unfit";
   if (reply.trouble !== null && !lastChoices.has(reply.trouble)) return reply.trouble;
   return outOfReach(config, state, id) === EMPTY_POSITION ? null : "transactions_out_of_reach";
 }

@@ -1,5 +1,6 @@
 /** The troubles of one node, from whoever finds them: what every status says, and each one's first warning. */
 import type { ServerFacts } from "../../mysql/facts.ts";
+import { isApplierHeld, isReceiverHeld } from "../../mysql/operator_holds.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { dataTroubles } from "./data_troubles.ts";
@@ -23,6 +24,13 @@ const diskEveryMs = 10_000;
 const newsMs = 600_000;
 /** Of more sentences, the oldest are forgotten. */
 const saidMax = 64;
+
+/** A receiver that is stopped because of an operator's hold is no fault; status describes the hold. */
+function isHeldOff(facts: ServerFacts): boolean {
+  const { receiver = "stopped", receiverErrorNumber = 0 } = facts.replication ?? {};
+  if (isReceiverHeld(facts)) return true;
+  return isApplierHeld(facts) && receiver === "stopped" && receiverErrorNumber === 0;
+}
 
 /** What stands between this node and the next failover. */
 export class Health {
@@ -77,7 +85,8 @@ export class Health {
     const { memory, troubles } = serverTroubles(this.#memory, facts, {
       at: this.#options.clock.now(),
       leader: leaderOf(config, state),
-      follows: state.role === "follower" && state.leader !== null && following !== null,
+      follows: state.role === "follower" && state.leader !== null && following !== null &&
+        !isHeldOff(facts),
       acknowledges: following?.acknowledge ?? false,
     });
     this.#memory = memory;

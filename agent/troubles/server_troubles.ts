@@ -6,7 +6,6 @@ import {
   type ReplicationFacts,
   type ServerFacts,
 } from "../../mysql/facts.ts";
-import { sourceWord } from "../../mysql/dialect.ts";
 import { fenceCosts } from "../../mysql/privileges.ts";
 import { unfit } from "../../mysql/unfit.ts";
 import type { Trouble, TroubleName } from "./trouble.ts";
@@ -173,13 +172,6 @@ function applierCure(replication: ReplicationFacts, start: string): string {
 /** Settings that keep the server from leading, whatever the receiver does. */
 function settingTroubles(facts: ServerFacts, duty: Duty): readonly Trouble[] {
   const troubles: Trouble[] = [];
-  const delay = facts.replication?.delaySeconds ?? 0;
-  if (delay > 0) {
-    troubles.push({
-      name: "replica_delayed",
-      sentence: `the replica is delayed by ${delay} s: set ${sourceWord(facts.version)}_DELAY to 0`,
-    });
-  }
   if (facts.filters.length > 0) {
     troubles.push({
       name: "replica_filtered",
@@ -206,7 +198,7 @@ function settingTroubles(facts: ServerFacts, duty: Duty): readonly Trouble[] {
     troubles.push({ name: "privilege_missing", sentence, countsAt: Infinity });
   }
   // Those above have names of their own.
-  const rest = unfit({ ...facts, filters: [], replication: null }, "stand");
+  const rest = unfit({ ...facts, filters: [] }, "manage");
   return [...troubles, ...rest.map((sentence) => ({ name: "server_unfit", sentence }) as const)];
 }
 

@@ -19,8 +19,6 @@ export type TroubleName =
   | "server_uuid_twice"
   /** The applier stopped. */
   | "applier_stopped"
-  /** Replication is delayed on purpose. */
-  | "replica_delayed"
   /** A filter leaves transactions out. */
   | "replica_filtered"
   /** A half of semi-synchronous replication is not installed. */
