@@ -23,7 +23,7 @@ export function addHoldWords(group: Tree, found: Found<HoldCommand>): void {
       found({ group: "mysql", kind: "hold", forMs, reason, common: commonOf(self) })
     );
   group.command("release")
-    .description("Resume replication after a hold, a STOP REPLICA or an UNTIL")
+    .description("Resume replication after a hold, a manual stop or an UNTIL")
     .option("--clear-delay", "Also remove the delay of a delayed replica", false)
     .addHelpText("after", examples("xenon mysql release", "xenon mysql release --clear-delay"))
     .action(({ clearDelay }, self) =>
