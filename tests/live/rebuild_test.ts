@@ -159,7 +159,7 @@ function metaOf(node: LabNode): string {
  */
 async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
   const followers = ward.lab.nodes.filter((node) => node !== former);
-  // It would close its server when the followers are silent, and the followers start the receivers again.
+  // It would close its server when the followers are silent.
   former.signalAgent("SIGSTOP");
   for (const node of followers) node.signalAgent("SIGSTOP");
   for (const node of followers) {
@@ -176,6 +176,7 @@ async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
   await waiting;
   await former.agentGone();
   for (const node of followers) node.signalAgent("SIGCONT");
+  await Promise.all(followers.map((node) => ward.lab.xenon(node, ["mysql", "release"])));
   assert.ok(await ward.lab.waitForLeader(patienceMs, [former]), await ward.sentences());
 }
 
