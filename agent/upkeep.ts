@@ -12,6 +12,11 @@ import { mayForget } from "../raft/receipt.ts";
 import { hasMarker, takesWrites } from "../raft/stage.ts";
 import type { Leader, State } from "../raft/state.ts";
 import type { ServerView } from "../raft/types.ts";
+import {
+  acknowledgementsAwaited,
+  CommittedRecord,
+  type CommittedRecordOptions,
+} from "./committed_record.ts";
 import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
 import type { Interpreter } from "./interpret.ts";
 import type { Clock, Database, Log } from "./ports.ts";
@@ -25,7 +30,7 @@ const resumeMs = 10_000;
 /** So many transactions a successor applies in a moment: nobody is slowed down for them. */
 const unbrakedMax = 16;
 
-export interface UpkeepOptions {
+export interface UpkeepOptions extends CommittedRecordOptions {
   readonly clock: Clock;
   readonly database: Database;
   readonly log: Log;
@@ -39,6 +44,7 @@ export interface UpkeepOptions {
 export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #held = new HeldReplica();
+  readonly #record: CommittedRecord;
   #running = false;
   #prepared = "";
   #nudgedAt = -Infinity;
@@ -52,12 +58,15 @@ export class Upkeep {
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+    this.#record = new CommittedRecord(options);
   }
 
-  /** The view with what operators hold. The protocol must get it before `seen` does. */
+  /** The view with what operators hold, and what commits wait for. The protocol must get it before `seen` does. */
   annotate(view: ServerView, facts: ServerFacts | null): ServerView {
     const acknowledges = this.#options.interpreter.following?.acknowledge ?? false;
-    return this.#held.annotate(view, facts, acknowledges);
+    const waitsFor = facts === null ? 0 : acknowledgementsAwaited(facts);
+    this.#record.keep(this.#options.state().durable.committed);
+    return { ...this.#held.annotate(view, facts, acknowledges), waitsFor };
   }
 
   /** After a look that was answered. Never rejects; what fails is said once and tried again. */

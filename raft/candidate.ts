@@ -16,6 +16,7 @@ import {
   toFollower,
   withTerm,
 } from "./common.ts";
+import { committedLacking, hasRestarted, recordsAwaited, withRecordOf } from "./committed.ts";
 import { standRefusal } from "./may_lead.ts";
 import { becomeLeader } from "./leader.ts";
 import { pauseRefusal, pauseWord } from "./pause.ts";
@@ -59,6 +60,8 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     askOp: 0,
     unapplied: state.server.unapplied,
     willing: [],
+    answered: [],
+    afterRestart: hasRestarted(state),
     votes: how.votes ?? {},
     consented: how.consented ?? false,
     giveUpAt: how.at + config.electionMs / 2,
@@ -99,14 +102,41 @@ export function preVoteAnswered(
   if (reply.membership !== null && newer(reply.membership, state.durable.membership)) {
     return relisted(config, state, { from, membership: reply.membership, at });
   }
-  if (reply.refused !== null) {
-    return [{ ...state, why: voteRefused(from, reply) }, []];
+  const lacking = lacksRecord(config, state, heard);
+  if (lacking !== null) return lacking;
+  const withIt = (ids: readonly NodeId[]) => [...ids.filter((id) => id !== from), from];
+  const asked: Candidate = {
+    ...state,
+    willing: reply.refused === null ? withIt(state.willing) : state.willing,
+    answered: withIt(state.answered),
+    afterRestart: state.afterRestart || reply.restarted === true,
+    why: voteRefused(from, reply) ?? state.why,
+  };
+  if (!hasEnoughWilling(asked)) return [asked, []];
+  if (recordsAwaited(config, asked).length === 0) {
+    return freeze(config, asked, { at, until: EMPTY_POSITION });
   }
-  const willing = [...state.willing.filter((id) => id !== from), from];
-  const asked: Candidate = { ...state, willing };
-  const membership = state.durable.membership;
-  if (membership === null || willing.length + 1 < votesNeeded(membership)) return [asked, []];
-  return freeze(config, asked, { at, until: EMPTY_POSITION });
+  return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
+}
+
+function hasEnoughWilling({ willing, durable: { membership } }: Candidate): boolean {
+  return membership !== null && willing.length + 1 >= votesNeeded(membership);
+}
+
+/** Ends the round if a voter's record has commits that this server lacks. */
+function lacksRecord(
+  config: Config,
+  state: Candidate,
+  { reply: { committed }, at }: { readonly reply: PreVoteReply; readonly at: Millis },
+): Step | null {
+  if (committed === undefined) return null;
+  const held = config.positions.union(state.server.held, state.frozen?.held ?? EMPTY_POSITION);
+  const transactions = committedLacking(config, { ...state.durable, committed }, held);
+  if (transactions === EMPTY_POSITION) return null;
+  const durable = withRecordOf(config, state.durable, committed);
+  const why = { name: "committed_missing", self: config.id, transactions } as const;
+  const [after, effects] = lose(config, { ...state, durable }, { at, why });
+  return [after, durable === state.durable ? effects : [persisting(durable), ...effects]];
 }
 
 function voteRefused(node: NodeId, reply: PreVoteReply | VoteReply): Reason | null {
@@ -228,6 +258,10 @@ function tally(config: Config, state: Candidate, at: Millis): Step {
 /** The round took too long. */
 export function candidateTick(config: Config, state: Candidate, at: Millis): Step {
   if (at < state.giveUpAt) return [state, []];
+  // The records of silent voters were waited for long enough.
+  if (state.phase === "asking" && hasEnoughWilling(state)) {
+    return freeze(config, state, { at, until: EMPTY_POSITION });
+  }
   return lose(config, state, { at, why: state.why ?? tooFew(config, state) });
 }
 

@@ -28,6 +28,10 @@ export function describe(config: Config, state: State): string {
       const uncertain = state.durable.uncertain;
       if (state.durable.disabled) return "Disabled by an operator: I neither vote nor acknowledge";
       if (state.invalid !== null) {
+        const unfit = unfitNow(config, state);
+        if (unfit?.name === "acknowledged_only_here") {
+          return `Not following ${state.leader?.id ?? "anybody"}: ${say(unfit)}`;
+        }
         return `Not following ${state.leader?.id ?? "anybody"}: ${unfollowable(state.invalid)}; ` +
           "this copy must be replaced: xenon mysql rebuildme";
       }

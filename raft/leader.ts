@@ -16,6 +16,7 @@ import {
   verdict,
 } from "./common.ts";
 import { changeArranged, changeProgress } from "./change.ts";
+import { withCommitted } from "./committed.ts";
 import { handoverClosed, handoverTick, handoverView } from "./handover.ts";
 import { heldWord } from "./held.ts";
 import { handOn, interim } from "./interim.ts";
@@ -261,7 +262,8 @@ export function leaderServer(
   if (because !== null) return resign(config, { ...state, server: view }, { at, why: because });
   const durable = looseSeen(state.durable, view);
   const written = durable === state.durable ? [] : [persisting(durable)];
-  return [{ ...state, durable, server: view }, written];
+  const seen = { ...state, durable, server: view };
+  return [{ ...seen, durable: withCommitted(seen, view) }, written];
 }
 
 function cannotLead(state: Leader, view: ServerView): Reason | null {

@@ -5,6 +5,7 @@
 import type { Common, State, Unfollowable } from "./state.ts";
 import type { Config, Durable, ServerView } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
+import { acknowledgedPart, committedLacking } from "./committed.ts";
 import { closedBy } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
@@ -34,7 +35,9 @@ export function standRefusal(config: Config, state: State): Reason | null {
     const transactions = config.positions.subtract(durable.promised, held);
     return { name: "transactions_lost", transactions };
   }
-  return null;
+  const transactions = committedLacking(config, durable, held);
+  if (transactions === EMPTY_POSITION) return null;
+  return { name: "committed_missing", self: config.id, transactions };
 }
 
 /**
@@ -49,6 +52,10 @@ export function unfitNow(
   const never = barred(config, durable);
   if (never !== null) return never;
   if (invalid !== undefined && invalid !== null) {
+    const transactions = acknowledgedPart(config, durable, invalid.set);
+    if (invalid.kind === "extra" && transactions !== EMPTY_POSITION) {
+      return { name: "acknowledged_only_here", transactions };
+    }
     const name = invalid.kind === "extra" ? "transactions_extra" : "transactions_skipped";
     return { name, transactions: invalid.set };
   }

@@ -133,6 +133,9 @@ export interface PreVoteReply {
   readonly termOfVoter: number;
   /** A newer member list than the asker's, when the voter has one. */
   readonly membership: Membership | null;
+  /** See committed.ts for both. */
+  readonly committed?: Position;
+  readonly restarted?: boolean;
   readonly pause?: PauseWord;
 }
 
@@ -225,7 +228,7 @@ export interface Survey {
   readonly kind: "survey";
 }
 
-export interface SurveyReply extends Partial<Pick<Durable, "checked">> {
+export interface SurveyReply extends Partial<Pick<Durable, "checked" | "committed">> {
   readonly kind: "surveyReply";
   readonly term: number;
   readonly membership: Membership | null;

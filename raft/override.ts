@@ -8,8 +8,9 @@
  */
 import type { OverrideRequest, SurveyReply } from "./message.ts";
 import type { Follower, State } from "./state.ts";
-import type { Config, Durable, Member, Membership, Millis, NodeId } from "./types.ts";
+import type { Config, Durable, Member, Membership, Millis, NodeId, Position } from "./types.ts";
 import { persisting, type Step, verdict, withTerm } from "./common.ts";
+import { committedLacking } from "./committed.ts";
 import { isNewer } from "./list_version.ts";
 import { standRefusal } from "./may_lead.ts";
 import { memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
@@ -35,6 +36,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
     leaderSilentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
     lastLeader: durable.lastLeader,
     checked: durable.checked,
+    ...durable.committed === undefined ? {} : { committed: durable.committed },
     held: server.held,
     promised: durable.promised,
     uncertain: durable.uncertain !== null,
@@ -103,6 +105,7 @@ function isElectable(config: Judge, id: NodeId, { membership, surveyed }: Known)
   const own = surveyed.get(id);
   const stands = own?.votes === true && own.unfit === null;
   if (!stands || memberOf(membership, id)?.kind !== "voter") return false;
+  if (committedLost(config, own.held, { membership, surveyed }) !== EMPTY_POSITION) return false;
   const grants = voters(membership).flatMap((voter) => {
     const reply = voter.id === id ? undefined : surveyed.get(voter.id);
     if (reply?.votes !== true) return [];
@@ -119,7 +122,22 @@ function isElectable(config: Judge, id: NodeId, { membership, surveyed }: Known)
     (certain && full.length + 1 >= votesNeeded(membership));
 }
 
-const lostPromise: ReasonName = "transactions_lost";
+/** What `held` lacks of the commits that any member has a record of. */
+export function committedLost(
+  config: Judge,
+  held: Position,
+  { membership, surveyed }: Known,
+): Position {
+  return [...surveyed.values()].map((reply) =>
+    committedLacking(config, { ...reply, membership }, held)
+  )
+    .reduce(config.positions.union, EMPTY_POSITION);
+}
+
+const losses: readonly (string | null)[] = [
+  "transactions_lost",
+  "committed_missing",
+] satisfies ReasonName[];
 
 /** All that answer must be able to say what they hold: what only they have is not given up. */
 function unableToGoOn(config: Judge, id: NodeId, { membership, surveyed }: Known): Reason | null {
@@ -131,7 +149,7 @@ function unableToGoOn(config: Judge, id: NodeId, { membership, surveyed }: Known
   }
   const { unfit: because, unfitName: reason = null } = own;
   // What it promised and lost is given up with the rest.
-  if (because !== null && reason !== lostPromise) {
+  if (because !== null && !losses.includes(reason)) {
     return { name: "successor_unfit", node: id, because, reason };
   }
   for (const [node, other] of surveyed) {

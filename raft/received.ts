@@ -13,6 +13,7 @@ import type {
 import type { Candidate, State } from "./state.ts";
 import type { Config } from "./types.ts";
 import { giveWay, preVoteAnswered, voteAnswered } from "./candidate.ts";
+import { committedWord } from "./committed.ts";
 import { refuseVote, settleWish, type Step, verdict } from "./common.ts";
 import { consented, leaderResigned } from "./follower.ts";
 import { foundedAlready, founding } from "./founding.ts";
@@ -167,6 +168,7 @@ function preVote(
     ...toldRefusal(refused),
     termOfVoter,
     membership,
+    ...committedWord(state),
     ...pauseWord(state, event.at),
   });
   if (refused === null) return [asked, [...answers, ...replied]];

@@ -104,6 +104,10 @@ export interface Candidate extends Common {
   /** Transactions still to apply, as its pre-votes tell: rivals compare what both of them know. */
   readonly unapplied: number;
   readonly willing: readonly NodeId[];
+  /** Who answered the pre-vote, willing or not. */
+  readonly answered: readonly NodeId[];
+  /** This node, or one that answered, has restarted since it heard a leader; see committed.ts. */
+  readonly afterRestart: boolean;
   readonly votes: Readonly<Record<NodeId, VoteReply>>;
   readonly giveUpAt: Millis;
   /** When the votes were asked for: a new leader's lease runs from there. */

@@ -161,6 +161,7 @@ function view(words: Words, state: State): ServerView {
     unfit: words.given.has("delayed")
       ? { name: "replica_delayed", seconds: 3600 }
       : words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+    waitsFor: number(words, "waitsFor", 0),
     ...words.given.has("acknowledged") ? { acknowledged: position(words, "acknowledged") } : {},
     receivingFrom: from === undefined ? null : `${from}:3306`,
     logEnd: words.given.get("logEnd") ?? null,
@@ -314,6 +315,11 @@ function listOf(words: Words): Membership | null {
   return words.given.has("members") ? members(words) : null;
 }
 
+function recordOf(words: Words) {
+  const committed = words.given.has("committed") ? { committed: position(words, "committed") } : {};
+  return { membership: listOf(words), ...committed };
+}
+
 function toAnswer(
   words: Words,
   told: {
@@ -336,7 +342,7 @@ function toAnswer(
   const trouble = words.given.get("trouble") ?? null;
   switch (words.name) {
     case "preVoteReply":
-      return { kind: "preVoteReply", term, refused, termOfVoter, membership: listOf(words) };
+      return { kind: "preVoteReply", term, refused, termOfVoter, ...recordOf(words) };
     case "voteReply": {
       const granted = refused !== null
         ? "no"

@@ -4,7 +4,13 @@
  */
 import * as v from "valibot";
 import type { Envelope, Message, SurveyReply } from "../../raft/message.ts";
-import { assess, type Assessment, listWithout, type Surveyed } from "../../raft/override.ts";
+import {
+  assess,
+  type Assessment,
+  committedLost,
+  listWithout,
+  type Surveyed,
+} from "../../raft/override.ts";
 import { quorum } from "../../raft/quorum.ts";
 import { chain, type Reason } from "../../raft/reason.ts";
 import { say } from "../../raft/reason_words.ts";
@@ -103,7 +109,10 @@ export class FailoverCalls {
       lastLeader,
       silentMs: silences.length === 0 ? null : Math.min(...silences),
       held,
-      lost: own === undefined ? "" : config.positions.subtract(own.promised, own.held),
+      lost: own === undefined ? "" : config.positions.union(
+        config.positions.subtract(own.promised, own.held),
+        committedLost(config, own.held, { membership, surveyed }),
+      ),
       next: { members: idsOf(next), ...quorum(next) },
     };
   }

@@ -4,6 +4,7 @@
  */
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { outOfReach } from "../../raft/answers.ts";
+import { acknowledgedPart } from "../../raft/committed.ts";
 import { answering } from "../../raft/describe.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
@@ -24,6 +25,12 @@ export function dataTroubles(
   if (state.role !== "follower" || state.invalid?.kind !== "extra") return [];
   const { positions } = config;
   const { set } = state.invalid;
+  const transactions = acknowledgedPart(config, state.durable, set);
+  if (transactions !== EMPTY_POSITION) {
+    const sentence = `a rebuild would remove the only copy of ${shownSet(transactions)}: ` +
+      "copy these acknowledged transactions to the primary first";
+    return [{ name: "only_copy", sentence }];
+  }
   const logged = positions.subtract(set, position(facts.purged));
   const only = positions.subtract(set, logged);
   return only === EMPTY_POSITION ? [] : [{

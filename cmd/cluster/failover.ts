@@ -185,7 +185,9 @@ function missing(survey: FailoverSurvey, to: string): readonly Line[] {
       sentence: `led last, in term ${lastLeader.term}${ago}: what it committed and ${to} did not ` +
         "receive is lost",
     }];
-  const gone = lost === "" ? [] : [{ node: to, sentence: `lost ${oneLine(lost)}, which it had` }];
+  const gone = lost === ""
+    ? []
+    : [{ node: to, sentence: `lacks ${oneLine(lost)}, which clients may have seen committed` }];
   return [...known, { node: to, sentence: `holds ${oneLine(held) || "nothing"}` }, ...gone];
 }
 

@@ -34,7 +34,8 @@ export async function startServers(
     while (!await isAlive(cluster, node)) {
       if (world.now() >= endsAt) {
         throw new CommandError(`Nothing was changed: the MySQL of ${node} does not answer yet`, {
-          next: `see what it does with xenon mysql start on ${node}, then say this again`,
+          next: `see what it does with xenon mysql start on ${node}, or stop its agent if its ` +
+            "data is gone for good; then run this again",
         });
       }
       await world.sleep(pauseMs);

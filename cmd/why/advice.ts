@@ -22,6 +22,7 @@ const ofReasons: Readonly<Record<string, string>> = {
   server_stopped: 'start MySQL again, there: "xenon mysql start"',
   transactions_extra: 'replace its copy, there: "xenon mysql rebuildme"',
   transactions_skipped: 'replace its copy, there: "xenon mysql rebuildme"',
+  committed_missing: "bring back the MySQL of the former primary, which has those transactions",
   replication_held: 'when the work there is done, resume replication: "xenon mysql release"',
   transactions_uncertain: "nothing: it heals in step with a leader, or when all voters answer",
   transactions_lost: "bring back the data it had, or let another node lead",
