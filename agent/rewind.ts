@@ -11,6 +11,7 @@ import { count, formatLine, type GtidSet, isEmpty, parse } from "../mysql/gtid.t
 import { counted } from "../mysql/counted.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { usualStartMsMax } from "../mysql/server/restart.ts";
+import { acknowledgedPart } from "../raft/committed.ts";
 import type { Event } from "../raft/event.ts";
 import { extraOver } from "../raft/heartbeat.ts";
 import { otherVoters, quorum } from "../raft/quorum.ts";
@@ -230,6 +231,8 @@ export class Rewind {
       cluster: membership.cluster,
     });
     if (isEmpty(extra)) return;
+    const acknowledged = acknowledgedPart(config, known.durable, position(formatLine(extra)));
+    if (acknowledged !== "") throw new Error(`clients saw ${acknowledged} committed`);
     if (!checksSemiSync()) throw new Error(unchecked);
     const end = await dead.end(Number(count(extra) + count(markers)));
     const cut = cutOf(end, extra, markers);

@@ -84,6 +84,8 @@ export interface Facts {
   replication_held: Because;
   replica_delayed: { readonly seconds: number };
   transactions_lost: Transactions;
+  committed_missing: Transactions & { readonly self: NodeId };
+  acknowledged_only_here: Transactions;
   transactions_extra: Transactions;
   transactions_skipped: Transactions;
   transactions_uncertain: Because;

@@ -58,6 +58,12 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   replica_delayed: ({ seconds }) => `it is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>
     `my server lost ${transactions}, which it may have acknowledged`,
+  committed_missing: ({ self, transactions }) =>
+    `this server lacks ${transactions}, which the former primary committed; if no server has ` +
+    `them any more, "xenon cluster failover --to ${self} --allow-data-loss" gives them up`,
+  acknowledged_only_here: ({ transactions }) =>
+    `only this server has ${transactions}, which clients saw committed: keep its data, and see ` +
+    "docs/snapshots.md",
   transactions_extra: ({ transactions }) => `it holds ${transactions}, which the leader lacks`,
   transactions_skipped: ({ transactions }) =>
     `it lacks ${transactions}, written under its own server_id`,

@@ -159,6 +159,8 @@ export interface ServerView {
   readonly open: boolean;
   /** Every client could: read_only and offline_mode are off too. */
   readonly writable: boolean;
+  /** Acknowledgements that every commit waits for, by its verified semi-sync settings. */
+  readonly waitsFor?: number;
   /** Why this server could not lead now; null when it could. */
   readonly unfit: Cause | null;
   /** Source whose transactions the running receiver gets, as `host:port` of its MySQL; null when none. */
@@ -217,6 +219,8 @@ export interface Durable {
   readonly member: string;
   /** Everything that this node's server may have acknowledged; shrinks only through a rebuild. */
   readonly promised: Position;
+  /** What was committed under this node's last leadership, or a record that it lacks; see committed.ts. */
+  readonly committed?: Position;
   /** The leader that the receiver was last pointed at for its term; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
   /** The last leaders that were seen to lack nothing of this server, the newest last; see `stray.ts`. */
