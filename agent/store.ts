@@ -6,6 +6,7 @@ import * as v from "valibot";
 import { type AdoptionJournal, journalSchema } from "./adoption/journal.ts";
 import { decodeState, encodeState } from "./durable.ts";
 import type { Json } from "./envelope.ts";
+import type { ThreadRecord } from "../mysql/replication_threads.ts";
 import type { Files } from "./ports.ts";
 import { type Durable, freshDurable } from "../raft/types.ts";
 import { durableSchema } from "./rpc/wire_raft.ts";
@@ -39,6 +40,10 @@ export interface NodeMemory {
   readonly semiSyncCheck: boolean;
   /** Null unless an adoption is unfinished. */
   readonly adoption: AdoptionJournal | null;
+  /** Who stopped the replication threads; null before the first poll. */
+  readonly threads: ThreadRecord | null;
+  /** The last "xenon mysql hold", with its end by the wall clock. */
+  readonly hold: { readonly until: number; readonly reason: string } | null;
 }
 
 /** What a new node remembers. */
@@ -51,12 +56,23 @@ export const freshMemory: NodeMemory = {
   purge: null,
   semiSyncCheck: true,
   adoption: null,
+  threads: null,
+  hold: null,
 };
 
 export interface Stored {
   readonly durable: Durable;
   readonly memory: NodeMemory;
 }
+
+const threadState = v.picklist(["running", "stopped", "operator"]);
+const threadsSchema = v.object({
+  server: v.string(),
+  startedAt: v.number(),
+  receiver: threadState,
+  applier: threadState,
+  delaySeconds: v.number(),
+});
 
 const storedSchema = v.object({
   durable: durableSchema,
@@ -78,6 +94,8 @@ const storedSchema = v.object({
     purge: v.optional(v.nullable(v.boolean()), freshMemory.purge),
     semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
     adoption: v.optional(v.nullable(journalSchema), freshMemory.adoption),
+    threads: v.optional(v.nullable(threadsSchema), null),
+    hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
   }),
 });
 

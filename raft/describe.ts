@@ -34,6 +34,10 @@ export function describe(config: Config, state: State): string {
       const uncertain = state.durable.uncertain;
       if (state.durable.disabled) return "Disabled by an operator: I neither vote nor acknowledge";
       if (state.invalid !== null) {
+        const unfit = unfitNow(config, state);
+        if (unfit?.name === "acknowledged_only_here") {
+          return `Not following ${state.leader?.id ?? "anybody"}: ${say(unfit)}`;
+        }
         return `Not following ${state.leader?.id ?? "anybody"}: ${unfollowable(state.invalid)}; ` +
           "this copy must be replaced: xenon mysql rebuildme";
       }
@@ -184,7 +188,8 @@ function describeMessage(message: Message): string {
     (key !== "trouble" || value !== null) && (key !== "loaded" || value !== "")
   );
   const words = shown.map(([key, value]) => `${key}=${text(value)}`);
-  return [message.kind, ...words].join(" ");
+  const spare = message.kind === "heartbeat" && message.forHeld?.spare === true;
+  return [message.kind, ...words, ...spare ? ["spare"] : []].join(" ");
 }
 
 function text(value: unknown): string {

@@ -16,7 +16,9 @@ import {
   verdict,
 } from "./common.ts";
 import { changeArranged, changeProgress } from "./change.ts";
+import { withCommitted } from "./committed.ts";
 import { handoverClosed, handoverTick, handoverView } from "./handover.ts";
+import { heldWord } from "./held.ts";
 import { handOn, interim } from "./interim.ts";
 import { invariant } from "./invariant.ts";
 import { pauseWord, sincePause } from "./pause.ts";
@@ -136,6 +138,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     opened: takesWrites(state),
     ...state.stage === "interim" ? { interim: true } : {},
     ...firstWord(config, state, at),
+    ...heldWord(config, state, at),
     handover: handover === null || candidate === undefined
       ? null
       : { candidate, repointed: handover.repointed },
@@ -259,7 +262,8 @@ export function leaderServer(
   if (because !== null) return resign(config, { ...state, server: view }, { at, why: because });
   const durable = looseSeen(state.durable, view);
   const written = durable === state.durable ? [] : [persisting(durable)];
-  return [{ ...state, durable, server: view }, written];
+  const seen = { ...state, durable, server: view };
+  return [{ ...seen, durable: withCommitted(seen, view) }, written];
 }
 
 function cannotLead(state: Leader, view: ServerView): Reason | null {

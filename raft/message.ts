@@ -51,6 +51,11 @@ export interface Heartbeat {
   readonly interim?: boolean;
   /** These should stand before the others, if this leader dies; left out where nobody is preferred. */
   readonly first?: readonly NodeId[];
+  /**
+   * For members whose replication is held or delayed, see held.ts. `spare`: enough others acknowledge.
+   * `purged`: what the leader's binary log cannot send again.
+   */
+  readonly forHeld?: { readonly spare: boolean; readonly purged: Position };
   /** A planned hand-over is being prepared: these nodes replicate from the candidate meanwhile. */
   readonly handover: Handover | null;
   readonly pause?: PauseWord;
@@ -128,6 +133,9 @@ export interface PreVoteReply {
   readonly termOfVoter: number;
   /** A newer member list than the asker's, when the voter has one. */
   readonly membership: Membership | null;
+  /** See committed.ts for both. */
+  readonly committed?: Position;
+  readonly restarted?: boolean;
   readonly pause?: PauseWord;
 }
 
@@ -220,7 +228,7 @@ export interface Survey {
   readonly kind: "survey";
 }
 
-export interface SurveyReply extends Partial<Pick<Durable, "checked">> {
+export interface SurveyReply extends Partial<Pick<Durable, "checked" | "committed">> {
   readonly kind: "surveyReply";
   readonly term: number;
   readonly membership: Membership | null;

@@ -81,7 +81,11 @@ export interface Facts {
   agent_started: { readonly witness: boolean };
   server_unavailable: { readonly health?: ServerView["health"]; readonly slow?: true };
   server_unfit: Because;
+  replication_held: Because;
+  replica_delayed: { readonly seconds: number };
   transactions_lost: Transactions;
+  committed_missing: Transactions & { readonly self: NodeId };
+  acknowledged_only_here: Transactions;
   transactions_extra: Transactions;
   transactions_skipped: Transactions;
   transactions_uncertain: Because;

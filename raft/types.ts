@@ -154,6 +154,8 @@ export interface ServerView {
   readonly incarnation: Incarnation | null;
   /** executed ∪ received, without known errant transactions. True only while nobody commits here. */
   readonly held: Position;
+  /** Of `held`, nothing beyond this was acknowledged or applied; left out unless replication is held. See held.ts. */
+  readonly acknowledged?: Position;
   /** There are errant transactions, which `held` leaves out; whoever replicates from here gets them. */
   readonly errant: boolean;
   /** UUID of the server: its own transactions carry it. */
@@ -164,6 +166,8 @@ export interface ServerView {
   readonly open: boolean;
   /** Every client could: read_only and offline_mode are off too. */
   readonly writable: boolean;
+  /** Acknowledgements that every commit waits for, by its verified semi-sync settings. */
+  readonly waitsFor?: number;
   /** Why this server could not lead now; null when it could. */
   readonly unfit: Cause | null;
   /** Source whose transactions the running receiver gets, as `host:port` of its MySQL; null when none. */
@@ -222,6 +226,8 @@ export interface Durable {
   readonly member: string;
   /** Everything that this node's server may have acknowledged; shrinks only through a rebuild. */
   readonly promised: Position;
+  /** What was committed under this node's last leadership, or a record that it lacks; see committed.ts. */
+  readonly committed?: Position;
   /** The leader that the receiver was last pointed at for its term; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
   /** The last leaders that were seen to lack nothing of this server, the newest last; see `stray.ts`. */

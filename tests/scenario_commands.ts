@@ -158,7 +158,11 @@ function view(words: Words, state: State): ServerView {
     purged: position(words, "purged"),
     open: words.given.has("open"),
     writable: words.given.has("open") && !words.given.has("readOnly"),
-    unfit: words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+    unfit: words.given.has("delayed")
+      ? { name: "replica_delayed", seconds: 3600 }
+      : words.given.get("unfit")?.replaceAll("_", " ") ?? null,
+    waitsFor: number(words, "waitsFor", 0),
+    ...words.given.has("acknowledged") ? { acknowledged: position(words, "acknowledged") } : {},
     receivingFrom: from === undefined ? null : `${from}:3306`,
     logEnd: words.given.get("logEnd") ?? null,
     logEndAt: number(words, "logEndAt", 0),
@@ -219,6 +223,7 @@ function toMessage(words: Words, state: State): Message {
       const said = {
         ...{ term, membership, source, sentAt: words.at, base, loaded, opened },
         ...words.given.has("interim") ? { interim: true } : {},
+        ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };
       return { kind: "heartbeat", ...said, logEnd: null, handover: null, ...pauseWord(words) };
@@ -310,6 +315,11 @@ function listOf(words: Words): Membership | null {
   return words.given.has("members") ? members(words) : null;
 }
 
+function recordOf(words: Words) {
+  const committed = words.given.has("committed") ? { committed: position(words, "committed") } : {};
+  return { membership: listOf(words), ...committed };
+}
+
 function toAnswer(
   words: Words,
   told: {
@@ -332,7 +342,7 @@ function toAnswer(
   const trouble = words.given.get("trouble") ?? null;
   switch (words.name) {
     case "preVoteReply":
-      return { kind: "preVoteReply", term, refused, termOfVoter, membership: listOf(words) };
+      return { kind: "preVoteReply", term, refused, termOfVoter, ...recordOf(words) };
     case "voteReply": {
       const granted = refused !== null
         ? "no"
