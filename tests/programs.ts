@@ -1,6 +1,6 @@
 /** What some tests need from the machine, and how they are skipped without it. */
 
-export const whyNotRoot = "it needs root; run: sudo make test";
+const whyNotRoot = "it needs root; run: sudo make test";
 
 /**
  * The name and `ignore` of a test or step, which is skipped unless `reason` is null. The runner lists the
@@ -37,4 +37,10 @@ export function isThere(program: string): boolean {
       return false;
     }
   });
+}
+
+/** The root of a user namespace can neither become another user nor mount a block device. */
+export function whyNotRealRoot(): string | null {
+  const allUsers = /\b4294967295\b/.test(Deno.readTextFileSync("/proc/self/uid_map"));
+  return Deno.uid() === 0 && allUsers ? null : whyNotRoot;
 }

@@ -10,6 +10,7 @@ import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts
 import { must } from "./hosts_sweep.ts";
 import { TemporaryFolder } from "./lab.ts";
 import { pause } from "../../mysql/time_left.ts";
+import { whyNotRealRoot } from "../programs.ts";
 
 /** The agents run beside this test on a busy machine, and must renew within it. */
 const leaseMs = 3_000;
@@ -382,4 +383,5 @@ await testWithHosts(
     holder.prefix = [];
     await holder.address.removeAtBoot();
   },
+  whyNotRealRoot(),
 );

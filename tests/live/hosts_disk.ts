@@ -8,7 +8,7 @@ import { freeBytes } from "../../mysql/server/data_folder.ts";
 import { run, succeeded } from "../../mysql/process.ts";
 import { pause } from "../../mysql/time_left.ts";
 import { disksFolder, imagesOf, memoryFolder, must, removeDisk, unmount } from "./hosts_sweep.ts";
-import { whyNotRoot } from "../programs.ts";
+import { whyNotRealRoot } from "../programs.ts";
 
 const megabytes = 2_048;
 /** Memory for five disks that are full, their servers, and what the kernel keeps of them. */
@@ -141,8 +141,8 @@ async function imageFor(folder: string): Promise<string> {
 
 /** Why disks of this machine cannot break; null when they can. */
 export async function whyNoBreaking(): Promise<string | null> {
-  // The root of a user namespace cannot mount a block device.
-  if (!/\b4294967295\b/.test(Deno.readTextFileSync("/proc/self/uid_map"))) return whyNotRoot;
+  const refusal = whyNotRealRoot();
+  if (refusal !== null) return refusal;
   for (const program of ["mkfs.ext4", "e2fsck", "perl", "findmnt"]) {
     const { ended } = await run([program, "-V"], { deadlineMs: commandMs });
     if (ended.how === "notStarted") {
