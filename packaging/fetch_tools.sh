@@ -23,6 +23,7 @@ ps         unpack  procps
 sysctl     unpack  procps
 mkfs.ext4  unpack  e2fsprogs
 mount      unpack  mount
+umount     unpack  mount
 haproxy    unpack  haproxy
 prometheus unpack  prometheus
 promtool   unpack  promtool prometheus

@@ -17,6 +17,9 @@ const root = new URL("../", import.meta.url).pathname;
 /** Each lane runs a cluster, which takes most of a core. */
 const lanesDefault = Math.min(4, navigator.hardwareConcurrency + 1);
 
+/** Lines of a log that say nothing about its failure. */
+const unremarkable = /^(running \d+ tests? from |.* \.\.\. (ok|ignored) ).*\n/gm;
+
 interface Context {
   /** The directory for the log and the report of each job. */
   readonly results: string;
@@ -76,7 +79,7 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
       const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, context);
       reports.push(report);
       const failed = report.failure !== null;
-      if (failed) print(Deno.readTextFileSync(report.logPath).replace(/^.* \.\.\. ok .*\n/gm, ""));
+      if (failed) print(Deno.readTextFileSync(report.logPath).replace(unremarkable, ""));
       const counts = `${report.passed} passed, ${report.skips.length} skipped, ${report.seconds} s`;
       print(`== ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`);
     }

@@ -42,7 +42,7 @@ export class HostDisk {
       const disk = new HostDisk(folder, image, "ext4");
       if (succeeded(await run(disk.#mounting(), { deadlineMs: commandMs }))) return disk;
       Deno.removeSync(image);
-      const size = `size=${megabytes / 4}m`;
+      const size = `size=${megabytes / 2}m`;
       await must(["mount", "-t", "tmpfs", "-o", size, "xenon", folder]);
       return new HostDisk(folder, image, "memory");
     } catch (error) {

@@ -35,7 +35,10 @@ export async function execute(job: Job, logPath: string, stop: AbortSignal): Pro
     }).spawn().status;
     const note = timeout.aborted ? `\nStopped after ${jobMinutesMax} minutes.` : "";
     const output = Deno.readTextFileSync(logPath) + note;
-    return readResult(output, Deno.readTextFileSync(junitPath), success);
+    const result = readResult(output, Deno.readTextFileSync(junitPath), success);
+    // The report names the file that registered a test, which may be a helper.
+    const own = job.paths.length === 1 ? { file: job.name } : {};
+    return { ...result, skips: result.skips.map((skip) => ({ ...skip, ...own })) };
   } finally {
     killProcessesOf(temporary);
     if (mounted) await succeeds(["umount", "--lazy", temporary]);
