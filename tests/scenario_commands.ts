@@ -99,6 +99,7 @@ export function members(words: Words): Membership {
     ...(words.given.has("listTerm") ? { term: number(words, "listTerm", 0) } : {}),
     epoch: number(words, "epoch", 1),
     members: list,
+    ...(words.given.has("adopted") ? { adoptedPrimary: id(words, "adopted") } : {}),
     ...(words.given.has("former") ? { override: givenUp(words) } : {}),
   };
   if (!words.given.has("unsettled")) return told;

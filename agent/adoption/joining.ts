@@ -2,7 +2,7 @@
 import type { Position } from "../../raft/types.ts";
 import type { FormationOptions, Introduction } from "../members/introduction.ts";
 import { gtidPositions } from "../positions.ts";
-import { descendsFrom, extraOver } from "./choose_primary.ts";
+import { descendsFrom, extraOver, heldBy } from "./choose_primary.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "./topology_text.ts";
@@ -48,6 +48,16 @@ export async function readJoiners(
       };
     });
   return { joiners, report: topologyLines(topology) };
+}
+
+/** The leader's introduction is a moment old, and a replica may already have its newest commits. */
+export async function withCurrentSet(
+  options: FormationOptions,
+  leader: Introduction,
+): Promise<Introduction> {
+  if (leader.priority === undefined) return leader;
+  const { servers: [primary] } = await readTopology(options, [leader.id]);
+  return primary === undefined ? leader : { ...leader, held: heldBy(primary) };
 }
 
 /** Sets super_read_only without ending a session, and records the errant transactions. */

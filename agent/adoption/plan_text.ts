@@ -88,8 +88,7 @@ export function warningLines(plan: StartPlan, nodes: readonly Introduction[]): r
     ),
     ...restart.map((problem) =>
       `Warning: ${primary.id} needs a restart later, because ${problem}. Run "xenon cluster ` +
-      'switchover" first, then "xenon doctor --fix", "xenon mysql shutdown" and "xenon mysql ' +
-      'start" there'
+      'switchover" first, then "xenon mysql shutdown" and "xenon mysql start" there'
     ),
     ...primary.unmanaged.map(({ host, user }) =>
       `Warning: the unmanaged replica or reader at ${host} (account ${user}) is not moved to ` +

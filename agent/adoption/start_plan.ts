@@ -71,7 +71,11 @@ export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): st
   const byPosition = node.sources.some(({ channel }) => !channel.autoPosition);
   // A change to auto-position discards the relay log.
   const kept = byPosition ? position(node.server.gtidExecuted) : heldBy(node);
-  const rebuild = `run "xenon mysql rebuildme --from=${primary.id}" on ${node.id} first`;
+  const command = `run "xenon mysql rebuildme --from=${primary.id}" on ${node.id}`;
+  // A read-only server cannot create the account that a rebuild logs in with.
+  const rebuild = primary.server.readOnly
+    ? `form the cluster without it, ${command}, and add it then`
+    : `${command} first`;
   const purged = subtract(position(primary.server.gtidPurged), kept);
   if (purged !== "") {
     return `${node.id} lacks ${purged}, which the binary logs of ${primary.id} have no more: ` +

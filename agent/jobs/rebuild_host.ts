@@ -75,7 +75,9 @@ async function survey(options: RebuildHostOptions, from: string | null): Promise
   const first = await listOf(options, own, from);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
   const answers = await Promise.all([...ids].map(async (id) => {
-    return [id, id === own.id ? own : await ask(options, id)] as const;
+    const status = id === own.id ? own : await ask(options, id);
+    const adopting = id === from && id !== own.id && own.cluster === null;
+    return [id, adopting && status !== null ? asPrimary(status) : status] as const;
   }));
   const statuses = answers.flatMap(([, status]) => status === null ? [] : [status]);
   const [leading] = statuses.filter(({ role }) => role === "LEADER")
@@ -91,6 +93,12 @@ async function survey(options: RebuildHostOptions, from: string | null): Promise
     voters: view?.voters ?? [],
     quorum: view?.quorum.q ?? 0,
   };
+}
+
+/** Before an adoption there is no leader. The writable server that the operator named takes its place. */
+function asPrimary(status: NodeStatus): NodeStatus {
+  const isPrimary = status.cluster === null && status.mysql.option === "READWRITE";
+  return isPrimary ? { ...status, role: "LEADER", leader: status.id } : status;
 }
 
 /** The record whose member list is the newest that can be had. */

@@ -4,7 +4,7 @@
  */
 import * as v from "valibot";
 import { EMPTY_POSITION, type Position } from "../../raft/types.ts";
-import { type Joiner, readJoiners } from "../adoption/joining.ts";
+import { type Joiner, readJoiners, withCurrentSet } from "../adoption/joining.ts";
 import { describePlan, readPlan, startCluster } from "../adoption/start_cluster.ts";
 import type { StartOptions } from "../adoption/start_plan.ts";
 import { type Contested, endRivals, finish, found } from "./founding_steps.ts";
@@ -217,7 +217,7 @@ async function joiningProven(
   self: Introduction,
   asked: Asked,
 ): Promise<Formed> {
-  const leader = await ofLeader(options) ?? self;
+  const leader = await withCurrentSet(options, await ofLeader(options) ?? self);
   const formed = joining(leader, asked);
   if (formed.kind !== "join") return formed;
   const { strangers } = formed;

@@ -269,7 +269,11 @@ function copyMethods(
     server: database.cloning,
     account: copyAccount(secrets),
     self: config.server.id,
-    leader: () => node()?.status().leader ?? "",
+    // Outside a cluster the account is created here, if this server is writable.
+    leader: () => {
+      const status = node()?.status();
+      return status?.cluster === null ? status.id : status?.leader ?? "";
+    },
     calls: createCopyCalls(peers),
   });
 }

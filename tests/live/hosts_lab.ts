@@ -18,6 +18,8 @@ export interface HostsLabOptions {
   readonly serverLines?: readonly string[];
   /** False: everything is on the machine's disk, which has more room. */
   readonly ownDisks?: boolean;
+  /** False: only the servers are started. */
+  readonly formed?: boolean;
 }
 
 export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
@@ -66,7 +68,8 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
     const lab = new HostsLab(network, { ...options, folder, mysqld, disks });
     try {
       await network.join();
-      await lab.#form();
+      await lab.#startServers();
+      if (options.formed !== false) await lab.#form();
       return lab;
     } catch (error) {
       const said = lab.nodes.map((node) => node.lastWords()).join("\n");
@@ -90,10 +93,13 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
     this.#folder[Symbol.dispose]();
   }
 
-  async #form(): Promise<void> {
+  async #startServers(): Promise<void> {
     // One after the other: the first may have to prepare the data folder that all of them copy.
     for (const node of this.nodes) await node.createServer();
     await Promise.all(this.nodes.map((node) => node.startServer()));
+  }
+
+  async #form(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.startAgent()));
     await this.form();
   }

@@ -20,6 +20,7 @@ export type Part = typeof parts[number];
 export const gate: readonly string[] = [
   "proof",
   "failover",
+  "adoption",
   "series",
   "rebuild",
   "upgrade",
@@ -46,7 +47,7 @@ export const exclusive: readonly string[] = ["load"].map(livePath);
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
   ["copies", /^(backup|copy|rebuild|restore|stream|xtrabackup)/],
-  ["series", /^(series|upgrade)/],
+  ["series", /^(series|upgrade|adoption_series)/],
   ["packages", /^(package|npm|single_file)/],
 ];
 

@@ -32,6 +32,8 @@ export type FaultKind =
   | "localCommit"
   /** Only aimed: an operator gives up whom this node does not reach, as if they were lost. */
   | "giveUp"
+  /** Only aimed: the agent dies, and its state file is gone when it returns. */
+  | "stateLost"
   /** Operators pause failovers. */
   | "pause"
   | "takeover"

@@ -3,7 +3,7 @@ import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
 import type { Reason } from "../../raft/reason.ts";
-import type { Durable } from "../../raft/types.ts";
+import { type Durable, freshDurable } from "../../raft/types.ts";
 import type { Dice } from "./dice.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Fault } from "./faults.ts";
@@ -167,7 +167,9 @@ export class Hosts {
     this.#note(index, `FAULT ${fault.kind} for ${Math.round(fault.forMs)} ms`);
     switch (fault.kind) {
       case "agentCrash":
+      case "stateLost":
         agent.crash();
+        if (fault.kind === "stateLost") agent.disk = freshDurable(`${agent.disk.member}-new`);
         return this.#agentReturns(index, fault.forMs);
       case "agentPause":
         return agent.pause(fault.forMs);

@@ -1,0 +1,41 @@
+/** An agent without a state file only observes, so a former leader's server stays writable for a while. */
+import assert from "node:assert/strict";
+import type { Dice } from "./dice.ts";
+import type { Fault } from "./faults.ts";
+import { fault } from "./planted_faults.ts";
+import { threeVoters } from "./shape.ts";
+import { run, type RunOptions } from "./world.ts";
+
+const seeds = Array.from({ length: 60 }, (_, index) => index + 1);
+
+/** The agent returns at once, and may hear no other agent for seconds while its server still replicates. */
+function lostState(dice: Dice): readonly Fault[] {
+  const at = dice.between(3000, 6000);
+  const node = dice.pick(["leader", "leader", 0, 1] as const);
+  return [
+    ...dice.chance(0.6) ? [fault("isolateAgent", { at, node, forMs: 4000 })] : [],
+    fault("stateLost", { at: at + 1, node, forMs: dice.between(10, 300) }),
+  ];
+}
+
+const options: RunOptions = {
+  shape: { ...threeVoters, careful: true },
+  priorities: false,
+  givesUp: false,
+  aim: lostState,
+};
+
+Deno.test("a member that lost its state file loses no write and never acknowledges beside a later leader", () => {
+  for (const seed of seeds) {
+    const { violation } = run(seed, options);
+    assert.equal(violation, null, `seed ${seed}: ${violation?.message}`);
+  }
+});
+
+Deno.test("that depends on the voters stopping their receivers", () => {
+  const flaws = { freezeLeavesReceiver: true };
+  const broken = (seed: number) => run(seed, { ...options, flaws }).violation?.checker;
+  assert.ok(
+    seeds.some((seed) => ["oneAcknowledger", "acknowledgedIsKept"].includes(broken(seed) ?? "")),
+  );
+});
