@@ -73,7 +73,10 @@ Deno.test("empty hosts are rebuilt if the binary logs lack some of the live serv
       );
       const [, command = "", id] = /run "xenon (.*?)" on ([\d.:]+\d)/.exec(result.stderrTail) ?? [];
       const node = nodes.find((one) => one.id === id && !rebuilt.includes(one));
-      if (node === undefined) return outputOf(result) && rebuilt;
+      if (node === undefined) {
+        outputOf(result);
+        return rebuilt;
+      }
       assert.match(result.stderrTail, /2 of 3 tables in schema "shop"/);
       outputOf(await topology.xenon(node, ...command.split(" ")));
       rebuilt.push(node);
