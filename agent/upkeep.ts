@@ -12,7 +12,7 @@ import { quorum, replicas } from "../raft/quorum.ts";
 import { mayForget } from "../raft/receipt.ts";
 import { hasMarker, takesWrites } from "../raft/stage.ts";
 import type { Leader, State } from "../raft/state.ts";
-import type { ServerView } from "../raft/types.ts";
+import type { Config, ServerView } from "../raft/types.ts";
 import {
   acknowledgementsAwaited,
   CommittedRecord,
@@ -21,6 +21,7 @@ import {
 import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
 import type { Interpreter } from "./interpret.ts";
 import type { Clock, Database, Log } from "./ports.ts";
+import { SilentSource, type SilentSourceOptions } from "./silent_source.ts";
 
 /** Between two nudges, and the most that one may take. */
 const nudgeMs = 2_000;
@@ -31,7 +32,8 @@ const resumeMs = 10_000;
 /** So many transactions a successor applies in a moment: nobody is slowed down for them. */
 const unbrakedMax = 16;
 
-export interface UpkeepOptions extends CommittedRecordOptions {
+export interface UpkeepOptions extends CommittedRecordOptions, SilentSourceOptions {
+  readonly config: Config;
   readonly clock: Clock;
   readonly database: Database;
   readonly log: Log;
@@ -46,6 +48,7 @@ export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #held = new HeldReplica();
   readonly #record: CommittedRecord;
+  readonly #source: SilentSource;
   #running = false;
   #prepared = "";
   #nudgedAt = -Infinity;
@@ -59,6 +62,7 @@ export class Upkeep {
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+    this.#source = new SilentSource(options);
     this.#record = new CommittedRecord(options);
   }
 
@@ -86,7 +90,9 @@ export class Upkeep {
     if (braking !== null) await this.#brake(braking, facts);
     const state = this.#options.state();
     if (state.role === "leader") return await this.#leads(state, { view, facts });
-    if (this.#options.interpreter.busy || state.role !== "follower" || view.open) return null;
+    if (this.#options.interpreter.busy || state.role === "fencing" || view.open) return null;
+    if (this.#source.isGone(state, facts)) return await this.#stopReceiver(facts);
+    if (state.role !== "follower") return null;
     const run = view.incarnation?.process ?? "";
     if (run !== this.#prepared) {
       await this.#options.database.prepare();
@@ -141,6 +147,17 @@ export class Upkeep {
     const { settled, because } = await database.follow(wish, facts);
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
     return because;
+  }
+
+  async #stopReceiver(facts: ServerFacts): Promise<string | null> {
+    const nobody = {
+      source: null,
+      acknowledge: false,
+      replica: { id: "", since: 0 },
+      replicas: [],
+    };
+    const wish = { ...nobody, mayForget: false, mayResume: false };
+    return (await this.#options.database.follow(wish, facts)).because;
   }
 
   /** A full disk that was cleared needs no hands to get the applier going again. */

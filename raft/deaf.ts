@@ -3,6 +3,7 @@ import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { hasAnswered, outOfReach, replicates } from "./answers.ts";
+import { otherCouldServe } from "./followable.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import { dataRefusal } from "./vote.ts";
 
@@ -10,6 +11,7 @@ import { dataRefusal } from "./vote.ts";
  * Commits that wait for acknowledgements are no reason to give up: another leader would wait too.
  * They are one when a quorum says that it cannot receive from here, and one of it could lead. Who lacks what
  * this binary log does not have could only lead without that: he must be copied from here.
+ * It also yields to a member that has its data and a longer binary log.
  */
 export function watchDeafness(config: Config, state: Leader, at: Millis): Leader {
   const { membership } = state.durable;
@@ -23,7 +25,9 @@ export function watchDeafness(config: Config, state: Leader, at: Millis): Leader
   const able = deaf.some((id) =>
     state.replies[id]?.unfit === null && outOfReach(config, state, id) === EMPTY_POSITION
   );
-  if (!(able || couldElect(config, state, deaf)) || deaf.length < quorum(membership).q) {
+  const replaceable = (able || couldElect(config, state, deaf)) &&
+    deaf.length >= quorum(membership).q;
+  if (!replaceable && !otherCouldServe(config, state, at)) {
     return { ...state, deafSince: null };
   }
   return { ...state, deafSince: state.deafSince ?? at };

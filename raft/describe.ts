@@ -4,7 +4,7 @@ import type { Event } from "./event.ts";
 import type { Message } from "./message.ts";
 import type { Leader, State, Unfollowable } from "./state.ts";
 import type { Config, NodeId, Replica } from "./types.ts";
-import { replicates } from "./answers.ts";
+import { outOfReach, replicates } from "./answers.ts";
 import { isManaged } from "./managed.ts";
 import { unfitNow } from "./may_lead.ts";
 import { closedBy } from "./priority.ts";
@@ -92,6 +92,9 @@ function hindrance(config: Config, state: Leader, id: NodeId): string | null {
   if (memberOf(state.durable.membership, id)?.kind === "witness") return null;
   const reply = state.replies[id];
   if (reply === undefined || reply.unfit !== null) return reply?.unfit ?? null;
+  if (outOfReach(config, state, id) !== "") {
+    return "it lacks transactions that the binary log here does not have";
+  }
   return replicates(config, state, id) ? null : "it does not replicate from me";
 }
 
@@ -185,7 +188,7 @@ function describeMessage(message: Message): string {
     (typeof value !== "object" || value === null) &&
     (!["errant", "consented"].includes(key) || value === true) &&
     (!["unapplied", "applyingMs"].includes(key) || value !== 0) &&
-    (key !== "trouble" || value !== null) && (key !== "loaded" || value !== "")
+    (key !== "trouble" || value !== null) && (!["loaded", "purged"].includes(key) || value !== "")
   );
   const words = shown.map(([key, value]) => `${key}=${text(value)}`);
   const spare = message.kind === "heartbeat" && message.forHeld?.spare === true;

@@ -239,6 +239,7 @@ export function heartbeatReply(
       ...(server.unappliedMs === undefined ? {} : { unappliedMs: server.unappliedMs }),
       applyingMs: server.applying === null ? 0 : Math.max(0, heard.at - server.applying.since),
       trouble: server.trouble,
+      purged: server.purged,
       acknowledges: state.following?.acknowledge ?? false,
       source: config.source,
       ...policyWord(config),

@@ -101,6 +101,8 @@ export interface HeartbeatReply {
   readonly applyingMs: Millis;
   /** See `ServerView`. */
   readonly trouble: string | null;
+  /** What its binary log cannot send to a replica; left out by earlier versions. */
+  readonly purged?: Position;
   /** Its receiver was told to acknowledge. */
   readonly acknowledges: boolean;
   /** Where this node's own MySQL can be replicated from. */

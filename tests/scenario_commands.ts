@@ -367,7 +367,14 @@ function toAnswer(
       const inStep = words.given.has("inStep");
       const unappliedMs = number(words, "unappliedMs", 0);
       const applying = { unapplied, unappliedMs, applyingMs: number(words, "applyingMs", 0) };
-      const more = { inStep, trouble, acknowledges, ...unfit, ...policyWord(words) };
+      const more = {
+        inStep,
+        trouble,
+        acknowledges,
+        purged: position(words, "purged"),
+        ...unfit,
+        ...policyWord(words),
+      };
       return { kind: "heartbeatReply", ...told, ...applying, ...more };
     }
     case "resignReply":

@@ -6,6 +6,7 @@ import type { ServerFacts } from "../../mysql/facts.ts";
 import { outOfReach } from "../../raft/answers.ts";
 import { acknowledgedPart } from "../../raft/committed.ts";
 import { answering } from "../../raft/describe.ts";
+import { gapToOthers } from "../../raft/followable.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Position } from "../../raft/types.ts";
@@ -21,7 +22,7 @@ export function dataTroubles(
   state: State,
   facts: Pick<ServerFacts, "purged">,
 ): readonly Trouble[] {
-  if (state.role === "leader") return state.stage === "leading" ? lacking(config, state) : [];
+  if (state.role === "leader") return [...lacking(config, state), ...gaps(config, state)];
   if (state.role !== "follower" || state.invalid?.kind !== "extra") return [];
   const { positions } = config;
   const { set } = state.invalid;
@@ -57,12 +58,23 @@ function lacking(config: Config, state: Leader): readonly Trouble[] {
   }));
 }
 
+/** Replicas that follow this primary, and could not follow the next one. */
+function gaps(config: Config, state: Leader): readonly Trouble[] {
+  return answering(config, state).flatMap((id) => {
+    const gap = gapToOthers(config, state, id);
+    if (gap === null || outOfReach(config, state, id) !== EMPTY_POSITION) return [];
+    const sentence = `${id} could not replicate from ${gap.source} after a failover, as it lacks ` +
+      "transactions that the binary log there does not have: let it catch up";
+    return [{ name: "transactions_out_of_reach", sentence } as const];
+  });
+}
+
 /** Said by the leader, and by the follower of itself. */
 export function outOfReachSentence(who: string, set: Position, leader: string): string {
   const lacked = shownSet(set);
-  return `${who} can never get ${lacked} by replication, and nothing at all after the next reconnect, ` +
-    `as the binary log of ${leader} does not have it (was a dump loaded with SET GTID_PURGED?): ` +
-    `copy from there with "xenon mysql rebuildme --from=${leader}"`;
+  return `${who} can never get ${lacked} by replication, as it is in gtid_purged of ${leader} ` +
+    "and in no binary log there: on the host that lacks it, run " +
+    `"xenon mysql rebuildme --from=${leader}"`;
 }
 
 function shownSet(set: Position): string {

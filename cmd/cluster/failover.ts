@@ -85,6 +85,8 @@ async function refuseWhereLed(cluster: Cluster, to: string): Promise<void> {
   const holdsOut = pauseOf(nodes) !== null && answering.length < view.quorum.q;
   const next = holdsOut
     ? "end the pause of failovers first: xenon cluster resume"
+    : view.promotion !== ""
+    ? `it waits before it takes writes: ${oneLine(view.sentence)}`
     : view.id === to
     ? "see how it is with xenon cluster status"
     : `hand over without a loss: xenon cluster switchover --to ${to}`;

@@ -1,0 +1,51 @@
+/** Which member could replicate from which: a source cannot send what its binary log no longer has. */
+import type { Leader } from "./state.ts";
+import type { Config, Millis, NodeId, Position } from "./types.ts";
+import { EMPTY_POSITION } from "./types.ts";
+import { hasAnswered, outOfReach } from "./answers.ts";
+import { ackers, quorum } from "./quorum.ts";
+
+/** A replica that could not follow a possible primary. */
+export interface Gap {
+  readonly source: NodeId;
+  readonly missing: Position;
+}
+
+/** The first other member that could lead, and from which `id` could not replicate; null if there is none. */
+export function gapToOthers({ positions }: Config, state: Leader, id: NodeId): Gap | null {
+  const { membership } = state.durable;
+  const replica = state.replies[id];
+  // Errant transactions are left out of what it reports, although it has them.
+  if (membership === null || replica === undefined || replica.errant) return null;
+  for (const { id: source } of ackers(membership)) {
+    const { purged, unfit, held } = state.replies[source] ?? {};
+    if (source === id || purged === undefined || held === undefined || unfit !== null) continue;
+    // What the source has besides `held` is errant, and no replica is meant to get it.
+    const needed = positions.subtract(purged, positions.subtract(purged, held));
+    const missing = positions.subtract(needed, replica.held);
+    if (missing !== EMPTY_POSITION) return { source, missing };
+  }
+  return null;
+}
+
+/** Can too few members replicate from this leader, while enough could from another one that has its data? */
+export function otherCouldServe(config: Config, state: Leader, at: Millis): boolean {
+  const { contains } = config.positions;
+  const { membership } = state.durable;
+  if (membership === null) return false;
+  const { k } = quorum(membership);
+  const others = ackers(membership).flatMap(({ id }) => {
+    const reply = id === config.id ? undefined : state.replies[id];
+    return reply !== undefined && hasAnswered(config, state, { id, at }) ? [{ ...reply, id }] : [];
+  });
+  const able = others.filter(({ id }) => outOfReach(config, state, id) === EMPTY_POSITION);
+  if (able.length >= k) return false;
+  return able.some(({ id, unfit, held, purged }) => {
+    if (unfit !== null || purged === undefined || !contains(held, state.base.position)) {
+      return false;
+    }
+    const replicas = others.filter((other) => other.id !== id && contains(other.held, purged));
+    // This node would follow it too.
+    return replicas.length + 1 >= k;
+  });
+}
