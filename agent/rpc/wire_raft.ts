@@ -120,6 +120,7 @@ const messageSchema = v.variant("kind", [
     trouble,
     // Agents of the first version do not say it, and acknowledge when they are voters.
     acknowledges: v.optional(v.boolean(), true),
+    purged: v.exactOptional(text),
     source: sourceSchema,
     priority,
     zone,

@@ -2,6 +2,7 @@
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { acknowledges, isClosed, outOfReach } from "../../raft/answers.ts";
 import { answering } from "../../raft/describe.ts";
+import { gapToOthers } from "../../raft/followable.ts";
 import { ackers, counted, margin, quorum, voters } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Member } from "../../raft/types.ts";
@@ -90,5 +91,6 @@ function hindrance(
   // One that never takes writes votes, acknowledges, and keeps what only it has for the others.
   if (reply.unfit !== null && !isClosed(state, id)) return reply.unfitName ?? "server_unfit";
   if (reply.trouble !== null && !lastChoices.has(reply.trouble)) return reply.trouble;
+  if (gapToOthers(config, state, id) !== null) return "transactions_out_of_reach";
   return outOfReach(config, state, id) === EMPTY_POSITION ? null : "transactions_out_of_reach";
 }
