@@ -188,7 +188,7 @@ export class ReplicationThreads {
 }
 
 /** The record after a poll that overlapped no START or STOP of the agent. */
-export function nextRecord(
+function nextRecord(
   before: ThreadRecord | null,
   facts: ServerFacts,
   isMember: boolean,
@@ -217,6 +217,12 @@ export function nextRecord(
   };
   const delaySeconds = replication?.delaySeconds ?? before?.delaySeconds ?? 0;
   return { ...idle, receiver: stateOf("receiver"), applier: stateOf("applier"), delaySeconds };
+}
+
+/** An adoption found these threads stopped, and has promised to leave them so. */
+export function withStoppedHeld(record: ThreadRecord | null): ThreadRecord | null {
+  const held = (state: ThreadState) => state === "stopped" ? "operator" : state;
+  return record && { ...record, receiver: held(record.receiver), applier: held(record.applier) };
 }
 
 function hasFailed(replication: ReplicationFacts, name: ThreadName): boolean {

@@ -59,7 +59,8 @@ async function attach(options: FormationOptions, plan: StartPlan): Promise<void>
   const unverified: string[] = [];
   for (const { node: { id }, stopped } of replicas) {
     const source = stopped ? null : parseEndpoint(mysql);
-    const answer = await runStep(options, id, { step: "replica", source, acknowledge: k > 0 });
+    const step = { step: "replica", source, acknowledge: k > 0, keepStopped: stopped } as const;
+    const answer = await runStep(options, id, step);
     if (v.parse(attachedSchema, answer).unverified) unverified.push(id);
   }
   for (const id of unverified) await verifyTables(options, primary, id);

@@ -3,6 +3,7 @@ import type { AdoptingPrimary } from "../../mysql/adopting_primary.ts";
 import type { AdoptingReplica } from "../../mysql/adopting_replica.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import type { ServerFacts } from "../../mysql/facts.ts";
+import { withStoppedHeld } from "../../mysql/replication_threads.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { semiSyncSettingsOf } from "../../mysql/plans/plan_adopt.ts";
 import { ADOPTED_TERM } from "../../raft/adoption.ts";
@@ -140,11 +141,20 @@ export class AdoptionSteps {
     }
   }
 
-  async #attach({ source, acknowledge }: AdoptionStep & { step: "replica" }): Promise<unknown> {
-    const { adopting: { replica }, config } = this.#options;
+  async #attach(step: AdoptionStep & { step: "replica" }): Promise<unknown> {
+    const { source, acknowledge, keepStopped = false } = step;
+    const { adopting: { replica }, config, store } = this.#options;
     await replica.setReadOnly();
+    const { replication } = await this.#poll();
+    if (keepStopped) {
+      await store.remember({ threads: withStoppedHeld(store.current.memory.threads) });
+    }
     if (source !== null) {
-      const { replication } = await this.#poll();
+      if (replication?.until !== undefined) {
+        throw new Error(
+          "its applier has an UNTIL condition: let it finish, or start it without one",
+        );
+      }
       const unverified = this.#journal.unverified || replication === null;
       await this.#write({ restarting: true, unverified });
       await replica.attach({ source, acknowledge, replica: { id: config.id, since: 0 } });

@@ -14,6 +14,8 @@ export const stepSchema = v.variant("step", [
   step("replica", {
     source: v.nullable(v.object({ host: id, port: count })),
     acknowledge: v.boolean(),
+    /** Its stopped threads stay stopped once it is a member. */
+    keepStopped: v.exactOptional(v.boolean()),
   }),
   /** On any node: the transactions that its server has and the primary lacks. */
   step("errant", { gtids: v.string() }),

@@ -78,7 +78,9 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
     if (receiving) return refuse(applierFailed(replication));
     return run(...settings, startReceiver(facts));
   }
-  if (!reads(replication, goal)) return point(facts, replication, { goal, settings });
+  if (!reads(replication, goal) && !keepsChannel(facts, replication, goal)) {
+    return point(facts, replication, { goal, settings });
+  }
   if (acknowledgesWrongly(facts, goal.acknowledge)) {
     // The running receiver keeps the switch it was started with, so it is started again.
     return stopReceiver(facts) ?? run(...settings, ...startStopped(facts, replication));
@@ -148,6 +150,17 @@ function reads(replication: ReplicationFacts, goal: FollowGoal): boolean {
   const { host, port, user } = goal.source;
   return replication.sourceHost === host && replication.sourcePort === port &&
     replication.sourceUser === user && replication.autoPosition && goal.renew !== true;
+}
+
+/** A held replica goes on with its old account or TLS settings while they work: a change would cost its relay log. */
+function keepsChannel(
+  facts: ServerFacts,
+  replication: ReplicationFacts,
+  goal: FollowGoal,
+): boolean {
+  const { sourceHost, sourcePort, receiverErrorNumber } = replication;
+  return isApplierHeld(facts) && !isEmpty(unapplied(facts)) && goal.replaceRelayLog !== "needed" &&
+    sourceHost === goal.source.host && sourcePort === goal.source.port && receiverErrorNumber === 0;
 }
 
 const keepsRelayLog = "the receiver stays stopped while the applier is held, as a change of the " +
