@@ -156,7 +156,7 @@ export class Upkeep {
       replica: { id: "", since: 0 },
       replicas: [],
     };
-    const wish = { ...nobody, mayForget: false, mayResume: false };
+    const wish = { ...nobody, mayShareAccount: false, mayForget: false, mayResume: false };
     return (await this.#options.database.follow(wish, facts)).because;
   }
 

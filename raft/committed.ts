@@ -77,6 +77,7 @@ export function recordsAwaited(config: Config, state: Candidate): readonly NodeI
 
 /** The part of `extra`, which the present leader lacks, that clients saw committed on this server. */
 export function acknowledgedPart(config: Judge, durable: Durable, extra: Position): Position {
+  if (durable.committed === undefined) return EMPTY_POSITION;
   const { subtract } = config.positions;
-  return subtract(extra, subtract(extra, durable.committed ?? EMPTY_POSITION));
+  return subtract(extra, subtract(extra, durable.committed));
 }

@@ -367,14 +367,8 @@ function toAnswer(
       const inStep = words.given.has("inStep");
       const unappliedMs = number(words, "unappliedMs", 0);
       const applying = { unapplied, unappliedMs, applyingMs: number(words, "applyingMs", 0) };
-      const more = {
-        inStep,
-        trouble,
-        acknowledges,
-        purged: position(words, "purged"),
-        ...unfit,
-        ...policyWord(words),
-      };
+      const purged = position(words, "purged");
+      const more = { inStep, trouble, acknowledges, purged, ...unfit, ...policyWord(words) };
       return { kind: "heartbeatReply", ...told, ...applying, ...more };
     }
     case "resignReply":

@@ -29,7 +29,11 @@ Deno.test("a leader names who can never get what its binary log does not have", 
 });
 
 Deno.test("a node that cannot follow says what nobody else has, and not what its binary log holds", () => {
-  const state = { role: "follower", invalid: { kind: "extra", set: `${ours},${dump}` } };
+  const state = {
+    role: "follower",
+    durable: {},
+    invalid: { kind: "extra", set: `${ours},${dump}` },
+  };
   const found = (purged: string) =>
     dataTroubles(config, state as unknown as State, { purged }).map(({ sentence }) => sentence);
   assert.match(found(dump).join(), /^ONLY THIS SERVER has the data of 3e11fa47\S*:1-40, /);
