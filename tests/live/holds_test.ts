@@ -26,6 +26,8 @@ Deno.test("the agent leaves replication threads as an operator set them", async 
     ["a backup script stops the applier, and starts it again", stoppedApplier],
     ["a receiver that was stopped while the agent was down stays stopped", stoppedReceiver],
     ["a hold stops the applier, and ends by itself", timedHold],
+    ["a clean restart of MySQL is not taken for an operator's stop", cleanRestart],
+    ["writes go on while both replicas are stopped, one under a backup lock", bothStopped],
     ["an UNTIL before a DROP survives restarts, a switchover and a failover", rescue],
     ["no member is promoted while only a held replica has acknowledged writes", onlyHolder],
   ] as const;
@@ -79,6 +81,35 @@ async function timedHold(lab: Lab): Promise<void> {
   await untilStatus(lab, c, /on hold until .*nightly dump/);
   await write(a, 5);
   await xenon(lab, c, "mysql", "hold", "--for", "2s");
+}
+
+async function cleanRestart(lab: Lab): Promise<void> {
+  const [, , c] = await rolesOf(lab);
+  const known = (await Deno.readTextFile(c.logPath)).length;
+  const logged = async () => (await Deno.readTextFile(c.logPath)).slice(known);
+  await c.signalServer("SIGTERM");
+  const restarted = /Started the replication applier \(SQL thread\): the server was restarted/;
+  await until(lab, "the start is logged", async () => restarted.test(await logged()));
+  assert.doesNotMatch(await logged(), /An operator stopped/);
+}
+
+async function bothStopped(lab: Lab): Promise<void> {
+  const [a, b, c] = await rolesOf(lab);
+  const old = (await c.status())?.mysql.version.startsWith("5.");
+  await using backup = await c.root(patienceMs);
+  await sql(c, "STOP REPLICA SQL_THREAD");
+  const lock = old ? "FLUSH TABLES WITH READ LOCK" : "LOCK INSTANCE FOR BACKUP";
+  await backup.query(lock, { deadlineMs: patienceMs });
+  await untilStatus(lab, c, /an operator stopped the applier/);
+  await write(a, 5);
+  await sql(b, "STOP REPLICA SQL_THREAD");
+  await untilStatus(lab, b, /an operator stopped the applier/);
+  await write(a, 5);
+  await backup.query(old ? "UNLOCK TABLES" : "UNLOCK INSTANCE", { deadlineMs: patienceMs });
+  for (const node of [b, c]) {
+    assert.equal((await replica(node)).applier, "No");
+    await sql(node, "START REPLICA");
+  }
 }
 
 async function rescue(lab: Lab): Promise<void> {
