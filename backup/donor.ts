@@ -12,6 +12,8 @@ export interface DonorCandidate {
     readonly alive: boolean;
     /** Both replication threads run. */
     readonly replicates: boolean;
+    /** It applies late on purpose, so it is a donor only on request. */
+    readonly delayed?: boolean;
     /** Its agent knows no leader. */
     readonly unled?: boolean;
     /** Null while unknown. */
@@ -48,7 +50,8 @@ export function chooseDonor(
   if (others.length === 0) return none([nobody(from)]);
   const judged = others.map((candidate) => ({
     candidate,
-    problem: problemOf(candidate) ?? unheard(candidate, candidates),
+    problem: problemOf(candidate) ?? unheard(candidate, candidates) ??
+      (from === null && candidate.seen?.delayed ? `${candidate.id} is a delayed replica` : null),
   }));
   const fit = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
   const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");

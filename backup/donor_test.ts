@@ -32,6 +32,11 @@ Deno.test("chooseDonor() takes the follower that is least behind", () => {
   assert.equal(chosen([leader, member("b:1", { secondsBehind: 9 }), member("c:1", {})]), "c:1");
 });
 
+Deno.test("chooseDonor() takes a delayed replica only on request", () => {
+  const members = [leader, member("d:1", { delayed: true })];
+  assert.deepEqual([chosen(members), chosen(members, "d:1")], ["l:1", "d:1"]);
+});
+
 Deno.test("chooseDonor() takes a follower rather than an idle node that is nearer", () => {
   const idle = member("i:1", { role: "IDLE" });
   assert.equal(chosen([idle, member("b:1", { secondsBehind: 9 })]), "b:1");

@@ -134,6 +134,7 @@ function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
       role,
       alive: mysql.state === "ALIVE",
       replicates: mysql.receiverRunning && mysql.applierRunning,
+      delayed: status.unfit?.reasons.some(({ name }) => name === "replica_delayed") ?? false,
       unled: status.leader === "",
       secondsBehind: mysql.secondsBehind === "" || !Number.isFinite(seconds) ? null : seconds,
       backup: backup.state,

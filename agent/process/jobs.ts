@@ -67,7 +67,10 @@ export function startRejoin(parts: JobParts, jobs: Jobs): () => void {
         role: status?.role ?? "",
         leader: status?.leader ?? "",
         jobRuns: jobs.current !== null,
-        onlyCopy: status?.troubles.some(({ name }) => name === "only_copy") ?? false,
+        // An operator may be rescuing data from a held or delayed replica.
+        onlyCopy: [...status?.troubles ?? [], ...status?.unfit?.reasons ?? []].some(({ name }) =>
+          ["only_copy", "replication_held", "replica_delayed"].includes(name)
+        ),
       };
     },
     begin: () => jobs.submit("rebuild", { from: null, automatic: true }),

@@ -145,7 +145,9 @@ groups:
           description: "The cure: xenon why {{ $labels.instance }}"
 
       - alert: XenonReplicaBehind
-        expr: xenon_replication_lag_seconds > 60
+        expr: >-
+          xenon_replication_lag_seconds > 60
+          unless ignoring (reason) xenon_unfit{reason="replica_delayed"}
         for: 5m
         labels:
           severity: warning
