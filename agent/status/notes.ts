@@ -1,5 +1,6 @@
 /** What an operator switched off or stopped, said with every status: nothing of it may be forgotten. */
 import type { ServerFacts } from "../../mysql/facts.ts";
+import { isHeld } from "../../raft/held.ts";
 import { isManaged } from "../../raft/managed.ts";
 import {
   describeDelay,
@@ -74,7 +75,8 @@ function heldNotes(state: State, facts: ServerFacts | null): readonly string[] {
   }
   const release = `xenon mysql release${delay === null ? "" : " --clear-delay"}`;
   return [
-    ...notes,
+    // The reason for not running for election says the same.
+    ...state.why?.name === "not_standing" && isHeld(state.server) ? [] : notes,
     `if only this replica has the last acknowledged writes, no member is promoted until the ` +
     `former primary returns or "${release}" is run on this host`,
   ];

@@ -19,7 +19,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   // The keeper goes on receiving and acknowledging, while its applier waits for this lock.
   await using client = await keeper.root(statementMs);
   await ask(client, `LOCK TABLES ${tableName} READ`);
-  await cutOff(other);
+  await other.end();
   await writeRows(leader);
 
   for (const node of [keeper, leader]) await node.end();
@@ -37,7 +37,6 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   });
   assert.equal(outcome, "lost", await sentencesOf(lab));
 
-  await lab.xenon(other, ["mysql", "release"]);
   await leader.startAgent();
   const next = await lab.waitForLeader(patienceMs);
   assert.ok(next !== null, await sentencesOf(lab));
@@ -59,14 +58,6 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   await lab.xenon(follower, ["mysql", "release"]);
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
 });
-
-/** Its agent is dead and its server receives nothing: what was under way to it does not come later. */
-async function cutOff(node: LabNode): Promise<void> {
-  node.signalAgent("SIGKILL");
-  await node.agentGone();
-  await using client = await node.root(statementMs);
-  await ask(client, "STOP REPLICA IO_THREAD");
-}
 
 async function writeRows(leader: LabNode): Promise<void> {
   await using client = await leader.root(statementMs);
