@@ -17,7 +17,7 @@ export const isBuilt = built !== "";
 
 /** The command that runs xenon, without its words: the executable in XENON_PROGRAM, or else the sources. */
 export const program: readonly string[] = isBuilt
-  ? ["env", `XENON_HOME=${root}.cache/unpacked`, built]
+  ? ["env", `XENON_HOME=${root}.cache/unpacked-${userKey()}`, built]
   : [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`];
 
 /** The server program: XENON_MYSQLD, or what packaging/fetch_mysql.sh finds or brings. */
@@ -67,4 +67,9 @@ export class LabServer implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await removeSandbox(this.sandbox);
   }
+}
+
+/** In a user namespace the same files have another owner, so the executable would keep replacing them. */
+function userKey(): string {
+  return `${Deno.uid()}-${Deno.statSync("/").uid}`;
 }
