@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { createHttpTransport } from "./transport.ts";
+
+const calls = 30;
+
+Deno.test("a call that times out just as it connects leaves no socket open", async () => {
+  // The kernel completes each connection; nobody accepts or answers it.
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const url = new URL(`http://127.0.0.1:${listener.addr.port}/status`);
+  const transport = createHttpTransport();
+  const before = openSockets();
+  for (let call = 0; call < calls; call++) {
+    const signal = AbortSignal.timeout(call % 3);
+    const init = { method: "GET", headers: {}, body: new Uint8Array(), signal };
+    const rejected = assert.rejects(transport.send(url, init), { name: /Error$|^Interrupted$/ });
+    for (let turn = 0; turn < call % 5; turn++) await new Promise((next) => setImmediate(next));
+    // A stalled process finds the timeout and the connection due at the same time.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4);
+    await rejected;
+  }
+  assert.equal(openSockets(), before);
+});
+
+function openSockets(): number {
+  return [...Deno.readDirSync("/proc/self/fd")].filter(({ name }) => {
+    try {
+      return Deno.readLinkSync(`/proc/self/fd/${name}`).startsWith("socket:");
+    } catch {
+      // The descriptor of this listing is closed by now.
+      return false;
+    }
+  }).length;
+}
