@@ -10,8 +10,11 @@ import { acknowledges, hasAnswered } from "./answers.ts";
 import { isOnlyClosed } from "./priority.ts";
 import { ackers, quorum } from "./quorum.ts";
 
-/** For so many election timeouts after an election, a member that is still connecting counts as connected. */
-const connectingElections = 2;
+/**
+ * For so many election timeouts after an election, a member that answers counts as connected: a held replica
+ * would give up its relay log for one that is only slow to connect.
+ */
+const connectingElections = 4;
 
 function isHeldName(name: string | undefined): boolean {
   return name === "replication_held" || name === "replica_delayed";
@@ -30,13 +33,13 @@ export function heldWord(config: Config, state: Leader, at: Millis): Pick<Heartb
 
 function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
   const { membership } = state.durable;
-  if (membership === null || state.server.health !== "alive") return false;
+  const connecting = at - state.since < connectingElections * config.electionMs;
+  if (membership === null || (state.server.health === "blocked" && !connecting)) return false;
   // A membership change needs commits with a higher k, or without the member that leaves.
   const changing = membership.members.some(({ kind }) => kind === "learner" || kind === "leaving");
   if (changing || membership.unsettled === true) return false;
   const others = ackers(membership).map(({ id }) => id)
     .filter((id) => id !== config.id && hasAnswered(config, state, { id, at }));
-  const connecting = at - state.since < connectingElections * config.electionMs;
   // Only a member that has caught up replaces one that acknowledges now.
   const replaces = others.some((id) => isHeldAndAcknowledges(state.replies[id]));
   const counts = (id: NodeId) => {

@@ -8,6 +8,7 @@ import { describeResult, succeeded } from "../../mysql/process.ts";
 import { sentencesOf } from "./agents_lab.ts";
 
 export const patienceMs = 90_000;
+const logBytes = 4_000;
 
 /** Runs statements as root, in the old spelling on MySQL 5.7, and gives the rows of the last one. */
 export async function sql(node: LabNode, ...statements: string[]): Promise<readonly Row[]> {
@@ -56,10 +57,12 @@ export async function countRows(node: LabNode, table = tableName): Promise<numbe
   return Number(row?.["n"]);
 }
 
-/** Waits for a condition; the failure shows the status of every node. */
+/** Waits for a condition; the failure shows the status and the last log lines of every node. */
 export async function until(lab: Lab, what: string, holds: () => Promise<boolean>): Promise<void> {
   const reached = await poll(patienceMs, async () => await holds() || null);
-  assert.ok(reached, `Not in time: ${what}\n${await sentencesOf(lab)}`);
+  if (reached) return;
+  const logs = lab.nodes.map(({ logPath }) => Deno.readTextFileSync(logPath).slice(-logBytes));
+  assert.fail([`Not in time: ${what}`, await sentencesOf(lab), ...logs].join("\n"));
 }
 
 /** Waits until the status message of a node matches. */
