@@ -133,6 +133,8 @@ export function connectAsRoot(sandbox: Sandbox, connectMs: number): Promise<Conn
     user: "root",
     password: rootPassword,
     socketPath: socket,
+    // An agent that takes charge of a server ends the sessions of root that are named "xenon".
+    programName: "xenon-sandbox",
     connectMs,
   });
 }
