@@ -19,6 +19,9 @@ import type { KnownLeader, State } from "../raft/state.ts";
 import type { Config, Position } from "../raft/types.ts";
 import type { Clock, Log, Peers } from "./ports.ts";
 import { position } from "./positions.ts";
+import { readerName } from "./status/readers.ts";
+import type { NodeMemory } from "./store.ts";
+import { readersWarning } from "./taken_back.ts";
 import { decodeNodeStatus, type NodeStatus } from "./status/wire_status.ts";
 
 /** The end of the server's binary log, while no server runs. */
@@ -28,7 +31,7 @@ export interface DeadLog {
   /** How it ends: with at least so many transactions, if it has them. */
   end(transactions: number): Promise<LogEnd>;
   /** Keeps what is cut off, cuts it off, and gives the server another UUID; names the folder. */
-  cut(cut: Extract<Cut, { readonly kind: "cut" }>): Promise<string>;
+  cut(cut: Extract<Cut, { readonly kind: "cut" }>, readers?: readonly string[]): Promise<string>;
 }
 
 export interface RewindOptions {
@@ -41,6 +44,8 @@ export interface RewindOptions {
   readonly peers: Peers;
   /** GTIDs that are known to be errant: the protocol leaves them out. */
   readonly errant: () => string;
+  /** Has the readers outside the cluster, which may have received what is rewound. */
+  readonly store: { readonly current: { readonly memory: Pick<NodeMemory, "readers"> } };
   /** False while an operator lets the leader go on without semi-sync. */
   readonly checksSemiSync: () => boolean;
   /** Rejects with a reason where the log cannot be read, or clients may have been told what is in it. */
@@ -238,14 +243,16 @@ export class Rewind {
     const cut = cutOf(end, extra, markers);
     if (cut.kind === "nothing") return;
     if (cut.kind === "refused") throw new Error(cut.because);
-    const folder = await dead.cut(cut);
+    const readers = (this.#options.store.current.memory.readers ?? []).map(readerName);
+    const folder = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
     const held = config.positions.subtract(before, position(gtids));
     post({ kind: "tookBack", at: clock.now(), before, held });
     const what = counted(Number(count(cut.gtids)), "transaction");
-    this.#note = `took back ${what} that nobody acknowledged: see xenon mysql takenback`;
+    const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
+    this.#note = `took back ${what} that nobody acknowledged: see xenon mysql takenback${warning}`;
     const sentence =
-      `Took back ${what} that nobody acknowledged, ${gtids}: they are kept in ${folder}`;
+      `Took back ${what} that nobody acknowledged, ${gtids}: they are kept in ${folder}${warning}`;
     log.write("warning", sentence, {});
   }
 }

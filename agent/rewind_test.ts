@@ -98,6 +98,7 @@ Deno.test("Rewind waits for a voter whose server restarts, then for their electi
   let ofB: unknown = dead(true);
   const rewind = new Rewind({
     rewinds: () => true,
+    store: { current: { memory: {} } },
     config,
     clock,
     log: { write: () => {} },
@@ -143,6 +144,7 @@ Deno.test("Rewind takes back exactly what the leader lacks, and says what it kep
   let checked = false;
   const rewind = new Rewind({
     rewinds: () => true,
+    store: { current: { memory: {} } },
     config,
     clock: new FakeClock(),
     log: { write: (_, sentence) => void said.push(sentence) },
@@ -191,6 +193,7 @@ Deno.test("Rewind says why a node that cannot follow was not taken back", async 
   const state = { ...stateOf({ leader: { term: 4, opened: true } }), invalid } as State;
   const rewind = new Rewind({
     rewinds: () => true,
+    store: { current: { memory: {} } },
     config,
     clock: new FakeClock(),
     log: { write: () => {} },

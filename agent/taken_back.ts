@@ -9,6 +9,14 @@ export interface TakenBack {
   readonly transactions: number;
   /** A binary log with exactly these; `mysqlbinlog` reads it. */
   readonly file: string;
+  /** Replicas and readers outside the cluster that were connected shortly before. */
+  readonly readers?: readonly string[];
+}
+
+export function readersWarning(readers: readonly string[]): string {
+  return `these readers outside the cluster may hold the rewound transactions: ${
+    readers.join(", ")
+  }`;
 }
 
 const schema = v.object({
@@ -16,6 +24,7 @@ const schema = v.object({
   gtids: v.string(),
   transactions: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   file: v.string(),
+  readers: v.exactOptional(v.array(v.string())),
 });
 
 const listSchema = v.object({ taken: v.array(schema) });

@@ -118,6 +118,8 @@ export interface Doctor {
   see(config: Config): Promise<HostSight>;
   /** An option file of our own for the server. */
   writeOptions(path: string, text: string): Promise<void>;
+  /** Writes the drop-in of `stop_hook.ts` for this unit and reloads systemd. */
+  installStopHook(unit: string, configPath: string): Promise<void>;
   /** Says these statements to the server as the agent would. */
   tell(config: Config, statements: readonly string[]): Promise<void>;
 }

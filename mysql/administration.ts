@@ -17,6 +17,10 @@ import type { Connection, QueryOptions } from "./client/client.ts";
 import type { ServerFacts } from "./facts.ts";
 import type { Statement } from "./plans/plan.ts";
 import type { BinaryLog } from "./plans/plan_purge.ts";
+import type { DiskSpace } from "./plans/plan_retention.ts";
+import { type BinlogReader, readReaders } from "./replication_state.ts";
+import { diskSpace } from "./server/data_folder.ts";
+import { parseVersion } from "./version.ts";
 import { largeTransaction, preparedXa } from "./large_transaction.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { flag, integer, rowsOf, text } from "./rows.ts";
@@ -31,6 +35,11 @@ export interface Account {
   readonly host: string;
   /** May do what only administrators may. */
   readonly superior: boolean;
+}
+
+export interface ConnectedReader extends BinlogReader {
+  /** It logged in with a replication account of the cluster. */
+  readonly ofCluster: boolean;
 }
 
 export interface AdministrationParts {
@@ -128,18 +137,49 @@ export class Administration {
     try {
       const limits = { deadlineMs: this.#parts.statementMs() };
       const rows = rowsOf(await connection.query("SHOW BINARY LOGS", limits));
+      const folder = await this.#binaryLogFolder();
       const logs: BinaryLog[] = [];
       for (const [index, row] of rows.entries()) {
         const name = text(row, "Log_name");
         const previous = index > 0 && index <= readMax
           ? await previousOf(connection, name, limits)
           : null;
-        logs.push({ name, bytes: integer(row, "File_size"), previous });
+        const file = await Deno.stat(`${folder}/${name}`).catch(() => null);
+        const written = file?.mtime ? { writtenAt: file.mtime.getTime() } : {};
+        logs.push({ name, bytes: integer(row, "File_size"), previous, ...written });
       }
       return logs;
     } finally {
       this.#parts.sessions.release(connection);
     }
+  }
+
+  /** Null if the agent may not look at the directory of the binary logs. */
+  async binaryLogDisk(): Promise<DiskSpace | null> {
+    return await diskSpace(await this.#binaryLogFolder()).catch(() => null);
+  }
+
+  /** Every session that reads the binary log, those of members included. */
+  readers(): Promise<readonly ConnectedReader[]> {
+    const { statementMs, replicationUser } = this.#parts;
+    return this.#overFresh(async (connection) => {
+      const query = async (sql: string) =>
+        rowsOf(await connection.query(sql, { deadlineMs: statementMs() }));
+      const [row = {}] = await query("SELECT @@version AS version");
+      const read = parseVersion(text(row, "version"));
+      if (!read.ok) throw new Error(read.because);
+      return (await readReaders(query, read.version)).map((reader) => ({
+        ...reader,
+        ofCluster: isReplicationAccount(replicationUser, reader.user),
+      }));
+    });
+  }
+
+  /** When the server's TLS certificate expires, in milliseconds since 1970; null without TLS. */
+  async certificateExpiry(): Promise<number | null> {
+    const [row = {}] = await this.#ask("SHOW GLOBAL STATUS LIKE 'Ssl_server_not_after'");
+    const expiresAt = Date.parse(text(row, "Value", ""));
+    return Number.isNaN(expiresAt) ? null : expiresAt;
   }
 
   /**
@@ -164,6 +204,11 @@ export class Administration {
     } finally {
       this.#parts.sessions.release(connection);
     }
+  }
+
+  async #binaryLogFolder(): Promise<string> {
+    const [row = {}] = await this.#ask("SELECT @@GLOBAL.log_bin_basename AS base");
+    return text(row, "base").replace(/[^/]*$/, "");
   }
 
   async #planAccount(wish: AccountWish): Promise<AccountPlan & { readonly kind: "run" }> {

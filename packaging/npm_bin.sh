@@ -19,14 +19,28 @@ for one in "$libraries"/@deno/linux-*/deno; do
 done
 [ -n "$runtime" ] || die "Cannot find Deno, which npm leaves out with --omit=optional: install xenon without that"
 
-if [ "$(id -u)" = 0 ]; then cache=/var/cache/xenon; else cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon; fi
-cache=${XENON_HOME:-${CACHE_DIRECTORY:-$cache}}
+if [ "$(id -u)" = 0 ]; then usual=/var/cache/xenon; else usual=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon; fi
+cache=${XENON_HOME:-${CACHE_DIRECTORY:-$usual}}
 case $cache in /*) ;; *) cache=$PWD/$cache ;; esac
+
+# As in launch.sh: the cache holds code, so only this account and root may be able to write there.
+is_private() {
+  [ -e "$1" ] || (umask 022 && mkdir -p -- "$1") 2>/dev/null || [ -e "$1" ] || return 0
+  case $(stat -L -c '%u %A' -- "$1") in
+    "$(id -u) d"????-??-? | "0 d"????-??-?) ;;
+    *) return 1 ;;
+  esac
+}
+is_private "$cache" || {
+  cache=$usual-$(id -u)
+  is_private "$cache" ||
+    die "Cannot use \"$cache\" as another account can write there: remove it, or set XENON_HOME"
+}
 
 # Deno runs no TypeScript below a folder node_modules, so it reads the sources through links elsewhere.
 place=$cache/npm-$(printf '%s %s' "$sources" "$libraries" | sha256sum | cut -c 1-16)
 if [ ! -e "$place/main.ts" ]; then
-  mkdir -p "$place" 2>/dev/null || die "Cannot create \"$place\": set XENON_HOME to a folder that may be written"
+  (umask 022 && mkdir -p "$place") 2>/dev/null || die "Cannot create \"$place\": set XENON_HOME to a folder that may be written"
   ln -sfn "$libraries" "$place/node_modules"
   # The last one says that all are there.
   for one in agent backup cmd mysql raft deno.json package.json main.ts; do

@@ -69,6 +69,9 @@ lay_out_tree() {
   install -m 644 packaging/prometheus/*.yml "$documents/examples"
 
   install -D -m 644 packaging/xenon.service "$1/$2/xenon.service"
+  for unit in mysql mysqld; do
+    install -D -m 644 packaging/xenon-switchover.conf "$1/$2/$unit.service.d/xenon-switchover.conf"
+  done
   install -D -m 644 packaging/xenon.tmpfiles "$1/usr/lib/tmpfiles.d/xenon.conf"
   install -D -m 644 packaging/xenon.logrotate "$1/etc/logrotate.d/xenon"
   completion bash bash-completion/completions/xenon

@@ -77,6 +77,7 @@ export function hostWith(changes: Partial<HostSight> = {}): HostSight {
     service: "mysql",
     ownStart: null,
     rewind: null,
+    stopHook: null,
     closedFolders: [],
     ...changes,
   };

@@ -31,7 +31,7 @@ export type FindingName =
   | "server_unreachable"
   /** A half of semi-synchronous replication is not there to be loaded. */
   | "semi_sync_missing"
-  /** The file system of the data folder is nearly full. */
+  /** The file system of the data directory, the logs, redo or undo is nearly full. */
   | "disk_nearly_full"
   /** Tables in which followers find a changed row only by reading all of them. */
   | "keyless_tables"
@@ -47,6 +47,8 @@ export type FindingName =
   | "unit_order"
   /** systemd starts MySQL before the agent has looked at it. */
   | "unit_starts"
+  /** A stop of MySQL's unit would not switch over first. */
+  | "unit_stop"
   /** A rewind could not run after a crash of the primary. */
   | "rewind"
   /** The agent could not write where it must. */

@@ -9,6 +9,7 @@ import { type Finding, good } from "./finding.ts";
 import { type Mend, type OptionPlace, remedyFor } from "./mending.ts";
 import { type RewindCheck, rewindFindings } from "./rewind_findings.ts";
 import { otherMisfits, type ServerSight, wishes } from "./server_settings.ts";
+import { stopHookFindings, type StopHookSight } from "./stop_hook.ts";
 
 /** What a new login came to. */
 export type LoginSight =
@@ -51,7 +52,7 @@ export interface HostSight {
   /** Both halves of semi-sync are installed, or can be. */
   readonly semiSync: boolean;
   readonly copies: CopySight | null;
-  /** The data folder, where its disk is nearly full. */
+  /** A directory of the server whose disk is nearly full. */
   readonly scarceFolder: string | null;
   readonly addresses: readonly ListedAddress[];
   /** What helps where a program for the virtual address is missing. */
@@ -67,6 +68,8 @@ export interface HostSight {
   readonly service: string | null;
   /** Why its unit should not start it by itself, and what ends that. */
   readonly ownStart: { readonly because: string; readonly cure: string } | null;
+  /** Null if systemd does not run the server. */
+  readonly stopHook: StopHookSight | null;
   /** Null if rewinds are off, or the server does not answer. */
   readonly rewind: RewindCheck | null;
   /** Where the agent could not write, by key. */
@@ -88,6 +91,7 @@ export function checkHost(sight: HostSight): readonly HostFinding[] {
     ...virtualAddress(sight),
     ...unitOrder(sight),
     ...unitStarts(sight),
+    ...stopHookFindings(sight.stopHook),
   ];
 }
 
@@ -226,8 +230,10 @@ function copies(sight: HostSight, server: ServerSight): readonly Finding[] {
 }
 
 function disk({ scarceFolder }: HostSight): readonly Finding[] {
-  if (scarceFolder === null) return [good("disk_nearly_full", "the data folder has room")];
-  const sentence = `the disk of the data folder ${scarceFolder} is nearly full: commits and ` +
+  if (scarceFolder === null) {
+    return [good("disk_nearly_full", "the disks of MySQL have free space")];
+  }
+  const sentence = `the disk of ${scarceFolder} is nearly full: commits and ` +
     "acknowledgements stop when it is";
   return [error("disk_nearly_full", sentence, { fix: "free some space there" })];
 }

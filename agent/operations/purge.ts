@@ -5,8 +5,17 @@
  *
  * What may go is first noted and goes a whole interval later. By then what the members executed is on
  * their disks too, and a node that is just being copied had time to join.
+ *
+ * Files within the minimum retention stay for readers outside the cluster, unless the disk is short of space.
  */
-import { type MemberPosition, planPurge, type PurgePlan } from "../../mysql/plans/plan_purge.ts";
+import { counted } from "../../mysql/counted.ts";
+import { planRetention, type Retention } from "../../mysql/plans/plan_retention.ts";
+import {
+  type BinaryLog,
+  type MemberPosition,
+  planPurge,
+  type PurgePlan,
+} from "../../mysql/plans/plan_purge.ts";
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import type { Membership } from "../../raft/types.ts";
@@ -16,6 +25,10 @@ import { decodeNodeStatus } from "../status/wire_status.ts";
 export interface PurgeOptions {
   readonly self: string;
   readonly intervalMs: () => number;
+  readonly retentionMs: () => number;
+  /** Retention is left to MySQL's own expiry settings: nothing is purged, however full the disk. */
+  readonly leftToMysql: () => boolean;
+  readonly date: () => number;
   /** How long one member may take to answer. */
   readonly requestMs: () => number;
   readonly clock: Clock;
@@ -42,6 +55,10 @@ const joinMs = 3_600_000;
 /** What is said of a member that did not answer is not kept longer than that after it does. */
 const lookAgainMs = 5_000;
 
+const purgedEarly =
+  "binary logs were purged before raft.purge-binlog-retention because their disk " +
+  "was short of space, so readers outside the cluster may miss transactions: add space";
+
 /** The rounds of one node. */
 export class PurgeRounds {
   readonly #options: PurgeOptions;
@@ -51,6 +68,9 @@ export class PurgeRounds {
   /** The target of the last round: it has waited for one interval when it is still right. */
   #ripe: string | null = null;
   #copiedAt = -Infinity;
+  #purgedEarlyAt = -Infinity;
+  /** When each closed file was first seen, which bounds the age of one whose time cannot be read. */
+  #closedAt: ReadonlyMap<string, number> = new Map();
   #cancel: () => void = () => {};
   #cancelLook: () => void = () => {};
   #stopped = false;
@@ -62,6 +82,12 @@ export class PurgeRounds {
   /** What is in the way of files that could go; null when nothing is. */
   get held(): string | null {
     return this.#held;
+  }
+
+  /** A warning for the status, for as long as the binary logs do not cover the retention. */
+  get notes(): readonly string[] {
+    const { clock, retentionMs } = this.#options;
+    return clock.now() - this.#purgedEarlyAt < retentionMs() ? [purgedEarly] : [];
   }
 
   start(): void {
@@ -107,16 +133,19 @@ export class PurgeRounds {
 
   /** Looks once what may go, and removes what might have gone at the last look already. */
   async round(): Promise<void> {
-    const { enabled, membership, facts, log, administration } = this.#options;
+    const { enabled, leftToMysql, membership, facts, log, administration } = this.#options;
     const own = facts();
     const members = membership();
     const member = members?.members.some(({ id }) => id === this.#options.self) === true;
     if (!enabled() || members === null || !member || own === null) return this.#keep(null);
+    if (leftToMysql()) return this.#keep(null);
     const asked = await this.#ask(members, own);
     if (asked.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
+    const { expired, removable } = await this.#retention(logs);
     const plan = planPurge({
-      logs,
+      // The plan always keeps the last two files that it is given.
+      logs: logs.slice(0, removable + 2),
       purged: own.purged,
       errant: this.#options.errant(),
       members: asked,
@@ -140,6 +169,25 @@ export class PurgeRounds {
     await administration.purge(to);
     const bytes = logs.slice(0, due).reduce((sum, file) => sum + file.bytes, 0);
     log.write("info", `Removed ${due} binary logs before ${to}: no member needs them`, { bytes });
+    if (due <= expired) return;
+    this.#purgedEarlyAt = this.#options.clock.now();
+    log.write("warning", `${counted(due - expired, "file")} too early: ${purgedEarly}`, {});
+  }
+
+  async #retention(logs: readonly BinaryLog[]): Promise<Retention> {
+    const { date, retentionMs, administration } = this.#options;
+    const now = date();
+    this.#closedAt = new Map(
+      logs.slice(0, -1).map(({ name }) => [name, this.#closedAt.get(name) ?? now]),
+    );
+    return planRetention({
+      logs: logs.map(({ name, bytes, writtenAt = this.#closedAt.get(name) ?? now }) => ({
+        bytes,
+        ageMs: Math.max(0, now - writtenAt),
+      })),
+      retentionMs: retentionMs(),
+      disk: await administration.binaryLogDisk(),
+    });
   }
 
   #keep(because: string | null, silent: string | null = null): void {

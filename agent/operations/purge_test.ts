@@ -15,6 +15,9 @@ class World {
   readonly clock = new FakeClock();
   readonly logged: string[] = [];
   enabled = true;
+  retentionMs = 0;
+  leftToMysql = false;
+  disk = { freeBytes: 500, totalBytes: 1_000 };
   files: readonly BinaryLog[] = filesFrom(1, 5);
   readonly executed: Record<string, number | null> = { b: 45, c: 45 };
   backup = "NONE";
@@ -22,6 +25,9 @@ class World {
   readonly rounds = new PurgeRounds({
     self: "a",
     intervalMs: () => intervalMs,
+    retentionMs: () => this.retentionMs,
+    leftToMysql: () => this.leftToMysql,
+    date: () => this.clock.now(),
     requestMs: () => 500,
     clock: this.clock,
     peers: { call: (id) => Promise.resolve(this.#answer(id)) },
@@ -42,6 +48,7 @@ class World {
   #administration(): Administration {
     return {
       binaryLogs: () => Promise.resolve(this.files),
+      binaryLogDisk: () => Promise.resolve(this.disk),
       purge: (to) => {
         this.files = this.files.slice(this.files.findIndex(({ name }) => name === to));
         return Promise.resolve();
@@ -123,6 +130,8 @@ Deno.test("while a server is copied, and an hour after, nothing goes", async () 
 Deno.test("a node that was told not to, or that is no member, removes nothing and says nothing", async () => {
   const changes: readonly ((world: World) => void)[] = [
     (world) => world.enabled = false,
+    (world) =>
+      Object.assign(world, { leftToMysql: true, disk: { freeBytes: 0, totalBytes: 1_000 } }),
     (world) => world.membership = null,
     (world) => world.membership = membershipOf("b", "c"),
   ];
@@ -133,6 +142,47 @@ Deno.test("a node that was told not to, or that is no member, removes nothing an
     await world.rounds.round();
     assert.deepEqual([world.names.length, world.rounds.held], [5, null]);
   }
+});
+
+const dayMs = 86_400_000;
+
+async function twoRounds(world: World): Promise<readonly string[]> {
+  await world.rounds.round();
+  await world.rounds.round();
+  return world.names;
+}
+
+Deno.test("files stay for the retention, counted from their last write", async () => {
+  const world = new World();
+  world.retentionMs = 3 * dayMs;
+  world.files = world.files.map((file, index) => ({
+    ...file,
+    writtenAt: world.clock.now() - (3.5 - index) * dayMs,
+  }));
+  assert.deepEqual(await twoRounds(world), ["2", "3", "4", "5"]);
+  assert.deepEqual([world.rounds.held, world.rounds.notes], [null, []]);
+  world.clock.freeze(dayMs);
+  assert.deepEqual(await twoRounds(world), ["3", "4", "5"]);
+});
+
+Deno.test("a file whose time cannot be read is as old as the agent has seen it closed", async () => {
+  const world = new World();
+  world.retentionMs = dayMs;
+  assert.equal((await twoRounds(world)).length, 5);
+  world.clock.freeze(dayMs);
+  assert.deepEqual(await twoRounds(world), ["4", "5"]);
+});
+
+Deno.test("a disk short of space costs as few files as needed, and none that a member needs", async () => {
+  const world = new World();
+  world.retentionMs = dayMs;
+  world.disk = { freeBytes: 95, totalBytes: 1_000 };
+  assert.deepEqual(await twoRounds(world), ["2", "3", "4", "5"]);
+  assert.match(world.rounds.notes.join(), /purged before raft.purge-binlog-retention/);
+  assert.match(world.logged.join(), /1 file too early/);
+  world.disk = { freeBytes: 0, totalBytes: 1_000 };
+  world.executed.b = 25;
+  assert.deepEqual(await twoRounds(world), ["3", "4", "5"]);
 });
 
 function statusOf(id: string, said: { readonly executed: string; readonly backup: string }) {

@@ -21,6 +21,7 @@ import { ServerWork } from "./server_work.ts";
 import type { Store } from "../store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../mysql/message_of.ts";
+import type { UnitStop } from "./unit_stop.ts";
 import { wait } from "../waiting.ts";
 
 /** What these commands see of the node around them. */
@@ -60,6 +61,9 @@ export interface ServerCommandsOptions {
   /** Why the server is left alone, as a job has it; null while none does. */
   readonly held: () => string | null;
   readonly fenceMs: number;
+  /** Is this node in a cluster? */
+  readonly member: () => boolean;
+  readonly unitStop: Pick<UnitStop, "record">;
 }
 
 const pollMs = 50;
@@ -75,6 +79,7 @@ const successorMs = 3_000;
 const fenceMsMin = 5_000;
 
 const shutdownSchema = v.object({ force: v.optional(v.boolean(), false) });
+const prestopSchema = v.object({ pid: v.pipe(v.number(), v.safeInteger(), v.minValue(1)) });
 const textMax = 8_192;
 const setSchema = v.object({ statement: v.pipe(v.string(), v.maxLength(textMax)) });
 
@@ -92,6 +97,7 @@ export class ServerCommands {
     return {
       "mysql.start": () => this.#start(),
       "mysql.shutdown": (params) => this.#shutdown(params),
+      "mysql.prestop": async (params) => ({ sentences: [await this.#prestop(params)] }),
       "mysql.work": () => Promise.resolve(this.#work.page),
       "mysql.kill": () => this.#kill(),
       "mysql.setGlobal": (params) => this.#setGlobal(params),
@@ -116,7 +122,7 @@ export class ServerCommands {
 
   async #startServer(say: (sentence: string) => void): Promise<string> {
     const { watch, clock, store } = this.#options;
-    await store.remember({ stopped: false });
+    await store.remember({ stopped: false, unitStop: null });
     const begunAt = clock.now();
     const ran = watch.identity !== null;
     if (!ran) {
@@ -153,7 +159,7 @@ export class ServerCommands {
   async #stopServer(force: boolean, say: (sentence: string) => void): Promise<string> {
     const { leadership, store } = this.#options;
     const abandon = leadership.leads() && !await this.#handOver(force, say);
-    await store.remember({ stopped: true });
+    await store.remember({ stopped: true, unitStop: null });
     if (abandon) {
       say("Giving the leadership up although nobody takes over: the cluster accepts no writes");
       await leadership.leave();
@@ -163,6 +169,31 @@ export class ServerCommands {
     if (identity === null) return `mysqld was not running; ${staysDown}`;
     await this.#closeAndStop(identity, say);
     return `mysqld is stopped; ${staysDown}`;
+  }
+
+  /**
+   * systemd waits for this before it signals the server. Its stop cannot be refused, so without a successor
+   * the server is fenced. Nothing here waits for the unit or for other work, as the agent stops the unit too.
+   */
+  async #prestop(params: unknown): Promise<string> {
+    const { pid } = decodeParams(prestopSchema, params);
+    const { member, watch, server, store, held, leadership, unitStop, log } = this.#options;
+    const { identity } = watch;
+    if (!member()) return "Nothing to do: this node is in no cluster";
+    if (identity === null || server.belongsTo?.(identity, pid) !== true) {
+      return `Nothing to do: process ${pid} is not the server of this agent`;
+    }
+    if (!leadership.leads() && (store.current.memory.stopped || held() !== null)) {
+      return "Nothing to do: xenon already controls this stop";
+    }
+    const say = (sentence: string) => log.write("info", sentence, {});
+    say("systemd is stopping MySQL");
+    const switched = leadership.leads() && await this.#handOver(true, say);
+    await unitStop.record(identity);
+    // Also if it was elected in the meantime.
+    if (leadership.leads()) await leadership.leave();
+    await this.#close(identity, say, () => Promise.resolve());
+    return `${switched ? "Switchover done; " : ""}MySQL is read-only and may stop`;
   }
 
   /** True when another node leads; false when the operator wants to go on without one. */
@@ -197,9 +228,10 @@ export class ServerCommands {
   }
 
   /** Only a closed server may be asked to stop. */
-  async #closeAndStop(
+  async #close(
     identity: ServerIdentity,
     say: (sentence: string) => void,
+    stop: () => Promise<void>,
   ): Promise<void> {
     const { database, server, fenceMs } = this.#options;
     // The fence would leave it half done.
@@ -211,8 +243,13 @@ export class ServerCommands {
       server.kill(identity);
     } else {
       say(`Stopping mysqld ${identity.pid}`);
-      await database.letGo(() => server.terminate(identity));
+      await database.letGo(stop);
     }
+  }
+
+  async #closeAndStop(identity: ServerIdentity, say: (sentence: string) => void): Promise<void> {
+    const { server } = this.#options;
+    await this.#close(identity, say, () => server.terminate(identity));
     const gone = await this.#until(
       workMs,
       () => server.glance(identity) === "dead",

@@ -9,6 +9,7 @@ import {
 } from "./server_commands.ts";
 import type { WorkPage } from "./server_work.ts";
 import { switchMethods } from "./switches.ts";
+import { UnitStop } from "./unit_stop.ts";
 import { Store } from "../store.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 
@@ -32,10 +33,21 @@ class World {
     this.answers = true;
   };
   store!: Store;
+  unitStop!: UnitStop;
+  bootId = "b";
 
   async commands(change: Partial<ServerCommandsOptions> = {}) {
     this.store = await Store.open(memoryFiles(), "/state", { member: "m" });
+    const parts = {
+      clock: this.clock,
+      store: this.store,
+      watch: new Watched(this),
+      log: { write: () => {} },
+    };
+    this.unitStop = new UnitStop({ ...parts, server: { bootId: () => this.bootId } });
     const commands = new ServerCommands({
+      member: () => true,
+      unitStop: this.unitStop,
       witness: false,
       clock: this.clock,
       store: this.store,
@@ -66,6 +78,7 @@ class World {
     return {
       identify: () => Promise.resolve(this.runs ? identity : null),
       glance: () => this.runs ? "running" : "dead",
+      belongsTo: (_identity, pid) => pid === identity.pid,
       start: () => Promise.resolve(),
       kill: () => {
         this.done.push("kill");
@@ -331,4 +344,34 @@ Deno.test("a server that a job has is neither started nor stopped, and nothing i
   await turn("purgeBinlog");
   const { stopped, monitor, purge } = world.store.current.memory;
   assert.deepEqual([world.done, stopped, monitor, purge], [[], false, null, false]);
+});
+
+Deno.test("a stop by systemd switches over, fences, and holds the server down until the next boot", async () => {
+  const world = new World();
+  world.leads = true;
+  await (await world.commands())("mysql.prestop", { pid: 7 });
+  assert.deepEqual(world.done, ["raft.tryToLeader at other", "fence"]);
+  world.runs = false;
+  await world.clock.advance(60_000);
+  assert.equal(world.store.current.memory.stopped, true);
+  world.bootId = "next";
+  await world.clock.advance(1_000);
+  assert.deepEqual([world.store.current.memory.stopped, world.clock.waiting], [false, 0]);
+});
+
+Deno.test("a stop by systemd fences a primary whose switchover is refused", async () => {
+  const world = new World();
+  world.leads = true;
+  world.takeover = { failed: { kind: "timeout", because: "no answer" } };
+  await (await world.commands())("mysql.prestop", { pid: 7 });
+  assert.deepEqual(world.done.slice(1), ["leave", "fence"]);
+});
+
+Deno.test("a stop by systemd changes nothing outside a cluster, in a job, or for another server", async () => {
+  const cases = [[{ member: () => false }, 7], [{ held: () => "job 1" }, 7], [{}, 8]] as const;
+  for (const [change, pid] of cases) {
+    const world = new World();
+    await (await world.commands(change))("mysql.prestop", { pid });
+    assert.deepEqual([world.done, world.store.current.memory.stopped], [[], false]);
+  }
 });

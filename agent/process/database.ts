@@ -1,7 +1,9 @@
 /** What a real agent's database port is made from: the ways into its server, and the accounts. */
 import type { Config } from "../config/config_shape.ts";
 import type { Node } from "../node.ts";
+import type { PurgeSettings } from "../operations/operations.ts";
 import type { Clock, Log } from "../ports.ts";
+import { followCaFile } from "../real/ca_file.ts";
 import type { LoadedSecrets } from "../real/secrets.ts";
 import { threadMemory } from "../operations/holds.ts";
 import type { Store } from "../store.ts";
@@ -27,7 +29,7 @@ export async function databaseSettings(
   { config, secrets, renewPassword, clock, node, logger, store }: DatabaseParts,
 ): Promise<DatabaseSettings> {
   const { mysql, replication, raft } = config;
-  const transport = await transportOf(config);
+  const transport = followCaFile(await transportOf(config), mysql.transport.caFile);
   return {
     endpoint: {
       user: mysql.admin,
@@ -35,7 +37,9 @@ export async function databaseSettings(
       get password() {
         return secrets.mysqlPassword.reveal();
       },
-      transport,
+      get transport() {
+        return transport();
+      },
       ...placeOf(config),
     },
     renewPassword,
@@ -67,6 +71,14 @@ export async function databaseSettings(
     warn: (sentence) => logger.write("warning", sentence, {}),
     // A server that closes a connection may be going down.
     lost: () => node()?.hurry(),
+  };
+}
+
+export function purgeSettings({ raft }: Config): PurgeSettings {
+  return {
+    enabled: raft.purgeBinlog,
+    intervalMs: raft.purgeBinlogIntervalMs,
+    retentionMs: raft.purgeBinlogRetentionMs,
   };
 }
 

@@ -1,8 +1,9 @@
 /** Looks this host over for the checks of `agent/doctor/`. Changes nothing. */
 import { toolVersionIn } from "../../backup/sending.ts";
 import { run, succeeded } from "../../mysql/process.ts";
-import { isScarce } from "../../mysql/server/data_folder.ts";
+import { firstScarce } from "../../mysql/server/data_folder.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
+import { writtenFolders } from "../../mysql/server/server_variables.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Endpoint, formatEndpoint, isLoopback } from "../config/endpoint.ts";
 import type { CopySight, HostSight, LoginSight, UnitSight } from "../doctor/host_checks.ts";
@@ -32,7 +33,9 @@ export async function seeHost(config: Config): Promise<HostSight> {
       inside === null ? null : reaches(config, inside),
       inside === null || hasSemiSync(inside),
       inside === null ? null : seeCopies(config, inside),
-      witness ? null : scarce(inside?.server.facts.dataFolder ?? place.dataFolder),
+      witness ? null : firstScarce(
+        inside === null ? [place.dataFolder] : writtenFolders(inside.server.variables),
+      ),
       hostAddresses().catch(() => []),
       config.vip === null ? [] : missingHelpers(config.vip, run),
       seeClock(),
@@ -54,6 +57,7 @@ export async function seeHost(config: Config): Promise<HostSight> {
     unit,
     service: witness ? null : place.service,
     ownStart: await ownStart(config),
+    stopHook: witness || place.service === null ? null : await seeStopHook(place.service),
     rewind: inside === null ? null : await checkRewind(config, place, inside.server),
     closedFolders: await closedFolders(config),
   };
@@ -89,10 +93,6 @@ async function seeCopies({ backup }: Config, { server }: Inside): Promise<CopySi
     run(["ssh", "-V"], { deadlineMs: programMs }),
   ]);
   return { clone, xtrabackup, xbstream, ssh: succeeded(ssh) };
-}
-
-async function scarce(folder: string): Promise<string | null> {
-  return await isScarce(folder).catch(() => false) ? folder : null;
 }
 
 /** A file that may not be looked at may be there. */
@@ -158,6 +158,21 @@ async function seeUnit(): Promise<UnitSight | null> {
     user: value("User"),
     capabilities: value("AmbientCapabilities").split(/\s+/),
   };
+}
+
+async function seeStopHook(service: string): Promise<HostSight["stopHook"]> {
+  const command = [
+    "systemctl",
+    "--no-ask-password",
+    "show",
+    "--property=Id,LoadState,ExecStop",
+    "--",
+    service,
+  ];
+  const { stdoutTail: text } = await run(command, { deadlineMs: programMs });
+  const unit = /^Id=(.+)$/m.exec(text)?.[1];
+  if (unit === undefined || !/^LoadState=loaded$/m.test(text)) return null;
+  return { unit, commands: text.match(/(?<=^ExecStop=).+/gm) ?? [] };
 }
 
 async function closedFolders({ raft, log }: Config): Promise<HostSight["closedFolders"]> {

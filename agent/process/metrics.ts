@@ -8,6 +8,7 @@ import { LoopDelay } from "../metrics/loop_delay.ts";
 import { nodeMetrics } from "../metrics/node_metrics.ts";
 import type { Node } from "../node.ts";
 import type { SteadyClock } from "../ports.ts";
+import type { Certificates } from "../troubles/certificate_troubles.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { OpenHistory } from "./history.ts";
 
@@ -17,6 +18,7 @@ export interface MetricSources {
   readonly jobs: Pick<Jobs, "list">;
   readonly history: Pick<OpenHistory, "changes">;
   readonly vip: Pick<VirtualIp, "address" | "holds">;
+  readonly certificates?: Pick<Certificates, "known">;
 }
 
 /** Measures until it is disposed of. */
@@ -26,7 +28,9 @@ export interface OpenMetrics extends Disposable {
 }
 
 /** Everything is known already: no page waits for MySQL or a disk. */
-export function openMetrics({ node, clock, jobs, history, vip }: MetricSources): OpenMetrics {
+export function openMetrics(
+  { node, clock, jobs, history, vip, certificates }: MetricSources,
+): OpenMetrics {
   const counts = new ChangeCounts();
   const delay = new LoopDelay(clock);
   return {
@@ -37,6 +41,7 @@ export function openMetrics({ node, clock, jobs, history, vip }: MetricSources):
       return expose([
         ...nodeMetrics({ status, state: node.state, open: node.open() }),
         addressMetric(vip),
+        certificateMetric(certificates?.known ?? []),
         counts.metric,
         ...lastChangeMetrics(changes),
         ...jobMetrics(jobs.list({ dryRuns: false })),
@@ -55,6 +60,17 @@ function addressMetric(vip: MetricSources["vip"]): Metric {
     "xenon_address_held",
     "1 while this host has the virtual address.",
     address === "" ? [] : held,
+  );
+}
+
+function certificateMetric(known: Certificates["known"]): Metric {
+  return gauge(
+    "xenon_certificate_expiry_timestamp_seconds",
+    "When a TLS certificate expires.",
+    known.map(({ name, expiresAt }) => ({
+      value: expiresAt / 1_000,
+      labels: { certificate: name },
+    })),
   );
 }
 

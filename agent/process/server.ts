@@ -12,7 +12,12 @@ import {
 import { DeathNotice } from "../../mysql/server/death_notice.ts";
 import { livenessOf } from "../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../mysql/server/server.ts";
-import { ProcessGlance, readPidFile } from "../../mysql/server/server_process.ts";
+import {
+  isBelow,
+  ProcessGlance,
+  readBootId,
+  readPidFile,
+} from "../../mysql/server/server_process.ts";
 import { type AnswerParts, askServer } from "../../mysql/server/server_answer.ts";
 import { readPaths } from "../../mysql/server/server_place.ts";
 import { readJournal, readUnit, startsByItself } from "../../mysql/server/server_service.ts";
@@ -20,7 +25,7 @@ import type { NodeOptions } from "../node_options.ts";
 import { laterStart, listTakenBack, openDeadLog } from "../real/dead_log.ts";
 import { loggedRecovery, mayHaveTold } from "../real/forced_shutdown.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import { holdsNoData, isFull, isScarce } from "../../mysql/server/data_folder.ts";
+import { firstScarce, holdsNoData, isFull } from "../../mysql/server/data_folder.ts";
 import {
   foldersOf,
   type ServerFolders,
@@ -125,9 +130,13 @@ function exists(path: string): boolean {
   }
 }
 
+/** Reading the directories of a service runs systemctl, which is too costly for every disk check. */
+const foldersMs = 300_000;
+
 export function serverPort(server: MysqlServer): NodeOptions["server"] {
   const glance = new ProcessGlance();
   const notice = new DeathNotice();
+  let known = { at: -Infinity, folders: [] as readonly string[] };
   const folderIf = async (is: (folder: string) => Promise<boolean>) => {
     const { dataFolder } = await server.paths();
     return await is(dataFolder) ? dataFolder : null;
@@ -137,13 +146,20 @@ export function serverPort(server: MysqlServer): NodeOptions["server"] {
     stranger: () => server.stranger,
     glance: ({ pid, startTime }) => livenessOf(glance.read(pid), startTime),
     tellsDeath: ({ pid }, mayBeDead) => notice.covers(pid, mayBeDead),
+    belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
+    bootId: readBootId,
     start: () => server.start(),
     kill: (identity) => server.kill(identity),
     terminate: (identity) => server.terminate(identity),
     whyItDied: () => server.whyItDied(),
     emptyDataFolder: () => folderIf(holdsNoData),
     fullDataFolder: () => folderIf(isFull),
-    scarceDataFolder: () => folderIf(isScarce),
+    scarceDataFolder: async () => {
+      if (performance.now() - known.at >= foldersMs) {
+        known = { at: performance.now(), folders: await server.folders() };
+      }
+      return await firstScarce(known.folders);
+    },
   };
 }
 

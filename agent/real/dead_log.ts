@@ -63,12 +63,12 @@ export async function openDeadLog(
   return {
     held: scan.held(),
     end: (transactions) => readEnd(path, { scan, transactions }),
-    cut: async (cut) => {
+    cut: async (cut, readers = []) => {
       await mayCut();
       const folder = await makeFolder(`${keepIn}/${folderName}`);
       try {
         await keepEnd({ path, folder, headEnd, at: cut.at });
-        await describeKept({ path, folder, gtids: cut.gtids, date: date() });
+        await describeKept({ path, folder, gtids: cut.gtids, date: date(), readers });
         await copyUuid(folders.data, folder);
         await syncFolder(folder, { deep: true });
         await syncFolder(keepIn, { deep: false });
@@ -213,13 +213,18 @@ async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
 
 /** For people, and for `xenon mysql takenback`. */
 async function describeKept(
-  { path, folder, gtids, date }: Kept & { readonly gtids: GtidSet; readonly date: string },
+  { path, folder, gtids, date, readers }: Kept & {
+    readonly gtids: GtidSet;
+    readonly date: string;
+    readonly readers: readonly string[];
+  },
 ): Promise<void> {
   const record: TakenBack = {
     at: date,
     gtids: formatLine(gtids),
     transactions: Number(count(gtids)),
     file: `${folder}/${nameOf(path)}`,
+    ...readers.length === 0 ? {} : { readers },
   };
   const texts = {
     README: readme(nameOf(path), record.gtids),

@@ -116,8 +116,7 @@ export class Health {
       "disk",
       scarce === null ? [] : [{
         name: "disk_nearly_full",
-        sentence:
-          `the disk of the data folder ${JSON.stringify(scarce)} is nearly full: free some ` +
+        sentence: `the disk of ${JSON.stringify(scarce)} is nearly full: free some ` +
           "space there, or commits and acknowledgements stop",
       }],
     );

@@ -1,4 +1,5 @@
 /** What the outcomes of new logins mean for the next failover. Pure. */
+import { cureOf } from "../../mysql/client/login_cure.ts";
 import type { Visited } from "../../mysql/client/visit.ts";
 import type { Trouble } from "./trouble.ts";
 
@@ -100,11 +101,13 @@ function troubleOf({ door, visited, since }: Outcome): Trouble {
   const { errorNumber } = visited;
   const said = saidBy(visited);
   if (door.kind === "agent") {
+    const remedy = wrongPassword.has(errorNumber)
+      ? "correct passwd below [mysql] of its configuration, which it reads again at once, or the account"
+      : cureOf({ errno: errorNumber, code: visited.code ?? "" });
     return {
       name: "agent_login_failed",
-      sentence: `a new login of the agent at ${where} fails (${said}): correct passwd below ` +
-        "[mysql] of its configuration, which it reads again at once, or the account; sessions of " +
-        "before still work",
+      sentence:
+        `a new login of the agent at ${where} fails (${said}): ${remedy}; sessions of before still work`,
     };
   }
   if (door.kind === "replica" || errorNumber === aborted) {

@@ -10,6 +10,8 @@ import type { Administration, Clock, Peers } from "../ports.ts";
 import { position } from "../positions.ts";
 import { Rounds } from "./rounds.ts";
 import { leaderOf } from "../status/snapshot.ts";
+import { ReaderTracker } from "../status/readers.ts";
+import type { Store } from "../store.ts";
 import type { Trouble } from "./trouble.ts";
 
 export interface MemberRoundsOptions {
@@ -20,11 +22,14 @@ export interface MemberRoundsOptions {
   readonly seed: number;
   readonly state: () => State;
   readonly introduce: () => Introduction;
-  readonly administration: Pick<Administration, "acknowledgers">;
+  readonly administration: Pick<Administration, "acknowledgers" | "readers">;
+  readonly store: Pick<Store, "current" | "remember">;
   readonly found: (troubles: readonly Trouble[]) => void;
 }
 
 const roundMs = 5_000;
+/** Only the readers of a primary can receive transactions that are later rewound. */
+const replicaReadersMs = 15_000;
 /** Agents answer from memory. */
 const askMs = 2_000;
 
@@ -35,6 +40,8 @@ export class MemberRounds {
   #outsiders = noOutsiders;
   /** Rounds in a row in which this server lacked what the leader cannot send. */
   #lacking = 0;
+  readonly #readers = new ReaderTracker();
+  #readersAt = -Infinity;
   readonly #rounds: Rounds;
 
   constructor(options: MemberRoundsOptions) {
@@ -65,18 +72,40 @@ export class MemberRounds {
     const releases = releaseTroubles(introduce(), others, leaderOf(config, state()));
     const outsiders = await this.#outsidersAmong(others);
     found([...troubles, ...releases, ...this.#outOfReach(others), ...outsiders]);
+    await this.#trackReaders(others);
+  }
+
+  async #trackReaders(others: readonly Introduction[]): Promise<void> {
+    const { config, clock, state, administration, store } = this.#options;
+    const at = clock.now();
+    if (config.witness || (state().role !== "leader" && at - this.#readersAt < replicaReadersMs)) {
+      return;
+    }
+    // While the server is down the list stays as it is, for a rewind.
+    const sessions = await administration.readers().catch(() => null);
+    if (sessions === null) return;
+    this.#readersAt = at;
+    const { readers: before = [] } = store.current.memory;
+    const readers = this.#readers.next(before, sessions, { members: this.#uuidsOf(others), at });
+    if (JSON.stringify(readers) !== JSON.stringify(before)) await store.remember({ readers });
+  }
+
+  /** The server UUID of each member with data; null if it did not answer. */
+  #uuidsOf(others: readonly Introduction[]): readonly (string | null)[] {
+    const { state, introduce } = this.#options;
+    const uuids = new Map([introduce(), ...others].map(({ id, server }) => [id, server?.uuid]));
+    const members = state().durable.membership?.members ?? [];
+    return members.filter(({ kind }) => kind !== "witness").map(({ id }) => uuids.get(id) ?? null);
   }
 
   /** Asked of a leader's server that needs acknowledgements. */
   async #outsidersAmong(others: readonly Introduction[]): Promise<readonly Trouble[]> {
-    const { clock, state, introduce, administration } = this.#options;
+    const { clock, state, administration } = this.#options;
     const { role, durable: { membership } } = state();
     const before = this.#outsiders;
     this.#outsiders = noOutsiders;
     if (role !== "leader" || membership === null || quorum(membership).k === 0) return [];
-    const uuids = new Map([introduce(), ...others].map(({ id, server }) => [id, server?.uuid]));
-    const members = membership.members.filter(({ kind }) => kind !== "witness")
-      .map(({ id }) => uuids.get(id) ?? null);
+    const members = this.#uuidsOf(others);
     // A server that does not answer is told of elsewhere.
     const sessions = await administration.acknowledgers().catch(() => []);
     const { memory, troubles } = outsiderTroubles(before, sessions, { members, at: clock.now() });

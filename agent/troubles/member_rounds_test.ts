@@ -3,6 +3,7 @@ import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { FakeClock, settle } from "../fake_clock.ts";
 import type { Introduction } from "../members/introduction.ts";
+import type { Store } from "../store.ts";
 import { MemberRounds } from "./member_rounds.ts";
 import type { Peers } from "../ports.ts";
 import { gtidPositions } from "../positions.ts";
@@ -20,6 +21,9 @@ function introduction(id: string, held: string, purged: string): Introduction {
   };
   return { id, member: id, cluster: "c", witness: false, starting: false, held, purged, ...rest };
 }
+
+const readers = () => Promise.resolve([]);
+const store = { current: { memory: {} } } as Store;
 
 Deno.test("a follower says what the leader can never send it, and nothing once it has that", async () => {
   const clock = new FakeClock();
@@ -41,7 +45,11 @@ Deno.test("a follower says what the leader can never send it, and nothing once i
     seed: 0,
     state: () => state,
     introduce: () => introduction("b:1", held, ""),
-    administration: { acknowledgers: () => Promise.reject(new Error("only a leader is asked")) },
+    administration: {
+      acknowledgers: () => Promise.reject(new Error("only a leader is asked")),
+      readers,
+    },
+    store,
     found: (troubles) => said = troubles.map(({ name }) => name),
   });
   rounds.start();
@@ -84,7 +92,8 @@ Deno.test("a leader names who acknowledges and is no member, as long as he does"
     seed: 0,
     state: () => state,
     introduce: () => of("a:1"),
-    administration: { acknowledgers: () => Promise.resolve(sessions) },
+    administration: { acknowledgers: () => Promise.resolve(sessions), readers },
+    store,
     found: (troubles) => said = troubles.map(({ name }) => name),
   });
   const round = async () => {

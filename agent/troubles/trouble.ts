@@ -29,8 +29,10 @@ export type TroubleName =
   | "server_unfit"
   /** The agent's account lacks a privilege without which a fence may have to end the server. */
   | "privilege_missing"
-  /** The file system of the data folder is nearly full. */
+  /** The file system of the data directory, the logs, redo or undo is nearly full. */
   | "disk_nearly_full"
+  /** A TLS certificate that the agent or replication verifies expires soon, or has expired. */
+  | "certificate_expiry"
   /** A new login of the agent at its own server fails. */
   | "agent_login_failed"
   /** A new login as a replica at a member that may lead fails. */

@@ -1,7 +1,7 @@
 /** `cluster status` for a narrow terminal: the verdict, then a line a node, and who needs help with it. */
 import { unhealthy } from "../calls/conditions.ts";
 import type { Gathered, NodeAnswer, Unanswered } from "../calls/gather.ts";
-import { sentenceOf } from "./node_json.ts";
+import { readerLines, sentenceOf } from "./node_json.ts";
 import { oneLine, secondsBehind } from "./node_tables.ts";
 import { verdictOf } from "./verdict.ts";
 import { wrap } from "../output/blocks.ts";
@@ -18,7 +18,8 @@ const jobWords: Readonly<Record<string, string>> = {
 
 /** The verdict and all nodes. */
 export function statusBrief(gathered: Gathered, columns: number): string {
-  return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns)]
+  const readers = gathered.nodes.flatMap(readerLines).flatMap((line) => wrap(line, columns));
+  return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...readers]
     .map((line) => `${line}\n`).join("");
 }
 

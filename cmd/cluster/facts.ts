@@ -2,7 +2,7 @@
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather, type Gathered, type NodeAnswer } from "../calls/gather.ts";
-import { extraKeys, gtidJson, sentenceOf, statusJson } from "./node_json.ts";
+import { extraKeys, gtidJson, readerLines, sentenceOf, statusJson } from "./node_json.ts";
 import {
   gtidColumns,
   mysqlColumns,
@@ -117,6 +117,7 @@ function summary({ nodes, view }: Gathered): string {
       : [`if ${view.id} died now, writes would be away for ${oneLine(view.away.sentence)}`]),
     ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],
     ...nodes.map((node) => `${node.id}: ${sentenceOf(node)}`),
+    ...nodes.flatMap(readerLines),
   ]
     .map((line) => `${line}\n`).join("");
 }

@@ -1,4 +1,5 @@
 /** The JSON texts about nodes that scripts were written against, J1 to J3, and what is added to them. */
+import { readerName } from "../../agent/status/readers.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { NodeAnswer } from "../calls/gather.ts";
 import {
@@ -71,6 +72,7 @@ export function extraKeys(node: NodeAnswer): Json {
     "agent-version": status.agentVersion,
     troubles: status.troubles,
     reasons: status.reasons,
+    ...status.readers === undefined ? {} : { readers: status.readers },
   };
 }
 
@@ -78,6 +80,15 @@ export function extraKeys(node: NodeAnswer): Json {
 export function sentenceOf(node: NodeAnswer): string {
   if (node.kind === "missing") return `no facts: ${oneLine(node.because)}`;
   return oneLine(node.status.sentence) || "has nothing to say";
+}
+
+/** One line for each replica or other reader outside the cluster. */
+export function readerLines(node: NodeAnswer): readonly string[] {
+  const readers = node.kind === "answered" ? node.status.readers ?? [] : [];
+  return readers.map((one) => {
+    const kind = one.serverUuid === "" ? "Binary log reader" : "Unmanaged replica";
+    return `${kind} of ${node.id}: ${readerName(one)}${one.connected ? "" : ", disconnected"}`;
+  });
 }
 
 function reader(node: NodeAnswer): (of: (status: NodeStatus) => string) => string {

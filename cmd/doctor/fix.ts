@@ -1,6 +1,7 @@
 /** What `xenon doctor --fix` writes: shown first, and only with a yes. */
 import type { HostFinding, HostSight } from "../../agent/doctor/host_checks.ts";
 import { type Mend, ownFileText } from "../../agent/doctor/mending.ts";
+import { lacksStopHook, stopHookPath } from "../../agent/doctor/stop_hook.ts";
 import type { SettingLine } from "../../mysql/unfit.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor, Surroundings } from "../ports.ts";
@@ -8,24 +9,33 @@ import type { Doctor, Surroundings } from "../ports.ts";
 interface Looked {
   readonly sight: HostSight;
   readonly findings: readonly HostFinding[];
+  /** Null if there is no configuration file yet. */
+  readonly configPath: string | null;
 }
 
 /** True when something was written. */
 export async function mend(
-  { sight, findings }: Looked,
+  { sight, findings, configPath }: Looked,
   { yes }: { readonly yes: boolean },
   { world, programs, doctor }: Surroundings & { readonly doctor: Doctor },
 ): Promise<boolean> {
   const mends = findings.flatMap((one) => one.mend ?? []);
-  const { login, config } = sight;
-  if (mends.length === 0 || login?.kind !== "in") return false;
-  const { ownFile, ownLines } = login.options;
+  const { login, config, stopHook } = sight;
+  const hook = stopHook !== null && configPath !== null && lacksStopHook(stopHook, configPath)
+    ? { unit: stopHook.unit, configPath }
+    : null;
+  if (mends.length === 0 && hook === null) return false;
+  const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
   const lines = mends.filter(isLine);
   const statements = mends.flatMap((one) => one.kind === "statement" ? [one.sql] : []);
   if (lines.length > 0) world.say(`Into ${ownFile}, for the next start of MySQL:`);
   for (const { name, value } of lines) world.say(`  ${name} = ${value}`);
   if (statements.length > 0) world.say("To MySQL, at once:");
   for (const sql of statements) world.say(`  ${sql}`);
+  if (hook !== null) {
+    world.say(`Into ${stopHookPath(hook.unit)}, followed by systemctl daemon-reload:`);
+    world.say("  an ExecStop that runs xenon mysql prestop");
+  }
   if (!yes) {
     const { interactive, ask } = await programs.openSetup();
     const next = "say --yes if that is what you want";
@@ -39,6 +49,7 @@ export async function mend(
   if (ownFile !== null && lines.length > 0) {
     await doctor.writeOptions(ownFile, ownFileText(ownLines, lines));
   }
+  if (hook !== null) await doctor.installStopHook(hook.unit, hook.configPath);
   await doctor.tell(config, statements);
   return true;
 }

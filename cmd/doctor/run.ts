@@ -26,11 +26,15 @@ export async function runDoctor(command: DoctorCommand, around: Surroundings): P
   };
   let host = await look();
   if (command.fix && host.sight !== null) {
-    const changed = await mend({ ...host, sight: host.sight }, command, {
-      world,
-      programs,
-      doctor,
-    });
+    const changed = await mend(
+      { ...host, sight: host.sight, configPath: looked.found?.path ?? null },
+      command,
+      {
+        world,
+        programs,
+        doctor,
+      },
+    );
     if (changed) host = await look();
   }
   const node = config?.server.id ?? "";

@@ -39,6 +39,10 @@ async function doctor(words: string, host: Host = {}) {
       written[path] = options;
       return Promise.resolve();
     },
+    installStopHook: (unit, configPath) => {
+      written[unit] = configPath;
+      return Promise.resolve();
+    },
     tell: (_config, statements) => {
       told.push(...statements);
       return Promise.resolve();

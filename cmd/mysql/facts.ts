@@ -3,7 +3,7 @@ import type { Facts } from "../output/facts.ts";
 import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
 import type { Cluster } from "../ports.ts";
-import { decodeTakenBack } from "../../agent/taken_back.ts";
+import { decodeTakenBack, readersWarning } from "../../agent/taken_back.ts";
 import { askAgent } from "../calls/ask.ts";
 import { CommandError } from "../exit.ts";
 
@@ -30,5 +30,8 @@ export async function takenBack(cluster: Cluster, deadlineMs: number): Promise<F
   });
   const table = { header: ["At", "Transactions", "GTIDs", "File"], rows };
   const below = taken.length === 0 ? "" : "\nRead a file with: mysqlbinlog --verbose FILE\n";
-  return { table, value: { taken }, below };
+  const warnings = taken.map(({ at, readers }) =>
+    readers === undefined ? "" : `${at}: ${readersWarning(readers)}\n`
+  );
+  return { table, value: { taken }, below: below + warnings.join("") };
 }

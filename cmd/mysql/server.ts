@@ -62,6 +62,21 @@ export async function killServer(cluster: Cluster, deadlineMs: number): Promise<
   return await tellAgent(cluster, { method: "mysql.kill", params: {}, deadlineMs, what, next });
 }
 
+/** Below the 90 s that systemd allows a stop command by default. */
+const prestopMs = 80_000;
+
+/** `mysql prestop`: an agent that is stopped or frozen must not delay the stop of MySQL. */
+export async function prepareStop(cluster: Cluster, pid: number): Promise<Outcome> {
+  const ping = await cluster.call(cluster.local, {
+    method: "node.ping",
+    params: {},
+    deadlineMs: questionMs,
+  });
+  if (ping.kind === "silent") return success("Nothing to do: the agent does not answer\n");
+  const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs };
+  return await tellAgent(cluster, { ...question, what: "prepare the stop of mysqld", next });
+}
+
 /** `mysql sysvar`: the agent reads the statement and sends settings of its own making. */
 export async function setVariables(
   cluster: Cluster,

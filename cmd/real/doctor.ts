@@ -2,16 +2,19 @@
 import type { Config } from "../../agent/config/config_shape.ts";
 import { seeHost } from "../../agent/process/host_sight.ts";
 import { connectAsAgent } from "../../agent/process/server_sight.ts";
+import { stopHookPath, stopHookText } from "../../agent/doctor/stop_hook.ts";
+import { describeResult, run, succeeded } from "../../mysql/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
 
 const statementMs = 10_000;
+const reloadMs = 60_000;
 /** MySQL reads it as its own user, and ignores a file that others may write. */
 const optionMode = 0o644;
 
 export { checkFiles } from "../../agent/process/check_files.ts";
 
-export const doctor: Doctor = { see: seeHost, writeOptions, tell };
+export const doctor: Doctor = { see: seeHost, writeOptions, installStopHook, tell };
 
 /** Whole or not at all: a server that starts meanwhile reads the old lines or the new ones. */
 async function writeOptions(path: string, text: string): Promise<void> {
@@ -24,6 +27,23 @@ async function writeOptions(path: string, text: string): Promise<void> {
   } catch (cause) {
     await Deno.remove(temporary).catch(() => {});
     throw new CommandError(`Cannot write "${path}"`, { next: "run it as root", cause });
+  }
+}
+
+async function installStopHook(unit: string, configPath: string): Promise<void> {
+  const path = stopHookPath(unit);
+  const self = Deno.env.get("XENON_SELF");
+  const program = self ? [self] : [Deno.execPath(), "run", "--quiet", "-A", Deno.mainModule];
+  // If this fails, so does the write, which names the remedy.
+  await Deno.mkdir(path.replace(/\/[^/]*$/, ""), { recursive: true }).catch(() => {});
+  await writeOptions(path, stopHookText(program, await Deno.realPath(configPath)));
+  const result = await run(["systemctl", "--no-ask-password", "daemon-reload"], {
+    deadlineMs: reloadMs,
+  });
+  if (!succeeded(result)) {
+    throw new CommandError(`Cannot reload systemd: ${describeResult(result)}`, {
+      next: "run systemctl daemon-reload",
+    });
   }
 }
 

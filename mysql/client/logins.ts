@@ -122,12 +122,13 @@ export class Logins {
 }
 
 function failed(error: unknown): Visited {
-  const { kind = "sql", errno = 0 } = error instanceof DatabaseError ? error : {};
+  const { kind = "sql", errno = 0, code } = error instanceof DatabaseError ? error : {};
   const because = messageOf(error);
   return {
     kind: "failed",
     reason: kind,
     errorNumber: errno,
+    code,
     because,
     connected: true,
     greetingMs: null,

@@ -14,6 +14,8 @@ export interface BinaryLog {
   readonly bytes: number;
   /** GTID set of everything before this file, as the file itself says; null where it was not read. */
   readonly previous: string | null;
+  /** Time of the last write in milliseconds since 1970; absent if the agent may not look at the file. */
+  readonly writtenAt?: number;
 }
 
 /** How far a member is. */

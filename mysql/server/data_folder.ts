@@ -1,5 +1,6 @@
 /** What a data folder holds, and how much more would fit. */
 import { statfs } from "node:fs/promises";
+import type { DiskSpace } from "../plans/plan_retention.ts";
 
 /** The data dictionary: a file since 8.0, a folder before. */
 const dictionaries = ["mysql.ibd", "mysql"];
@@ -27,8 +28,12 @@ async function isAbsent(path: string): Promise<boolean> {
 
 /** Bytes that a user without special rights can still write to the disk of a folder that exists. */
 export async function freeBytes(folder: string): Promise<number> {
-  const { bavail, bsize } = await statfs(folder);
-  return Number(bavail) * Number(bsize);
+  return (await diskSpace(folder)).freeBytes;
+}
+
+export async function diskSpace(folder: string): Promise<DiskSpace> {
+  const { bavail, blocks, bsize } = await statfs(folder);
+  return { freeBytes: Number(bavail) * Number(bsize), totalBytes: Number(blocks) * Number(bsize) };
 }
 
 /**
@@ -43,8 +48,14 @@ const scarceShare = 0.05;
 
 /** True when the disk of this folder is nearly full. */
 export async function isScarce(folder: string): Promise<boolean> {
-  const { bavail, blocks, bsize } = await statfs(folder);
-  return isLittle(Number(bavail) * Number(bsize), Number(blocks) * Number(bsize));
+  const { freeBytes, totalBytes } = await diskSpace(folder);
+  return isLittle(freeBytes, totalBytes);
+}
+
+/** The first of these directories whose disk is nearly full. One that cannot be read is skipped. */
+export async function firstScarce(folders: readonly string[]): Promise<string | null> {
+  for (const folder of folders) if (await isScarce(folder).catch(() => false)) return folder;
+  return null;
 }
 
 /** Is this too little of such a disk? */

@@ -13,8 +13,8 @@ import { ServerFinder } from "./server_finder.ts";
 import { makePlaces } from "./server_folders.ts";
 import { explainEnd, logSize } from "./server_log.ts";
 import type { ServerPaths } from "./server_paths.ts";
-import { namedLibraries, readVariables, usualSocket } from "./server_place.ts";
-import type { ServerVariables } from "./server_variables.ts";
+import { namedLibraries, readVariables, readWritten, usualSocket } from "./server_place.ts";
+import { type ServerVariables, writtenFolders } from "./server_variables.ts";
 import { closedStartOptions } from "./start_options.ts";
 import {
   isBelow,
@@ -92,6 +92,15 @@ export class MysqlServer {
   /** The settings of its next start. `mysqld` reads them, because a unit may start a wrapper script. */
   async variables(mysqld: string): Promise<ServerVariables> {
     return await readVariables({ mysqld, words: (await startOf(this.#settings)).words });
+  }
+
+  /** Its data, log, redo and undo directories, as the option files name them. */
+  async folders(): Promise<readonly string[]> {
+    const { options } = readWritten((await startOf(this.#settings)).words);
+    const values = [...options].map(([name, value]) =>
+      [name.replaceAll("-", "_"), value ?? ""] as const
+    );
+    return writtenFolders(new Map([...values, ["datadir", (await this.paths()).dataFolder]]));
   }
 
   /** Is every start one of ours, with options that close the server? */

@@ -88,7 +88,7 @@ const decoder = new TextDecoder();
 export function livingProcess(pid: number): ServerProcess | null {
   const stat = pid > 0 ? readStat(pid) : undefined;
   if (stat === undefined || isEnding(stat)) return null;
-  const bootId = Deno.readTextFileSync("/proc/sys/kernel/random/boot_id").trim();
+  const bootId = readBootId();
   const { startTime } = stat;
   return { pid, startTime, bootId, incarnation: `${bootId}/${pid}/${startTime}` };
 }
@@ -177,6 +177,10 @@ export function homeOf(pid: number): Candidate["home"] {
     // Another account's, so the kernel does not say it.
     return "here";
   }
+}
+
+export function readBootId(): string {
+  return Deno.readTextFileSync("/proc/sys/kernel/random/boot_id").trim();
 }
 
 /** Is this process the other one, or was it started by it? A script may look after a server. */

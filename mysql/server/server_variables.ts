@@ -83,6 +83,16 @@ function logPlace(
   return { folder, base, index: splitPath(index)[1].includes(".") ? index : `${index}.index` };
 }
 
+/** Every directory in which a full disk stops commits, the data directory first. */
+export function writtenFolders(values: ServerVariables): readonly string[] {
+  const folders = foldersOf(values);
+  if (folders === null) return [];
+  const { data, redo, undo, system, binaryLog, relayLog } = folders;
+  return [
+    ...new Set([data, redo, undo, system, binaryLog?.folder ?? data, relayLog?.folder ?? data]),
+  ];
+}
+
 /** The first file of InnoDB's temporary tablespace, which every start creates again. */
 export function temporaryTablespace(values: ServerVariables, { system }: ServerFolders): string {
   const [name = ""] = (values.get("innodb_temp_data_file_path") ?? "ibtmp1").split(/[:;]/);

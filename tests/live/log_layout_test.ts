@@ -57,6 +57,10 @@ Deno.test("binary log, relay log and temporary tablespace are found in every lay
         const path = await checkLogAccess(folders);
         assert.ok(path.endsWith(`/${newest}`), path);
         assert.equal(await laterStart(path, temporaryTablespace(variables, folders)), null);
+        assert.ok(
+          (await server.folders()).includes(path.replace(/\/[^/]*$/, "")),
+          "its disk is watched",
+        );
         await root.query(source[0] ?? "", quick);
         // MySQL 5.7 does not print the default name of the relay log.
         if (folders.relayLog !== null) {

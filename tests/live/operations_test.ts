@@ -28,10 +28,8 @@ Deno.test("an operator commands the servers and accounts of a real cluster", asy
 });
 
 function openLab(): Promise<Lab> {
-  return openAgents(patienceMs, {
-    edit: (config) =>
-      config.replace("purge-binlog-disabled = true", "purge-binlog-interval = 1000"),
-  });
+  const purge = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
+  return openAgents(patienceMs, { edit: (config) => config.replace(/purge-binlog-.*/, purge) });
 }
 
 async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {

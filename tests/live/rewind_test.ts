@@ -13,6 +13,7 @@ import { connectAsRoot, type Sandbox } from "../../mysql/sandbox.ts";
 import { foldersOf } from "../../mysql/server/server_variables.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
+import { thorough } from "./thorough.ts";
 
 const patienceMs = 60_000;
 const statementMs = 10_000;
@@ -106,6 +107,7 @@ Deno.test("nothing is rewound once another start may have committed it", async (
   const starts = {
     "aborts on a bad option": abortedStart,
     "is killed during recovery": killedStart,
+    ...thorough ? { "has no binary log, and so leaves its in-use flag": startWithoutLog } : {},
   };
   for (const [name, start] of Object.entries(starts)) {
     await test.step(`a manual start that ${name}`, async () => {
@@ -142,6 +144,14 @@ function manualStart({ myCnfPath, folder }: Sandbox): string[] {
 async function abortedStart(sandbox: Sandbox): Promise<void> {
   const command = [sandbox.mysqld, ...manualStart(sandbox), "--no-such-option=1"];
   assert.ok(!succeeded(await run(command, { deadlineMs: patienceMs })));
+}
+
+async function startWithoutLog(sandbox: Sandbox): Promise<void> {
+  const script = `${sandbox.folder}/stop.sql`;
+  Deno.writeTextFileSync(script, "SHUTDOWN;\n");
+  const command = [sandbox.mysqld, ...manualStart(sandbox), "--skip-log-bin", "--skip-networking"];
+  const result = await run([...command, `--init-file=${script}`], { deadlineMs: patienceMs });
+  assert.ok(succeeded(result), Deno.readTextFileSync(`${sandbox.folder}/manual.log`));
 }
 
 async function killedStart(sandbox: Sandbox): Promise<void> {

@@ -1,0 +1,32 @@
+/** The CA file of `mysql.ssl-ca`, which is read again when it changes. */
+import type { Transport } from "../../mysql/client/transport.ts";
+
+const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** Returns the transport for the next connection. A missing or half-written file leaves the last one in use. */
+export function followCaFile(first: Transport, path: string | null): () => Transport {
+  let current = first;
+  return () => {
+    const ca = path === null ? "" : readOrNothing(path);
+    // The driver caches by the identity of this object, so it is replaced only after a change.
+    if (ca !== current.ca && ca.match(certificatePattern) !== null) current = { ...current, ca };
+    return current;
+  };
+}
+
+/** When the last certificate of the file expires: during a rotation it also holds the old CA. Null if it has none. */
+export async function caExpiry(path: string): Promise<number | null> {
+  const { X509Certificate } = await import("node:crypto");
+  const times = (readOrNothing(path).match(certificatePattern) ?? [])
+    .map((pem) => Date.parse(new X509Certificate(pem).validTo));
+  return times.length === 0 ? null : Math.max(...times);
+}
+
+function readOrNothing(path: string): string {
+  try {
+    return Deno.readTextFileSync(path);
+  } catch {
+    // The start of the agent and `xenon config check` report an unreadable file.
+    return "";
+  }
+}
