@@ -21,6 +21,7 @@ import type {
 import type { RewindOptions } from "./rewind.ts";
 import type { NodeStatus } from "./status/wire_status.ts";
 import type { Store } from "./store.ts";
+import type { Certificates } from "./troubles/certificate_troubles.ts";
 import type { VirtualIp } from "./vip/vip.ts";
 import type { WatchOptions } from "./watch/watch_options.ts";
 
@@ -65,6 +66,7 @@ export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly chronicle?: Chronicle;
   /** What is known of earlier changes of leadership. */
   readonly history: () => readonly Part[];
+  readonly certificates?: Certificates;
   readonly cooldownMs: () => number;
   /** Log every event and effect of the protocol, for developers. */
   readonly trace: () => boolean;

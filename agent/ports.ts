@@ -4,12 +4,14 @@
  */
 import type { Acknowledger } from "../mysql/acknowledgers.ts";
 import type { AccountWish } from "../mysql/accounts.ts";
+import type { ConnectedReader } from "../mysql/administration.ts";
 import type { Arrangement } from "../mysql/arranging.ts";
 import type { FenceResult, PromoteWish } from "../mysql/database_types.ts";
 import type { ServerFacts } from "../mysql/facts.ts";
 import type { ReplicaLogin } from "../mysql/client/logins.ts";
 import type { Statement } from "../mysql/plans/plan.ts";
 import type { BinaryLog } from "../mysql/plans/plan_purge.ts";
+import type { DiskSpace } from "../mysql/plans/plan_retention.ts";
 import type { ReplicaName } from "../mysql/replication_account.ts";
 import type { Door } from "../mysql/client/door.ts";
 import type { VisitedServer } from "../mysql/trial_accounts.ts";
@@ -226,6 +228,9 @@ export interface Server {
   glance(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
   /** True where the kernel tells of its death: then `mayBeDead` is called, and glances may be rare. */
   tellsDeath?(identity: ServerIdentity, mayBeDead: () => void): boolean;
+  /** Is it the main process `pid` of a systemd unit, or was it started by that process? */
+  belongsTo?(identity: ServerIdentity, pid: number): boolean;
+  bootId?(): string;
   start(): Promise<unknown>;
   /** SIGKILL; the only end for a server that may be an unfenced leader. */
   kill(identity: ServerIdentity): void;
@@ -255,6 +260,9 @@ export interface Administration {
   changeReplication(plan: (facts: ServerFacts) => readonly Statement[]): Promise<void>;
   setGlobals(settings: Statement): Promise<void>;
   binaryLogs(): Promise<readonly BinaryLog[]>;
+  binaryLogDisk(): Promise<DiskSpace | null>;
+  /** Every session that reads the binary log, those of members included. */
+  readers(): Promise<readonly ConnectedReader[]>;
   /** Removes all binary logs before this one. */
   purge(to: string): Promise<void>;
 }

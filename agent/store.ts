@@ -9,6 +9,7 @@ import type { Json } from "./envelope.ts";
 import type { ThreadRecord } from "../mysql/replication_threads.ts";
 import type { Files } from "./ports.ts";
 import { type Durable, freshDurable } from "../raft/types.ts";
+import { type Reader, readerSchema } from "./status/readers.ts";
 import { durableSchema } from "./rpc/wire_raft.ts";
 
 /** An operator's order to hand the leadership over later. */
@@ -36,6 +37,10 @@ export interface NodeMemory {
   readonly switchover: OrderedSwitchover | null;
   /** Are binary logs removed that nobody needs? Null: as the configuration says. */
   readonly purge: boolean | null;
+  /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
+  readonly readers?: readonly Reader[];
+  /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
+  readonly unitStop?: string | null;
   /** Is the semi-sync setting of an open leader verified and repaired at every look? */
   readonly semiSyncCheck: boolean;
   /** Null unless an adoption is unfinished. */
@@ -92,6 +97,8 @@ const storedSchema = v.object({
       freshMemory.switchover,
     ),
     purge: v.optional(v.nullable(v.boolean()), freshMemory.purge),
+    readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+    unitStop: v.exactOptional(v.nullable(v.string())),
     semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
     adoption: v.optional(v.nullable(journalSchema), freshMemory.adoption),
     threads: v.optional(v.nullable(threadsSchema), null),

@@ -209,7 +209,10 @@ export function replicationQueries(version: Version): readonly string[] {
   return [settingsQuery(version), readersQuery, showReplicas(version)];
 }
 
-async function readReaders(query: Query, version: Version): Promise<readonly BinlogReader[]> {
+export async function readReaders(
+  query: Query,
+  version: Version,
+): Promise<readonly BinlogReader[]> {
   const sessions = await query(readersQuery);
   if (sessions.length === 0) return [];
   const registered = (await query(showReplicas(version))).map(renamed);

@@ -22,6 +22,7 @@ const settable: Readonly<Partial<Record<SectionName, readonly string[]>>> = {
     "leader-command-timeout",
     "check-command-timeout",
     "purge-binlog-interval",
+    "purge-binlog-retention",
     "purge-binlog-disabled",
     "rejoin",
     "max-lag",

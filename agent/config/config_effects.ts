@@ -36,6 +36,7 @@ export const effects: Readonly<Record<SectionName, Readonly<Record<string, Effec
     "handover-check-command": "next_change",
     "check-command-timeout": "next_change",
     "purge-binlog-interval": "next_round",
+    "purge-binlog-retention": "now",
     "purge-binlog-disabled": "now",
     "rejoin": "now",
   },

@@ -59,6 +59,7 @@ export const keys: Readonly<Record<SectionName, Readonly<Record<string, Key>>>> 
     "handover-check-command": textKey("nop", 'a command, or "nop" for none'),
     "check-command-timeout": msKey(2000, 100, CHECK_MS_MAX),
     "purge-binlog-interval": msKey(300_000, 1000),
+    "purge-binlog-retention": msKey(3 * 86_400_000, 0, 3650 * 86_400_000),
     "purge-binlog-disabled": flagKey(false),
     "rejoin": choiceKey("rewind", ["rewind", "manual", "rebuild"]),
   },

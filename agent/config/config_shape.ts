@@ -59,6 +59,7 @@ export interface RaftConfig {
   /** 0 for none. */
   readonly cooldownMs: number;
   readonly purgeBinlogIntervalMs: number;
+  readonly purgeBinlogRetentionMs: number;
   readonly purgeBinlog: boolean;
   readonly rejoin: Rejoin;
 }
@@ -220,6 +221,7 @@ function shapeRaft(read: Reader): RaftConfig {
     lagMsMax: read.number("raft.max-lag"),
     cooldownMs: read.number("raft.cooldown"),
     purgeBinlogIntervalMs: read.number("raft.purge-binlog-interval"),
+    purgeBinlogRetentionMs: read.number("raft.purge-binlog-retention"),
     purgeBinlog: !read.flag("raft.purge-binlog-disabled"),
     rejoin: read.text("raft.rejoin") as Rejoin,
   };

@@ -3,6 +3,7 @@
  * its settings, its accounts, the durable switches, and the removal of binary logs.
  */
 import { handoverCandidate, successorsOf } from "../../raft/handover.ts";
+import { isManaged } from "../../raft/managed.ts";
 import { memberOf, voters } from "../../raft/quorum.ts";
 import { chain } from "../../raft/reason.ts";
 import type { State } from "../../raft/state.ts";
@@ -16,6 +17,7 @@ import { leaderOf } from "../status/snapshot.ts";
 import type { Store } from "../store.ts";
 import { switchMethods } from "./switches.ts";
 import { TimedSwitchover } from "./timed_switchover.ts";
+import { UnitStop } from "./unit_stop.ts";
 import { UserCalls } from "./user_calls.ts";
 import type { Watch } from "../watch/watch.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
@@ -26,6 +28,7 @@ import { say } from "../../raft/reason_words.ts";
 export interface PurgeSettings {
   readonly enabled: boolean;
   readonly intervalMs: number;
+  readonly retentionMs: number;
 }
 
 export interface OperationsOptions {
@@ -56,6 +59,7 @@ export class Operations {
   readonly #options: OperationsOptions;
   readonly #purge: PurgeRounds;
   readonly #switchover: TimedSwitchover;
+  readonly #unitStop: UnitStop;
   readonly #methods: RpcMethods;
 
   constructor(options: OperationsOptions) {
@@ -63,10 +67,13 @@ export class Operations {
     this.#options = options;
     this.#purge = this.#createPurge();
     this.#switchover = new TimedSwitchover(options);
+    this.#unitStop = new UnitStop(options);
     const witness = config.witness;
     this.#methods = {
       ...new ServerCommands({
         ...options,
+        unitStop: this.#unitStop,
+        member: () => isManaged(options.state().durable),
         witness,
         leadership: {
           leads: () => options.state().role === "leader",
@@ -99,11 +106,13 @@ export class Operations {
   start(): void {
     if (!this.#options.config.witness) this.#purge.start();
     this.#switchover.start();
+    this.#unitStop.start();
   }
 
   stop(): void {
     this.#purge.stop();
     this.#switchover.stop();
+    this.#unitStop.stop();
   }
 
   /** What every status must say besides the protocol's sentence. */
@@ -115,7 +124,7 @@ export class Operations {
       facts: watch.facts,
       purgeHeld: this.#purge.held,
       leftDown: !config.witness && watch.identity === null && !monitored() && held() === null,
-    });
+    }).concat(this.#purge.notes);
   }
 
   #createPurge(): PurgeRounds {
@@ -124,6 +133,10 @@ export class Operations {
       ...this.#options,
       self: config.id,
       intervalMs: () => purge().intervalMs,
+      retentionMs: () => purge().retentionMs,
+      leftToMysql: () =>
+        state().durable.membership?.adoptedPrimary !== undefined &&
+        store.current.memory.purge !== true,
       enabled: () => store.current.memory.purge ?? purge().enabled,
       membership: () => state().durable.membership,
       facts: () => watch.facts,

@@ -52,9 +52,10 @@ import {
   serverPort,
   takenBackMethods,
 } from "./server.ts";
+import { openCertificates } from "./certificates.ts";
 import { checkupMethods } from "./checkup.ts";
 import { createSender } from "./copies.ts";
-import { databaseSettings } from "./database.ts";
+import { databaseSettings, purgeSettings } from "./database.ts";
 import { readTraits } from "./traits.ts";
 import { type OpenHistory, openHistory } from "./history.ts";
 import { copyAccount, type JobParts, openJobs, startRejoin } from "./jobs.ts";
@@ -132,8 +133,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...takenBackMethods(config),
       ...checkupMethods(config),
     };
-    const { history, options: { vip } } = built;
-    const metrics = resources.use(openMetrics({ node, clock, jobs, history, vip }));
+    const metrics = resources.use(openMetrics({ ...built.options, ...built, node }));
     const listener = await listen({ node, methods, metrics, config, secrets, clock, logger, ring });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
@@ -219,6 +219,7 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
     peers,
     database,
     administration: database.administration,
+    certificates: openCertificates(config, database.administration),
     logins: database.logins,
     takesConnections,
     trials: database.trials,
@@ -244,10 +245,7 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
 /** What a reload may change, asked for at each use. */
 function changingSettings(config: FileConfig) {
   return {
-    purge: () => ({
-      enabled: config.raft.purgeBinlog,
-      intervalMs: config.raft.purgeBinlogIntervalMs,
-    }),
+    purge: () => purgeSettings(config),
     hungMs: () => config.mysql.hungMs,
     stillMs: () => config.mysql.stillMs,
     cooldownMs: () => config.raft.cooldownMs,

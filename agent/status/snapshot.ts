@@ -35,7 +35,7 @@ export interface SnapshotContext {
   /** Sentences that stand behind the protocol's own. */
   readonly notes: readonly string[];
   readonly troubles: readonly Trouble[];
-  readonly memory: Pick<NodeMemory, "errant" | "stopped" | "switchover">;
+  readonly memory: Pick<NodeMemory, "errant" | "stopped" | "switchover" | "readers">;
   readonly jobs: JobView;
   readonly uptimeSeconds: number;
   readonly stateUptimeSeconds: number;
@@ -86,6 +86,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
     errant: context.memory.errant,
     troubles: context.troubles.map(({ name, sentence }) => ({ name, sentence })),
+    ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
       monitor: context.monitor && context.jobs.apart === null ? "ON" : "OFF",

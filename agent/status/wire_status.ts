@@ -4,6 +4,7 @@
  */
 import * as v from "valibot";
 import { RPC_TEXT_CHARACTERS_MAX } from "../rpc/wire_rpc.ts";
+import { readerSchema } from "./readers.ts";
 
 /** What an agent's own loop is, in the operator's words. */
 export const roles = [
@@ -148,6 +149,8 @@ const nodeStatusSchema = v.object({
   errant: v.optional(text, ""),
   /** What would spoil the next failover here; agents before it do not know. See `trouble.ts`. */
   troubles: v.optional(troubles, []),
+  /** Replicas and other binary log readers that are not members; absent if there are none. */
+  readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
   mysqld: v.object({
     running: v.picklist(mysqldStates),
     monitor: v.picklist(["ON", "OFF"]),

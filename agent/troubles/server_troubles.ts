@@ -110,6 +110,14 @@ function receiverReason(replication: ReplicationFacts, leader: string): Trouble 
         `"xenon mysql rebuildme --from=${leader}"`,
     };
   }
+  if (/certificate verify failed|certificate validation/i.test(said)) {
+    return {
+      name: "receiver_refused",
+      sentence:
+        `the receiver rejects the TLS certificate of ${source} (${said}): check its expiry ` +
+        "and host name, and replication.ssl-ca here",
+    };
+  }
   if (number >= 2000 && number < 3000) {
     return {
       name: "receiver_unconnected",

@@ -2,7 +2,7 @@
 import type { Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { mysqlBackup, mysqlRebuild } from "./copies.ts";
-import { killServer, setVariables, workOnServer } from "./server.ts";
+import { killServer, prepareStop, setVariables, workOnServer } from "./server.ts";
 import { mysqlStatus, takenBack } from "./facts.ts";
 import { holdOrRelease } from "./hold.ts";
 import { changeUser, getUsers } from "./users.ts";
@@ -49,6 +49,8 @@ export async function runMysql(command: MysqlCommand, around: Surroundings): Pro
     case "hold":
     case "release":
       return await holdOrRelease(cluster, command);
+    case "prestop":
+      return await prepareStop(cluster, command.pid);
     case "kill":
       return await killServer(cluster, deadlineMs);
     case "startmonitor":

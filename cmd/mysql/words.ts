@@ -3,7 +3,7 @@ import type { CommonOptions, FactsForm } from "../options.ts";
 import { addBackups, addRebuild, type BackupCommand, type RebuildCommand } from "./copies_words.ts";
 import { addHoldWords, type HoldCommand } from "./hold_words.ts";
 import { addUserWords, type UserCommand } from "./users_words.ts";
-import { commonOf, examples, type Found, outputOption, type Tree } from "../words.ts";
+import { commonOf, examples, type Found, outputOption, type Tree, wholeNumber } from "../words.ts";
 
 export type MysqlCommand =
   | StatusCommand
@@ -63,6 +63,7 @@ export type ServerCommand =
   & (
     | { readonly kind: "start" | "kill" | "startmonitor" | "stopmonitor" }
     | { readonly kind: "shutdown"; readonly force: boolean }
+    | { readonly kind: "prestop"; readonly pid: number }
     | { readonly kind: "sysvar"; readonly statement: string }
   );
 
@@ -91,6 +92,13 @@ function addServerWords(group: Tree, found: Found<ServerCommand>): void {
     .addHelpText("after", examples("xenon mysql shutdown", "xenon mysql shutdown --force"))
     .action(({ force }, self) =>
       found({ group: "mysql", kind: "shutdown", force, common: commonOf(self) })
+    );
+  group.command("prestop")
+    .description("Switch over before systemd stops mysqld; for ExecStop of its unit")
+    .argument("<pid>", "Main process of the unit", wholeNumber(1, 2 ** 22))
+    .addHelpText("after", examples("xenon mysql prestop 1234"))
+    .action((pid, _options, self) =>
+      found({ group: "mysql", kind: "prestop", pid, common: commonOf(self) })
     );
   group.command("sysvar")
     .description("Set global variables of this host's server until it restarts")
