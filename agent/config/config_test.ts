@@ -144,14 +144,20 @@ Deno.test("parseConfig() never lets a lease outlive an election, whatever the se
     "fence-timeout": ms,
     "admit-defeat-hearbeat-count": fc.integer({ min: 1, max: 20 }),
   }, { requiredKeys: [] });
-  fc.assert(fc.property(settings, (given) => {
-    const lines = Object.entries(given).map(([key, value]) => `${key} = ${value}`);
-    const result = parseConfig(`[rpc]\nrequest-timeout = 50\n[raft]\n${lines.join("\n")}`);
-    if (result.kind === "wrong") return;
-    const { leaseMs, fenceMs, electionMs, heartbeatMs } = result.config.raft;
-    assert.ok(leaseMs + fenceMs < electionMs);
-    assert.ok(heartbeatMs * 2 < leaseMs);
-  }));
+  let accepted = 0;
+  fc.assert(
+    fc.property(settings, (given) => {
+      const lines = Object.entries(given).map(([key, value]) => `${key} = ${value}`);
+      const result = parseConfig(`[rpc]\nrequest-timeout = 50\n[raft]\n${lines.join("\n")}`);
+      if (result.kind === "wrong") return;
+      accepted++;
+      const { leaseMs, fenceMs, electionMs, heartbeatMs } = result.config.raft;
+      assert.ok(leaseMs + fenceMs < electionMs);
+      assert.ok(heartbeatMs * 2 < leaseMs);
+    }),
+    { numRuns: 1_000 },
+  );
+  assert.ok(accepted >= 30, `only ${accepted} of 1000 inputs were accepted`);
 });
 
 Deno.test("parseConfig() warns of settings of the original that have no effect", () => {

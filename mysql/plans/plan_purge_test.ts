@@ -81,15 +81,21 @@ Deno.test("a file whose beginning was not read stops the search", () => {
 
 Deno.test("no purge removes a transaction that a member lacks, or one of the last two files", () => {
   const member = fc.option(fc.nat({ max: 80 }).map((last) => last + 1), { freq: 6 });
-  fc.assert(fc.property(fc.nat({ max: 8 }), fc.array(member, { minLength: 1 }), (count, all) => {
-    const seen = facts({ logs: logs(count), members: members(...all) });
-    const plan = planPurge(seen);
-    if (plan.kind !== "purge") return;
-    const target = seen.logs.findIndex(({ name }) => name === plan.to);
-    assert.ok(target > 0 && target <= count - 2);
-    const gone = parse(seen.logs[target]?.previous ?? "");
-    for (const { executed } of seen.members) {
-      assert.ok(executed !== null && contains(parse(executed), gone));
-    }
-  }));
+  let accepted = 0;
+  fc.assert(
+    fc.property(fc.nat({ max: 8 }), fc.array(member, { minLength: 1 }), (count, all) => {
+      const seen = facts({ logs: logs(count), members: members(...all) });
+      const plan = planPurge(seen);
+      if (plan.kind !== "purge") return;
+      accepted++;
+      const target = seen.logs.findIndex(({ name }) => name === plan.to);
+      assert.ok(target > 0 && target <= count - 2);
+      const gone = parse(seen.logs[target]?.previous ?? "");
+      for (const { executed } of seen.members) {
+        assert.ok(executed !== null && contains(parse(executed), gone));
+      }
+    }),
+    { numRuns: 1_000 },
+  );
+  assert.ok(accepted >= 30, `only ${accepted} of 1000 inputs were accepted`);
 });

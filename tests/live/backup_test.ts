@@ -20,6 +20,7 @@ import { FixedLocator } from "../../cmd/lab/locator.ts";
 import { mysqlPort } from "./hosts_member.ts";
 import type { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
+import { assertSafe } from "./safety.ts";
 import { copyWriteEveryMs, thorough } from "./thorough.ts";
 import { assertNothingTold } from "./told_secrets.ts";
 
@@ -255,6 +256,6 @@ async function whileWriting({ lab, ledger }: Stage, work: () => Promise<void>): 
     const present = await node.integers(executed);
     assert.ok(present !== null, `${node.id} catches up`);
     const lost = ledger.acknowledged.filter(({ integer }) => !present.has(integer));
-    assert.equal(lost.length, 0);
+    assertSafe(lost.length === 0, `${node.id} lost ${lost.length} acknowledged writes`);
   }
 }

@@ -5,6 +5,7 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { tableName } from "../../cmd/lab/workload.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertSafe } from "./safety.ts";
 
 const patienceMs = 60_000;
 const statementMs = 10_000;
@@ -40,7 +41,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   await leader.startAgent();
   const next = await lab.waitForLeader(patienceMs);
   assert.ok(next !== null, await sentencesOf(lab));
-  assert.equal(await countRows(next), rows);
+  assertSafe(await countRows(next) === rows, `${next.id} lost acknowledged writes`);
   // The forgetful one has got its source anew, by itself.
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
   assert.ok(await hasRows(keeper), await sentencesOf(lab));

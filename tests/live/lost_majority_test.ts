@@ -5,6 +5,7 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { tableName } from "../../cmd/lab/workload.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertSafe } from "./safety.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: 10_000 };
@@ -82,7 +83,7 @@ async function returned({ lab, led, last }: Cast): Promise<void> {
   assert.match(status.sentence, /^Left out: .*only here are .*xenon mysql rebuildme --from=/);
   assert.equal(status.mysql.option, "READONLY");
   const rows = await execute(led, `SELECT number FROM ${tableName} WHERE number = ${lostNumber}`);
-  assert.equal(rows.length, 1, "what clients were promised was taken back");
+  assertSafe(rows.length === 1, "an acknowledged write was rewound");
   assert.equal((await lab.leader())?.id, last.id);
 }
 

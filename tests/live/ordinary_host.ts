@@ -16,9 +16,9 @@ import {
   systemctlScript,
   unitScript,
 } from "./ordinary_files.ts";
+import { program } from "./lab.ts";
 
 const bootMs = 10_000;
-const main = new URL("../../main.ts", import.meta.url).pathname;
 
 /** Runs as the first process of the host: $1 is its disk, $2 its name, $3 the folders that make its /usr. */
 const bootScript = `set -e
@@ -81,7 +81,7 @@ export class OrdinaryHost {
     for (const [path, text] of Object.entries(packagedFiles)) this.write(path, text);
     this.write("/usr/bin/systemctl", systemctlScript, 0o755);
     this.write("/usr/lib/mysql-unit", unitScript, 0o755);
-    const xenon = `#!/bin/sh\nexec '${Deno.execPath()}' run --quiet -A '${main}' "$@"\n`;
+    const xenon = `#!/bin/sh\nexec '${program.join("' '")}' "$@"\n`;
     this.write("/usr/local/bin/xenon", xenon, 0o755);
     await this.boot();
     await this.must(["sh", "-c", furnish]);

@@ -16,6 +16,7 @@ import { OrdinaryHost } from "./ordinary_host.ts";
 import { OrdinaryNode } from "./ordinary_node.ts";
 import { prepareData } from "./ordinary_data.ts";
 import { findMysqld } from "./lab.ts";
+import { setupError } from "./setup_timeout.ts";
 
 const hostCount = 3;
 
@@ -68,7 +69,9 @@ export class OrdinaryLab extends Cluster<OrdinaryNode> implements AsyncDisposabl
     } catch (error) {
       const said = nodes.map((node) => node.lastWords()).join("\n");
       await network[Symbol.asyncDispose]();
-      throw new Error(`Cannot open ordinary hosts: ${String(error)}\n${said}`, { cause: error });
+      throw setupError(
+        new Error(`Cannot open ordinary hosts: ${String(error)}\n${said}`, { cause: error }),
+      );
     }
   }
 

@@ -54,7 +54,7 @@ export class OrdinaryNode extends Member {
 
   async signalAgent(signal: Deno.Signal): Promise<void> {
     if (signal === "SIGKILL" || signal === "SIGTERM") this.#supervised = false;
-    await this.ordinary.signal(/main\.ts agent/, signal);
+    await this.ordinary.signal(/(main\.ts|xenon\.js) agent/, signal);
   }
 
   /** Only the servers that run now: the unit may start another one at once. */

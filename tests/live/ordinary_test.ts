@@ -7,7 +7,7 @@ import { describeResult, succeeded } from "../../mysql/process.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { act } from "../proof/act.ts";
 import { type Fault, nothing } from "../proof/fault.ts";
-import { complaintsOf } from "../proof/outcome.ts";
+import { assertOutcome } from "../proof/outcome.ts";
 import { testWithHosts } from "./hosts.ts";
 import type { OrdinaryNode } from "./ordinary_node.ts";
 import { ownOptionFile } from "./ordinary_files.ts";
@@ -53,11 +53,7 @@ await testWithHosts("ordinary hosts survive what hits their leader", async (test
   for (const fault of faults) {
     await test.step(`${fault.name}: ${fault.title}`, async () => {
       const outcome = await act({ lab, ledger, awayMs, writeEveryMs }, fault);
-      const said = complaintsOf(outcome, fault.expect, awayMs);
-      assert.ok(
-        said.length === 0,
-        [...said, ...lab.nodes.map((node) => node.lastWords())].join("\n"),
-      );
+      assertOutcome({ ...outcome, said: lab.nodes.map((node) => node.lastWords()) }, fault.expect);
       for (const node of lab.nodes) assert.equal((await node.servers()).length, 1, node.id);
     });
   }

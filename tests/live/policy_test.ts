@@ -4,6 +4,7 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { tableName } from "../../cmd/lab/workload.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertSafe } from "./safety.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;
@@ -44,7 +45,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     await lab.xenon(other, ["mysql", "release"]);
     const next = await lab.waitForLeader(patienceMs);
     assert.equal(next, other, await sentencesOf(lab));
-    assert.equal(await rowsOf(other), writes);
+    assertSafe(await rowsOf(other) === writes, "acknowledged writes are lost");
     assert.equal(await opened.end(), false, "the node with priority 0 was open for writes");
   });
 
@@ -54,7 +55,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
     const { stdoutTail } = await lab.xenon(other, ["history"]);
     assert.match(stdoutTail, new RegExp(`${closed.id} handed over to ${other.id}`));
-    assert.equal(await rowsOf(leader), writes);
+    assertSafe(await rowsOf(leader) === writes, "acknowledged writes are lost");
   });
 });
 

@@ -9,9 +9,8 @@ import { type Lab, type LabOptions, poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { Locator } from "../../cmd/lab/locator.ts";
-import { judge } from "../../cmd/lab/verdict.ts";
 import { Workload, type WorkloadOptions } from "../../cmd/lab/workload.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "./thorough.ts";
 
@@ -143,8 +142,7 @@ export class RebuildLab implements AsyncDisposable {
   async verdict(): Promise<void> {
     await this.#workload.stop();
     await this.whole();
-    const { lost, ghosts, behind } = await judge(this.lab, this.#ledger);
-    assert.deepEqual({ lost, ghosts, behind }, { lost: 0, ghosts: 0, behind: [] });
+    await assertNothingLost(this.lab, this.#ledger);
   }
 
   /** Calls the agent of a node; rejects with its refusal. */

@@ -6,11 +6,9 @@ import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
 import { LabNode } from "../../cmd/lab/lab_node.ts";
 import { findFreePorts } from "../../mysql/sandbox.ts";
-import { cacheFolder } from "./lab.ts";
+import { cacheFolder, program } from "./lab.ts";
 import { onlyTls, patienceMs, type RebuildLab } from "./rebuild_lab.ts";
 import { installServiceManager, type ServiceManager, serviceName } from "./service_manager.ts";
-
-const root = new URL("../../", import.meta.url).pathname;
 
 export class NewHost implements AsyncDisposable {
   readonly node: LabNode;
@@ -55,7 +53,7 @@ export class NewHost implements AsyncDisposable {
       cacheFolder,
       timing: "guide",
       rootPassword: Deno.readTextFileSync(`${lab.folder}/root.password`).trim(),
-      program: ["env", path, Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`],
+      program: ["env", path, ...program],
       edit: (config) => config.replace("[mysql]\n", `[mysql]\nservice = "${serviceName}"\n`),
     });
     await node.createServer();

@@ -9,6 +9,7 @@ import { poll } from "../../cmd/lab/lab.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../mysql/process.ts";
 import { TemporaryFolder } from "./lab.ts";
 import { newRunName } from "./hosts_sweep.ts";
+import { whyMissing, whyNoNamespaces } from "../programs.ts";
 
 const bootMs = 60_000;
 const commandMs = 120_000;
@@ -60,7 +61,9 @@ exec env -i container=laboratory PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
 
 /** Why there can be none on this machine; null when there can. */
 export function whyNoSystemd(): string | null {
-  if (Deno.uid() !== 0) return "only root makes hosts";
+  const missing = whyNoNamespaces() ?? whyMissing("systemctl", "systemd") ??
+    whyMissing("ip", "iproute2") ?? whyMissing("logrotate");
+  if (missing !== null) return missing;
   if (controlGroups() === null) return "no control groups of version 2 are mounted here";
   const systems = Deno.readTextFileSync("/proc/filesystems");
   return /\boverlay$/m.test(systems) ? null : "this kernel has no overlay file systems";
