@@ -5,7 +5,7 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { firstWrite } from "../../cmd/lab/failover.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { Locator } from "../../cmd/lab/locator.ts";
-import { Workload } from "../../cmd/lab/workload.ts";
+import { tableName, Workload } from "../../cmd/lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
@@ -69,8 +69,7 @@ Deno.test("a cluster of real servers survives its leaders without a lost write",
   });
 
   await pauses(test, { lab, ledger, locator });
-  const large = "nobody takes over while a large transaction would stop all writes";
-  await test.step(large, () => refusesLarge(lab));
+  await test.step("nobody takes over during a large transaction", () => refusesLarge(lab));
 
   await test.step("raft trytoleader on a follower", async () => {
     await act({ lab, ledger, locator }, async ({ former }) => {
@@ -97,7 +96,20 @@ Deno.test("a cluster of real servers survives its leaders without a lost write",
       assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
     });
   });
+  await test.step("a write that is lost on purpose is noticed", () => losesWrite(lab, ledger));
 });
+
+async function losesWrite(lab: Lab, ledger: Ledger): Promise<void> {
+  const leader = await lab.waitForLeader(patienceMs);
+  assert.ok(leader !== null, await sentencesOf(lab));
+  await using root = await leader.root(statementMs);
+  await root.query(`DELETE FROM ${tableName} WHERE number = ?`, {
+    deadlineMs: statementMs,
+    values: [ledger.acknowledged[0]?.integer ?? null],
+  });
+  const lost = { name: "SafetyError", message: /^1 acknowledged writes are lost/ };
+  await assert.rejects(assertNothingLost(lab, ledger), lost);
+}
 
 async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
   await test.step("in a pause all agents are restarted under writes, and nothing closes", async () => {
