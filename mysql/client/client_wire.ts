@@ -182,7 +182,7 @@ class Opening {
   }
 
   async #logIn(socket: Socket, encrypted: boolean): Promise<WireConnection> {
-    const { user, password, programName = "xenon" } = this.#options;
+    const { user, password, programName = "xenon-client" } = this.#options;
     const { createConnection } = await import("./driver.ts");
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const wire = createConnection({
