@@ -40,7 +40,8 @@ is_private "$cache" || {
 # Deno runs no TypeScript below a folder node_modules, so it reads the sources through links elsewhere.
 place=$cache/npm-$(printf '%s %s' "$sources" "$libraries" | sha256sum | cut -c 1-16)
 if [ ! -e "$place/main.ts" ]; then
-  (umask 022 && mkdir -p "$place") 2>/dev/null || die "Cannot create \"$place\": set XENON_HOME to a folder that may be written"
+  (umask 022 && mkdir -p "$place") 2>/dev/null ||
+    die "Cannot create \"$place\": set XENON_HOME to a folder that may be written"
   ln -sfn "$libraries" "$place/node_modules"
   # The last one says that all are there.
   for one in agent backup cmd mysql raft deno.json package.json main.ts; do
