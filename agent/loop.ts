@@ -2,6 +2,7 @@
  * One event at a time: the only caller of `step`. Left of it everything is a value; right of it
  * everything may fail, wait or lie, and comes back as another event of the same queue.
  */
+import { persisting } from "../raft/common.ts";
 import type { Effect } from "../raft/effect.ts";
 import type { Event } from "../raft/event.ts";
 import type { State } from "../raft/state.ts";
@@ -53,6 +54,8 @@ export class Loop {
   #first: readonly Effect[];
   #wake: () => void = () => {};
   #stopped = false;
+  /** Work that runs between two events. */
+  readonly #between: (() => Promise<void>)[] = [];
 
   constructor(options: LoopOptions) {
     this.#options = options;
@@ -78,11 +81,34 @@ export class Loop {
     this.#wake();
   }
 
+  /**
+   * Runs `decide` between two events. If it returns a durable state, the protocol starts again from that one,
+   * and the waiting events are dropped.
+   */
+  restart(decide: (state: State) => Promise<Durable | null>): Promise<void> {
+    const { config, clock, date, seed, changed } = this.#options;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#between.push(async () => {
+      const durable = await decide(this.#state).catch(reject);
+      if (durable) {
+        const [next, effects] = start(config, durable, { at: clock.now(), date: date(), seed });
+        this.#queue.length = 0;
+        this.#state = next;
+        changed(next);
+        await this.#perform([persisting(durable), ...effects]);
+      }
+      resolve();
+    });
+    this.#wake();
+    return promise;
+  }
+
   /** Ends with `stop()`; rejects when the protocol's promises or the disk broke. */
   async run(): Promise<void> {
     this.#options.changed(this.#state);
     await this.#perform(this.#first);
     while (!this.#stopped) {
+      while (this.#between.length > 0) await this.#between.shift()?.();
       const event = this.#queue.shift() ?? await this.#nothingWaits();
       if (event === null) continue;
       const [next, effects] = step(this.#options.config, this.#state, event);
@@ -107,7 +133,7 @@ export class Loop {
     await promise;
     cancel();
     this.#wake = () => {};
-    if (this.#queue.length > 0 || this.#stopped) return null;
+    if (this.#queue.length + this.#between.length > 0 || this.#stopped) return null;
     return { kind: "tick", at: clock.now() };
   }
 }

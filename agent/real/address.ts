@@ -72,6 +72,9 @@ export class VirtualAddress implements VirtualIp {
   #expiresAt = -Infinity;
   /** The command on its way that adds or renews. */
   #adding: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
+  #renewal: Promise<void> = Promise.resolve();
+  /** While the address is made permanent. */
+  #keeping = false;
   #renewedFor = -Infinity;
   #renewedAt = -Infinity;
   #dismissed: Promise<void> = Promise.resolve();
@@ -165,8 +168,8 @@ export class VirtualAddress implements VirtualIp {
       // The short one where a pause begins or ends.
       addressMs: Math.min(this.#lifeMs, this.#nextLifeMs()),
     };
-    if (!this.#wanted || !renewalDue(renewals, leadership, now)) return;
-    this.#renewOnce();
+    if (!this.#wanted || this.#keeping || !renewalDue(renewals, leadership, now)) return;
+    this.#renewal = this.#renewOnce();
   }
 
   part(): void {
@@ -198,6 +201,24 @@ export class VirtualAddress implements VirtualIp {
     // The pause may have begun a moment ago: the short life would end before the next run.
     if (this.holds() && this.#standing() === "fresh") await this.#addOnce();
     await this.#moved.settled();
+  }
+
+  async keep(): Promise<void> {
+    this.#turn++;
+    this.#keeping = true;
+    try {
+      // A renewal that ends later would bring the lease back.
+      await this.#renewal;
+      if (!this.#wanted && await this.#here.find() === null) {
+        await this.#proveFree(new AbortController().signal);
+      }
+      await this.#here.addPermanent();
+      this.#wanted = false;
+      this.#neighbours.stop();
+      await this.#moved.settled();
+    } finally {
+      this.#keeping = false;
+    }
   }
 
   announce(): void {

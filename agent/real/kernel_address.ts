@@ -38,6 +38,13 @@ export class KernelAddress {
       this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
   }
 
+  /** Adds the address without a lease, or removes its lease. */
+  async addPermanent(): Promise<void> {
+    this.#standing?.end();
+    const result = await this.#instruct(addCommand({ ...this.#vip, leaseMs: Infinity }));
+    if (!succeeded(result)) throw this.cannot("keep", whyFailed(result));
+  }
+
   /** It will be added or renewed soon. */
   standBy(): void {
     this.#standing?.standBy();

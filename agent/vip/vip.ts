@@ -35,6 +35,8 @@ export interface VirtualIp {
   drop(parting?: Parting): Promise<void>;
   /** This agent ends in a pause: its next run leads on, with the address. */
   leave(): Promise<void>;
+  /** Makes the address permanent on this host, and stops managing it. Can be repeated. */
+  keep(): Promise<void>;
   /** Tells the neighbours again where the address is, after a partition has healed. */
   announce(): void;
   /** True from the taking until the lease or the leadership is over. */
@@ -75,6 +77,7 @@ export const noVirtualIp: VirtualIp = {
   stay: () => {},
   drop: () => Promise.resolve(),
   leave: () => Promise.resolve(),
+  keep: () => Promise.resolve(),
   announce: () => {},
   holds: () => false,
 };

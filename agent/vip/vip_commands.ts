@@ -55,7 +55,7 @@ export function addLines(vip: VipConfig): readonly string[] {
 
 function addWords(vip: VipConfig): readonly Command[] {
   const { address, prefix, leaseMs, interface: name } = vip;
-  const seconds = String(Math.ceil(leaseMs / 1000));
+  const seconds = leaseMs === Infinity ? "forever" : String(Math.ceil(leaseMs / 1000));
   const place = ["addr", "replace", `${address}/${placed(vip).prefix}`, "dev", name];
   // A deprecated address is served but never chosen for connections that this host opens, which
   // would break when the address moves. The kernel's own probe would hold it back for seconds.

@@ -1,0 +1,79 @@
+/** When a member may leave its cluster for a release, and how it answers from then on. */
+import { takesWrites } from "../../raft/stage.ts";
+import type { State } from "../../raft/state.ts";
+import { decodeEnvelope } from "../rpc/wire_raft.ts";
+import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
+import type { ShownNode } from "../status/pages.ts";
+import type { ReleasePlan, ReleaseRecord } from "./wire_release.ts";
+
+const unfinished = 'A release is not finished: repeat "xenon cluster release"';
+
+/** Why the member cannot leave now; null if it can. */
+export function memberBlocker(state: State): string | null {
+  if (state.role === "follower") return null;
+  if (state.role !== "leader" || !takesWrites(state)) {
+    return "an election or a fence is in progress";
+  }
+  if (state.handover !== null) return "a switchover is in progress";
+  return state.change === null ? null : "a change of the member list is in progress";
+}
+
+/**
+ * The primary's agent leaves first, while failovers are paused everywhere. After that no agent fences the
+ * primary, and no follower takes over.
+ */
+export function detachRefusal(self: string, state: State, plan: ReleasePlan): string | null {
+  const { membership, term } = state.durable;
+  if (membership?.cluster !== plan.cluster) return `it is not a member of cluster ${plan.cluster}`;
+  if (term > plan.term) return `term ${term} has begun since the release was planned`;
+  if (self !== plan.primary) return null;
+  if (state.role !== "leader") return "it is no longer the leader";
+  if (!state.paused) return "failovers were resumed";
+  const known = membership.members.every(({ id }) => plan.members.includes(id));
+  return known ? memberBlocker(state) : "the member list has changed";
+}
+
+/**
+ * A released node ignores its former cluster, and joins no other one before the release is finished. The
+ * exception is a leader of a later term: the other members have abandoned the release, and this node follows.
+ */
+export function guardMethods(methods: RpcMethods, record: () => ReleaseRecord | null): RpcMethods {
+  const guarded = (name: string, refusal: (own: ReleaseRecord, params: unknown) => boolean) => {
+    const method = methods[name];
+    const call: RpcMethods[string] = async (params, context) => {
+      const own = record();
+      if (own === null || !refusal(own, params)) return await method?.(params, context);
+      throw new RpcError("refused", own.finished ? "This node was released" : unfinished);
+    };
+    return { [name]: call };
+  };
+  return {
+    ...methods,
+    ...guarded("cluster.add", ({ finished }) => !finished),
+    ...guarded("raft.message", ({ plan, finished }, params) => {
+      const decoded = decodeEnvelope(params);
+      if (decoded.kind === "refused") return false;
+      const { cluster, message } = decoded.envelope;
+      if (finished) return cluster === plan.cluster;
+      return !(cluster === plan.cluster && message.kind === "heartbeat" &&
+        message.term > plan.term);
+    }),
+  };
+}
+
+/** The released primary keeps answering `/primary` while it is writable, so that load balancers keep it. */
+export function shownAfterRelease(node: ShownNode, record: () => ReleaseRecord | null): ShownNode {
+  return {
+    leader: () => node.leader(),
+    status() {
+      const status = node.status();
+      return record()?.finished === false ? { ...status, sentence: unfinished } : status;
+    },
+    open() {
+      const plan = record()?.plan;
+      if (plan === undefined) return node.open();
+      const { id, mysql } = node.status();
+      return id === plan.primary && mysql.option === "READWRITE" && !mysql.receiverRunning;
+    },
+  };
+}

@@ -1,0 +1,167 @@
+/** The agent's part of `xenon cluster release`: it leaves the cluster without a fence, and remembers that. */
+import * as v from "valibot";
+import { messageOf } from "../../mysql/message_of.ts";
+import type { MysqlServer } from "../../mysql/server/server.ts";
+import { isManaged } from "../../raft/managed.ts";
+import { freshDurable } from "../../raft/types.ts";
+import {
+  detachRefusal,
+  guardMethods,
+  memberBlocker,
+  shownAfterRelease,
+} from "../adoption/release_guard.ts";
+import {
+  type ChangeReport,
+  type Inspection,
+  planParamsSchema,
+  probeParamsSchema,
+  releaseMethods,
+  type ReleasePlan,
+  type ReleaseRecord,
+  releaseRecordSchema,
+  type StepParams,
+  stepParamsSchema,
+} from "../adoption/wire_release.ts";
+import type { Node } from "../node.ts";
+import type { NodeOptions } from "../node_options.ts";
+import { read, writeDurably } from "../real/files.ts";
+import { parseJson } from "../rpc/json.ts";
+import { decodeParams } from "../rpc/params.ts";
+import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
+import type { ShownNode } from "../status/pages.ts";
+import { freshMemory } from "../store.ts";
+import { probeServer, runStep, type StepParts } from "./release_steps.ts";
+
+export interface ReleaseParts extends StepParts {
+  readonly options: NodeOptions;
+  readonly jobParts: { readonly server: Pick<MysqlServer, "start"> };
+}
+
+export class Release {
+  readonly #parts: ReleaseParts;
+  readonly #path: string;
+  #stored: ReleaseRecord | null = null;
+  /** Did this process leave the cluster? The running server then belongs to the operator. */
+  #detached = false;
+
+  private constructor(parts: ReleaseParts) {
+    this.#parts = parts;
+    this.#path = `${parts.config.raft.metaFolder}/release.json`;
+  }
+
+  static async open(parts: ReleaseParts): Promise<Release> {
+    const release = new Release(parts);
+    const text = await read("openRelease", release.#path);
+    const result = v.safeParse(v.nullable(releaseRecordSchema), parseJson(text ?? "null"));
+    if (!result.success) {
+      throw new Error(`Cannot read "${release.#path}": delete it unless a release is unfinished`);
+    }
+    release.#stored = result.output;
+    return release;
+  }
+
+  /** The node's options: a released server is started with its own settings, and keeps its role. */
+  get options(): NodeOptions {
+    const { options, jobParts: { server } } = this.#parts;
+    const start = () => server.start({ closed: this.#record() === null });
+    return {
+      ...options,
+      server: { ...options.server, start },
+      monitored: () => options.monitored() && !(this.#detached && this.#record() !== null),
+    };
+  }
+
+  shown(node: ShownNode): ShownNode {
+    return shownAfterRelease(node, () => this.#record());
+  }
+
+  /** All methods of the agent: `others`, and those of a release. */
+  methods(node: Node, others: RpcMethods): RpcMethods {
+    const planOf = (params: unknown) => decodeParams(planParamsSchema, params).plan;
+    const shown = this.shown(node);
+    return {
+      ...guardMethods(others, () => this.#record()),
+      "node.status": () => Promise.resolve(shown.status()),
+      [releaseMethods.inspect]: () => Promise.resolve(this.#inspect(node)),
+      [releaseMethods.probe]: (params) =>
+        probeServer(this.#parts, decodeParams(probeParamsSchema, params)),
+      [releaseMethods.detach]: (params) => this.#detach(node, planOf(params)),
+      [releaseMethods.step]: (params) => this.#step(decodeParams(stepParamsSchema, params)),
+      [releaseMethods.finish]: (params) =>
+        this.#save({ ...this.#recordOf(planOf(params)), finished: true }),
+    };
+  }
+
+  /** Null unless the present state is the one that a release wrote, and no cluster has adopted it since. */
+  #record(): ReleaseRecord | null {
+    const { durable } = this.#parts.options.store.current;
+    return this.#stored?.member === durable.member && !isManaged(durable) ? this.#stored : null;
+  }
+
+  #recordOf(plan: ReleasePlan): ReleaseRecord {
+    const record = this.#record();
+    if (record?.plan.cluster === plan.cluster) return record;
+    throw new RpcError("refused", `it has not left cluster ${plan.cluster}`);
+  }
+
+  #inspect(node: Node): Inspection {
+    const { config, jobs } = this.#parts.options;
+    const { membership, term } = node.state.durable;
+    const job = jobs().holds;
+    return {
+      released: this.#record(),
+      member: membership === null ? null : {
+        cluster: membership.cluster,
+        term,
+        members: membership.members.map(({ id }) => id),
+        leader: node.status().leader,
+        blocker: memberBlocker(node.state) ?? job,
+      },
+      witness: config.witness,
+      source: { host: config.source.host, port: config.source.port },
+    };
+  }
+
+  /** The record is written before the state, and counts only once the state is written too. */
+  async #detach(node: Node, plan: ReleasePlan): Promise<void> {
+    const { config, store, vip, newUuid, log } = this.#parts.options;
+    await node.detach(async (state) => {
+      if (this.#record()?.plan.cluster === plan.cluster) return null;
+      const refusal = detachRefusal(config.id, state, plan);
+      if (refusal !== null) throw new Error(refusal);
+      const durable = freshDurable(newUuid());
+      await this.#save({ plan, member: durable.member, finished: false });
+      if (config.id === plan.primary) await vip.keep();
+      this.#detached = true;
+      return durable;
+    }).catch((cause) => {
+      throw new RpcError("refused", messageOf(cause), { cause });
+    });
+    const { monitor, purge } = store.current.memory;
+    await store.remember({ ...freshMemory, purge, monitor: monitor === false ? false : null });
+    log.write("info", `Left cluster ${plan.cluster} for a release: the agent only observes`, {});
+  }
+
+  async #step(params: StepParams): Promise<ChangeReport> {
+    const { vip, log } = this.#parts.options;
+    const { step, dryRun } = params;
+    const address = step === "primary" && vip.address !== "";
+    // The stored plan decides, and a finished release changes nothing more.
+    const { plan, finished } = dryRun
+      ? { ...params, finished: false }
+      : this.#recordOf(params.plan);
+    if (finished) return { changes: [], manual: [] };
+    const report = await runStep(this.#parts, { plan, step, dryRun });
+    // Again, in case the host has rebooted since.
+    if (address && !dryRun) await vip.keep();
+    const kept = address ? [`keep the virtual IP ${vip.address} without a lease`] : [];
+    for (const text of dryRun ? [] : report.changes) log.write("info", `Release: ${text}`, {});
+    for (const text of dryRun ? [] : report.manual) log.write("warning", `Release: ${text}`, {});
+    return { ...report, changes: [...kept, ...report.changes] };
+  }
+
+  async #save(record: ReleaseRecord): Promise<void> {
+    await writeDurably("saveRelease", this.#path, `${JSON.stringify(record)}\n`);
+    this.#stored = record;
+  }
+}

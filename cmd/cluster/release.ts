@@ -1,0 +1,251 @@
+/**
+ * `xenon cluster release`: dissolves the cluster and leaves plain replication.
+ *
+ * 1. Failovers are paused on every member. Up to here a failure changes nothing.
+ * 2. The agents leave the cluster, the primary's first. Each stores the plan.
+ * 3. Only then semi-sync is relaxed, because an election would lose asynchronous commits.
+ */
+import * as v from "valibot";
+import {
+  type ChangeReport,
+  changeReportSchema,
+  type Inspection,
+  inspectionSchema,
+  probeSchema,
+  releaseMethods,
+  type ReleasePlan,
+  type StepParams,
+} from "../../agent/adoption/wire_release.ts";
+import { askLocal } from "../calls/gather.ts";
+import { changeDeadlineMs } from "../calls/open.ts";
+import { callTyped, failuresIn, reportLines, valuesIn } from "../calls/typed_call.ts";
+import { CommandError, type Outcome, success } from "../exit.ts";
+import type { Cluster, Surroundings } from "../ports.ts";
+import type { ReleaseCommand } from "./release_words.ts";
+
+type Seen = Inspection & { readonly id: string };
+
+/** A release that was interrupted waits for its operator, however long that takes. */
+const pauseMs = 365 * 86_400_000;
+const pauseReason = 'a release has begun; repeat "xenon cluster release"';
+/** MySQL's limit for a user name, less the suffix. */
+const userCharactersMax = 26;
+const again = "correct that and repeat xenon cluster release; the primary stays writable meanwhile";
+
+export function releaseCluster(
+  cluster: Cluster,
+  command: ReleaseCommand,
+  around: Surroundings,
+): Promise<Outcome> {
+  return new ReleaseRun(cluster, command, around).run();
+}
+
+class ReleaseRun {
+  readonly #cluster: Cluster;
+  readonly #command: ReleaseCommand;
+  readonly #around: Surroundings;
+  readonly #deadlineMs: number;
+
+  constructor(cluster: Cluster, command: ReleaseCommand, around: Surroundings) {
+    this.#cluster = cluster;
+    this.#command = command;
+    this.#around = around;
+    this.#deadlineMs = changeDeadlineMs(command.common);
+  }
+
+  async run(): Promise<Outcome> {
+    const { local } = this.#cluster;
+    const { pause } = await askLocal(this.#cluster, this.#deadlineMs);
+    const [own] = required(await this.#inspect([local]), "restart it with this version of xenon");
+    const members = own?.member?.members ?? own?.released?.plan.members;
+    if (members === undefined) return success(`${local} is in no cluster: nothing to release\n`);
+    const replies = await this.#inspect(members);
+    const seen = valuesIn(replies);
+    const begun = begunPlan(seen, own?.member?.cluster ?? own?.released?.plan.cluster);
+    if (begun === null || !this.#command.force) {
+      const lost = begun === null ? "xenon cluster remove" : "--force";
+      required(replies, `start or upgrade that agent; if its host is lost, use ${lost}`);
+    }
+    if (seen.every(({ released }) => released?.finished)) {
+      return success(`Cluster ${begun?.cluster} is already released: nothing was changed\n`);
+    }
+    const plan = begun ?? await this.#plan(seen);
+    const skipped = failuresIn(replies);
+    if (skipped.length > 0) refuseMinority(seen, plan);
+    if (this.#command.dryRun) {
+      const head = `Dry run, nothing was changed. The release would leave ${resultOf(plan)}.`;
+      return printed([head, "", ...reportLines(await this.#steps(seen, plan))]);
+    }
+    if (begun === null) {
+      await this.#confirm(plan);
+      await this.#begin(plan, pause ?? null);
+    }
+    const ids = seen.map(({ id }) => id);
+    required(await this.#callAll(ids, releaseMethods.detach, { plan }), again);
+    const reports = await this.#steps(seen, plan);
+    required(await this.#callAll(ids, releaseMethods.finish, { plan }), again);
+    const head = `Released cluster ${plan.cluster}: ${resultOf(plan)}. The agents only observe.`;
+    const lost = skipped.map((one) => `Not released, keep its agent stopped: ${one}`);
+    return printed([head, ...lost, "", ...reportLines(reports)]);
+  }
+
+  async #plan(seen: readonly Seen[]): Promise<ReleasePlan> {
+    const leader = seen.find(({ id, member }) => member?.leader === id);
+    if (leader === undefined || leader.member === null) {
+      throw new CommandError("Cannot release the cluster: it has no leader", {
+        next: "see xenon why; the release keeps the present primary, so there must be one",
+      });
+    }
+    const { id: primary, source, member: { cluster, term, members } } = leader;
+    refuseAny(blockers(seen, { cluster, term, members, primary }));
+    const question = { method: releaseMethods.probe, schema: probeSchema };
+    const servers = seen.filter(({ witness }) => !witness);
+    const probes = required(
+      await Promise.all(servers.map(({ id }) => this.#call(id, question, { primary, source }))),
+      "start that server, or take the node out with xenon cluster remove",
+    );
+    refuseAny(probes.flatMap(({ id, blocker }) => blocker === null ? [] : `${id}: ${blocker}`));
+    const { user = "", semiSync } = probes.find(({ id }) => id === primary) ?? {};
+    const usable = probes.every(({ account }) => account === "usable");
+    const absent = probes.every(({ account }) => account === "absent");
+    const acknowledging = probes.filter((one) => one.id !== primary && one.semiSync.acknowledges);
+    const waitCount = semiSync?.waitCount ?? 0;
+    return {
+      ...{ cluster, term, members, primary, source },
+      // An operator's account with another password is never altered.
+      user: usable || absent ? user : `${user.slice(0, userCharactersMax)}_plain`,
+      createsAccount: !usable,
+      semiSync: waitCount > 0 && acknowledging.length >= waitCount,
+    };
+  }
+
+  async #confirm({ cluster, primary }: ReleasePlan): Promise<void> {
+    if (this.#command.yes) return;
+    const { interactive, ask } = await this.#around.programs.openSetup();
+    const question = `Dissolve cluster ${cluster}? ${primary} stays the primary, without ` +
+      "automatic failover (yes/no)";
+    if (!interactive || /^y(es)?$/i.test(await ask(question))) return;
+    throw new CommandError("Nothing was changed", { next: "see the changes with --dry-run" });
+  }
+
+  /** Pauses failovers and detaches the primary's agent. If that fails, the former pause is restored. */
+  async #begin(
+    plan: ReleasePlan,
+    before: { readonly number: number; readonly leftMs: number; readonly reason: string } | null,
+  ): Promise<void> {
+    const number = Math.max((before?.number ?? 0) + 1, Math.floor(this.#around.world.date()));
+    const setPause = (params: Record<string, unknown>) =>
+      this.#callAll(plan.members, "raft.pause", params);
+    try {
+      required(await setPause({ number, forMs: pauseMs, reason: pauseReason }), again);
+      refuseAny(blockers(required(await this.#inspect(plan.members), again), plan));
+      required(await this.#callAll([plan.primary], releaseMethods.detach, { plan }), again);
+    } catch (error) {
+      // Without an answer the primary may have left, and the others must not elect.
+      const [primary] = valuesIn(await this.#inspect([plan.primary]));
+      if (primary?.member) {
+        const { leftMs: forMs = 0, reason = "" } = before?.reason === pauseReason
+          ? {}
+          : before ?? {};
+        await setPause({ number: number + 1, forMs, reason });
+      }
+      throw error;
+    }
+  }
+
+  /** One replica at a time, so that the others acknowledge if the primary keeps semi-sync. */
+  async #steps(seen: readonly Seen[], plan: ReleasePlan) {
+    const servers = seen.filter(({ witness }) => !witness).map(({ id }) => id);
+    const replicas = servers.filter((id) => id !== plan.primary);
+    const steps: (readonly [string, StepParams["step"]])[] = !servers.includes(plan.primary)
+      ? []
+      : [
+        [plan.primary, "primary"],
+        ...replicas.map((id) => [id, "replica"] as const),
+        [plan.primary, "cleanup"],
+      ];
+    const { dryRun } = this.#command;
+    const question = { method: releaseMethods.step, schema: changeReportSchema };
+    const reports: (ChangeReport & { readonly id: string })[] = [];
+    for (const [id, step] of steps) {
+      reports.push(...required([await this.#call(id, question, { plan, step, dryRun })], again));
+    }
+    return reports;
+  }
+
+  #inspect(ids: readonly string[]) {
+    const question = { method: releaseMethods.inspect, schema: inspectionSchema };
+    return Promise.all(ids.map((id) => this.#call(id, question, {})));
+  }
+
+  #callAll(ids: readonly string[], method: string, params: Record<string, unknown>) {
+    const schema = v.pipe(v.unknown(), v.transform(() => ({})));
+    return Promise.all(ids.map((id) => this.#call(id, { method, schema }, params)));
+  }
+
+  #call<Schema extends v.GenericSchema>(
+    id: string,
+    question: { readonly method: string; readonly schema: Schema },
+    params: Record<string, unknown>,
+  ) {
+    return callTyped(this.#cluster, id, { ...question, params, deadlineMs: this.#deadlineMs });
+  }
+}
+
+/** The plan of a release that was interrupted; null if none has begun, or the members have elected since. */
+function begunPlan(seen: readonly Seen[], cluster: string | undefined): ReleasePlan | null {
+  const plan = seen.find(({ released }) => released?.plan.cluster === cluster)?.released?.plan;
+  if (plan === undefined) return null;
+  const elected = seen.some(({ member }) =>
+    member !== null && member.cluster === cluster && member.term > plan.term && member.leader !== ""
+  );
+  return elected ? null : plan;
+}
+
+function blockers(
+  seen: readonly Seen[],
+  plan: Pick<ReleasePlan, "cluster" | "term" | "members" | "primary">,
+): readonly string[] {
+  const unseen = plan.members.filter((id) => !seen.some((one) => one.id === id));
+  return [
+    ...unseen.map((id) => `${id}: this node does not know it as a member yet`),
+    ...seen.filter(({ id }) => plan.members.includes(id)).flatMap(({ id, member }) => {
+      if (member?.cluster !== plan.cluster) return `${id}: it is not in cluster ${plan.cluster}`;
+      if (member.blocker !== null) return `${id}: ${member.blocker}`;
+      const follows = member.term === plan.term && member.leader === plan.primary;
+      return follows ? [] : `${id}: it does not follow the leader ${plan.primary}`;
+    }),
+  ];
+}
+
+/** Members that are left behind must be too few to elect a leader. */
+function refuseMinority(seen: readonly Seen[], { members }: ReleasePlan): void {
+  if (2 * seen.length >= members.length) return;
+  throw new CommandError(
+    `Cannot release the cluster: only ${seen.length} of ${members.length} members answer, ` +
+      "and the others could still elect a leader",
+    { next: "start more of the agents, then repeat the command" },
+  );
+}
+
+function required<T>(replies: Parameters<typeof valuesIn<T>>[0], next: string) {
+  const failures = failuresIn(replies);
+  if (failures.length === 0) return valuesIn(replies);
+  throw new CommandError(`Cannot release the cluster: ${failures.join("; ")}`, { next });
+}
+
+function refuseAny(reasons: readonly string[]): void {
+  if (reasons.length === 0) return;
+  throw new CommandError(`Cannot release the cluster, nothing was changed: ${reasons.join("; ")}`, {
+    next: "see xenon why, or take that node out with xenon cluster remove",
+  });
+}
+
+function resultOf({ primary, semiSync, user }: ReleasePlan): string {
+  return `${semiSync ? "semi-sync" : "asynchronous"} replication from the primary ${primary}, ` +
+    `with the account ${user} and the configured replication password`;
+}
+
+function printed(lines: readonly string[]): Outcome {
+  return success(`${lines.join("\n").trimEnd()}\n`);
+}

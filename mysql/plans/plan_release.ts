@@ -1,0 +1,200 @@
+/**
+ * Turns the servers of a former cluster into plain replication. Every plan starts from what the server shows,
+ * so it can be repeated. No statement ends a session or makes the primary read-only.
+ */
+import { changeSource, type Dialect, dialectOf } from "../dialect.ts";
+import { semiSyncTimeoutMs } from "../leader_settings.ts";
+import { type AccountRow, createAccounts, isUsable } from "../replication_account.ts";
+import type { ReplicationState, SemiSyncReplicaState } from "../replication_state.ts";
+import { flagOf } from "../rows.ts";
+import { quoteAccount } from "../text.ts";
+import {
+  keepAfterRestart,
+  type ServerChange,
+  sqlChange,
+  type StartupFacts,
+  startupValue,
+  unpersist,
+} from "./plan_startup.ts";
+
+export interface ReleaseFacts {
+  readonly state: ReplicationState;
+  readonly startup: StartupFacts;
+  /** The accounts that the cluster created, and the account that remains. */
+  readonly accounts: readonly AccountRow[];
+}
+
+export interface ReleaseGoal {
+  /** The replication account that remains. */
+  readonly user: string;
+  readonly password: string;
+  /** False for an operator's account, which is used as it is. */
+  readonly createsAccount: boolean;
+  /** Does the primary keep the semi-sync of its option files? */
+  readonly semiSync: boolean;
+}
+
+/** Semi-sync as the option files and persisted variables of a server set it up. */
+export interface OwnSemiSync {
+  /** The acknowledgements that it waits for as a source; 0 if it is off. */
+  readonly waitCount: number;
+  readonly acknowledges: boolean;
+}
+
+/** MySQL's default. */
+const usualTimeoutMs = 10_000;
+const skipNames = ["skip_replica_start", "skip_slave_start"] as const;
+
+export function ownSemiSync(facts: Omit<ReleaseFacts, "accounts">): OwnSemiSync {
+  const { semiSyncSource: source, semiSyncReplica: replica } = dialectFor(facts);
+  const value = (name: string) => startupValue(facts.startup, name);
+  const waits = facts.state.semiSyncSource !== null && flagOf(value(source.enabled) ?? "");
+  return {
+    waitCount: waits ? numberOr(value(source.waitCount), 1) : 0,
+    acknowledges: facts.state.semiSyncReplica !== null && flagOf(value(replica.enabled) ?? ""),
+  };
+}
+
+/** First: from here on no commit waits for the receivers, which restart next. */
+export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly ServerChange[] {
+  const { state, startup, accounts } = facts;
+  const dialect = dialectFor(facts);
+  const hasChannel = state.channels.some(({ name }) => name === "");
+  const creates = goal.createsAccount && !isUsable(accounts, goal.user);
+  return [
+    ...sourceSettings(facts, goal.semiSync),
+    ...acknowledge(facts, ownSemiSync(facts).acknowledges),
+    ...hasChannel ? [dialect.stopReplica, dialect.resetReplicaAll].map(sqlChange) : [],
+    // It restarted during the release.
+    ...state.readOnly ? [sqlChange("SET GLOBAL read_only = OFF")] : [],
+    ...createAccounts(creates ? [goal.user] : [], goal.password).map(({ sql, what, secret }) => {
+      return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
+    }),
+    ...keepAfterRestart(startup, { names: ["super_read_only"], value: "OFF", fallback: "OFF" }),
+    ...keepAfterRestart(startup, { names: ["read_only"], value: "OFF", fallback: "OFF" }),
+    ...unpersist(startup, skipNames),
+  ];
+}
+
+/** The applier keeps running, so the relay log is kept. */
+export function releaseReplica(
+  facts: ReleaseFacts,
+  goal: ReleaseGoal & { readonly source: { readonly host: string; readonly port: number } },
+): readonly ServerChange[] {
+  const { state, startup } = facts;
+  const dialect = dialectFor(facts);
+  const channel = state.channels.find(({ name }) => name === "");
+  const { acknowledges } = ownSemiSync(facts);
+  const isDone = channel?.user === goal.user && channel.receiver === "running" &&
+    (state.semiSyncReplica?.active ?? false) === acknowledges;
+  const { user, password, source } = goal;
+  const autoPosition = channel === undefined;
+  const reconnect = [
+    ...channel === undefined ? [] : [sqlChange(dialect.stopReceiver)],
+    {
+      ...sqlChange(changeSource(dialect, { ...source, user, password, autoPosition })),
+      shown: `replicate from ${source.host}:${source.port} with the account ${user}`,
+    },
+    sqlChange(dialect.startReplica),
+  ];
+  const strict = flagOf(startup.written.get("super_read_only")?.value ?? "");
+  const uninstall = uninstallPlugins(facts);
+  const skip = dialect.variables.skipReplicaStart;
+  return [
+    ...sourceSettings(facts, false),
+    ...acknowledge(facts, acknowledges),
+    ...isDone ? [] : reconnect,
+    ...state.readOnly ? [] : [sqlChange("SET GLOBAL read_only = ON")],
+    // UNINSTALL PLUGIN is refused under super_read_only.
+    ...state.superReadOnly && (!strict || uninstall.length > 0)
+      ? [sqlChange("SET GLOBAL super_read_only = OFF")]
+      : [],
+    ...uninstall,
+    ...strict && (!state.superReadOnly || uninstall.length > 0)
+      ? [sqlChange("SET GLOBAL super_read_only = ON")]
+      : [],
+    ...strict
+      ? unpersist(startup, ["read_only"])
+      : keepAfterRestart(startup, { names: ["read_only"], value: "ON", fallback: "OFF" }),
+    ...unpersist(startup, ["super_read_only"]),
+    ...keepAfterRestart(startup, {
+      names: skip === "skip_replica_start" ? skipNames : ["skip_slave_start"],
+      value: "OFF",
+      fallback: "OFF",
+      persistable: skip !== undefined,
+    }),
+  ];
+}
+
+/** Last, after every replica has reconnected. `inUse` are accounts of readers outside the cluster. */
+export function cleanUpPrimary(
+  facts: ReleaseFacts,
+  { user, inUse }: { readonly user: string; readonly inUse: readonly string[] },
+): readonly ServerChange[] {
+  const others = facts.accounts.filter((account) => account.user !== user);
+  const dropped = others.filter((account) => !inUse.includes(account.user));
+  const names = dropped.map((account) => quoteAccount(account.user, account.host)).join(", ");
+  return [
+    ...dropped.length === 0 ? [] : [sqlChange(`DROP USER IF EXISTS ${names}`)],
+    ...others.filter((account) => !dropped.includes(account)).map((account): ServerChange => ({
+      kind: "manual",
+      text: `A replica outside the cluster uses the account ${account.user}: ` +
+        `point it at ${user}, then drop ${account.user}`,
+    })),
+    ...uninstallPlugins(facts),
+  ];
+}
+
+/** The source plugin's variables as the next start would set them. A finite timeout comes first. */
+function sourceSettings(facts: ReleaseFacts, enabled: boolean): readonly ServerChange[] {
+  const seen = facts.state.semiSyncSource;
+  if (seen === null) return [];
+  const names = dialectFor(facts).semiSyncSource;
+  const value = (name: string) => startupValue(facts.startup, name);
+  const set = (name: string, wanted: string | number, present: string | number) =>
+    wanted === present ? [] : [sqlChange(`SET GLOBAL ${name} = ${wanted}`)];
+  if (!enabled) {
+    return [
+      ...set(names.timeout, usualTimeoutMs, seen.timeoutMs),
+      ...set(names.enabled, "OFF", seen.enabled ? "ON" : "OFF"),
+    ];
+  }
+  const timeoutMs = Math.min(numberOr(value(names.timeout), usualTimeoutMs), semiSyncTimeoutMs);
+  const point = value(names.waitPoint)?.toUpperCase() === "AFTER_COMMIT" ? "COMMIT" : "SYNC";
+  return [
+    ...set(names.timeout, timeoutMs, seen.timeoutMs),
+    ...set(names.waitCount, numberOr(value(names.waitCount), 1), seen.waitCount),
+    ...set(names.waitPoint, `'AFTER_${point}'`, `'${seen.waitPoint}'`),
+    ...set(names.enabled, "ON", seen.enabled ? "ON" : "OFF"),
+  ];
+}
+
+function acknowledge(facts: ReleaseFacts, wanted: boolean): readonly ServerChange[] {
+  const seen = facts.state.semiSyncReplica;
+  if (seen === null || seen.enabled === wanted) return [];
+  const { enabled } = dialectFor(facts).semiSyncReplica;
+  return [sqlChange(`SET GLOBAL ${enabled} = ${wanted ? "ON" : "OFF"}`)];
+}
+
+/** Plugins stay if the operator's settings name them: mysqld does not start with an unknown variable. */
+function uninstallPlugins({ state, startup }: ReleaseFacts): readonly ServerChange[] {
+  const names = [...startup.written.keys(), ...startup.persisted?.keys() ?? []];
+  const libraries = ["plugin_load", "plugin_load_add"].map((name) => startupValue(startup, name));
+  if ([...names, ...libraries].some((text) => /rpl_semi_sync|semisync/.test(text ?? ""))) return [];
+  const loaded: (SemiSyncReplicaState | null)[] = [state.semiSyncReplica, state.semiSyncSource];
+  return loaded.filter((one) => one !== null).map(({ plugin }) => ({
+    ...sqlChange(`UNINSTALL PLUGIN ${plugin}`),
+    local: true,
+    ifRefused: `The plugin ${plugin} is turned off but still installed; uninstall it later`,
+  }));
+}
+
+function dialectFor({ state, startup }: Omit<ReleaseFacts, "accounts">): Dialect {
+  const wordsOf = (half: SemiSyncReplicaState | null) =>
+    half === null ? undefined : /_(master|slave)$/.test(half.plugin) ? "master" : "source";
+  return dialectOf(startup.version, wordsOf(state.semiSyncSource), wordsOf(state.semiSyncReplica));
+}
+
+function numberOr(text: string | undefined, fallback: number): number {
+  return /^\d+$/.test(text ?? "") ? Number(text) : fallback;
+}

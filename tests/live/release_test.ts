@@ -1,0 +1,160 @@
+/** `xenon cluster release` on adopted servers under writes. */
+import assert from "node:assert/strict";
+import { releaseMethods, type ReleasePlan } from "../../agent/adoption/wire_release.ts";
+import { poll } from "../../cmd/lab/lab.ts";
+import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import { openCluster } from "../../cmd/real/cluster.ts";
+import { dialectOf } from "../../mysql/dialect.ts";
+import { succeeded } from "../../mysql/process.ts";
+import { has } from "../../mysql/since.ts";
+import { ExistingTopology, replicationAccount, replicationOf, sql } from "./existing_topology.ts";
+import { testWithSeries } from "./series.ts";
+
+const waitMs = 60_000;
+
+async function xenon(existing: ExistingTopology, node: LabNode, line: string): Promise<string> {
+  const result = await existing.xenon(node, ...line.split(" "));
+  assert.ok(succeeded(result), `${line}: ${result.stdoutTail}${result.stderrTail}`);
+  return result.stdoutTail;
+}
+
+async function adopt(existing: ExistingTopology): Promise<void> {
+  await existing.startAgents();
+  await xenon(existing, existing.db(3), `cluster add ${existing.db(1).id},${existing.db(2).id}`);
+  assert.ok(await existing.lab.waitWhole(waitMs), "The cluster is not healthy");
+  assert.equal(await existing.lab.leader(), existing.primary);
+}
+
+async function assertRoles(existing: ExistingTopology, user: string): Promise<void> {
+  const primary = await replicationOf(existing.primary);
+  assert.deepEqual([primary.readOnly, primary.channels], [false, []]);
+  for (const node of existing.replicas) {
+    const roleOf = async () => {
+      const { readOnly, channels: [channel] } = await replicationOf(node);
+      return [readOnly, channel?.user, channel?.receiver, channel?.applier];
+    };
+    await poll(waitMs, async () => (await roleOf())[2] === "running" || null);
+    assert.deepEqual(await roleOf(), [true, user, "running", "running"], node.name);
+  }
+}
+
+async function accounts(node: LabNode): Promise<readonly unknown[]> {
+  const query = "SELECT User FROM mysql.user WHERE User REGEXP '^(repl|xenon)' ORDER BY User";
+  return (await sql(node, query)).map(({ User }) => User);
+}
+
+/** Does what the output leaves to the operator. */
+function editOptionFiles(output: string): void {
+  for (const [, line, file = "", text = ""] of output.matchAll(/line (\d+) of (\S+) to "(.*)"/g)) {
+    const lines = Deno.readTextFileSync(file).split("\n");
+    Deno.writeTextFileSync(file, lines.with(Number(line) - 1, text).join("\n"));
+  }
+}
+
+async function releaseAndRestart(mysqld?: string): Promise<void> {
+  await using existing = await ExistingTopology.open(mysqld === undefined ? {} : { mysqld });
+  const { primary, nodes } = existing;
+  await adopt(existing);
+  // The lines that the manual recommends for members.
+  const lines = "\nskip-slave-start\nsuper_read_only = ON\n";
+  for (const { sandbox } of [primary, existing.db(1)]) {
+    Deno.writeTextFileSync(sandbox.myCnfPath, lines, { append: true });
+  }
+  await using writer = await existing.startWriter();
+  const planned = await xenon(existing, existing.db(1), "cluster release --dry-run");
+  assert.match(planned, /UNINSTALL PLUGIN[^]*DROP USER/);
+  assert.equal((await primary.status())?.role, "LEADER");
+  assert.equal((await primary.status())?.pause, null);
+
+  const output = await xenon(existing, existing.db(1), "cluster release");
+  await assertRoles(existing, "repl_plain");
+  assert.equal(await primary.open(), true, "Load balancers lose the primary");
+  for (const node of nodes) {
+    const { semiSyncSource, semiSyncReplica } = await replicationOf(node);
+    assert.deepEqual([semiSyncSource, semiSyncReplica], [null, null], output);
+    assert.equal((await node.status())?.cluster, null);
+  }
+  const { stopReplica } = dialectOf(primary.sandbox.version);
+  for (const node of existing.replicas) await sql(node, stopReplica);
+  const { commits } = writer.report;
+  assert.ok(await poll(waitMs, () => Promise.resolve(writer.report.commits > commits + 5 || null)));
+  assert.deepEqual((await writer.stop()).errors, []);
+
+  assert.equal(/change line/.test(output), !has(primary.sandbox.version, "SET PERSIST"), output);
+  editOptionFiles(output);
+  await existing.restartServer(primary);
+  await Promise.all(existing.replicas.map((node) => existing.restartServer(node)));
+  await assertRoles(existing, "repl_plain");
+  await sql(primary, "DELETE FROM shop.items WHERE id = 1");
+  await existing.assertSameData();
+  for (const node of nodes) assert.deepEqual(await accounts(node), ["repl", "repl_plain"]);
+  assert.match(await xenon(existing, primary, "cluster release"), /already released/);
+
+  await adopt(existing);
+  if (!has(primary.sandbox.version, "SET PERSIST")) return;
+  // What the release persisted must not let a member start writable.
+  await existing.stopAgents(nodes, "SIGKILL");
+  await existing.restartServer(primary);
+  assert.equal((await replicationOf(primary)).superReadOnly, true);
+}
+
+Deno.test("a release leaves plain replication that survives restarts and can be adopted again", () =>
+  releaseAndRestart());
+
+for (const series of ["8.4", "8.0", "5.7"] as const) {
+  await testWithSeries(
+    `a release on MySQL ${series}`,
+    { series: [series] },
+    (_, [mysqld]) => releaseAndRestart(mysqld),
+  );
+}
+
+async function call(node: LabNode, method: string, params: Record<string, unknown>) {
+  const path = node.configPath;
+  const cluster = await openCluster({ path, text: Deno.readTextFileSync(path) });
+  const answer = await cluster.call(node.id, { method, params, deadlineMs: waitMs });
+  assert.equal(answer.kind, "answered", JSON.stringify(answer));
+}
+
+Deno.test("an interrupted release is finished by a second run, and keeps the operator's semi-sync", async () => {
+  await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
+  const { primary, nodes, lab } = existing;
+  Deno.writeTextFileSync(`${lab.folder}/replication.password`, replicationAccount.password);
+  await adopt(existing);
+  await using writer = await existing.startWriter();
+
+  await existing.stopAgents([existing.db(1)], "SIGKILL");
+  const blocked = await existing.xenon(primary, "cluster", "release", "--force");
+  assert.ok(!succeeded(blocked) && blocked.stderrTail.includes(existing.db(1).id));
+  assert.equal((await primary.status())?.pause, null);
+  await existing.startAgents();
+  assert.ok(await lab.waitWhole(waitMs));
+
+  // The command's first two steps, after which every agent is killed.
+  const { cluster, term } = await primary.status() ?? assert.fail("No status");
+  const plan: ReleasePlan = {
+    ...{ cluster: cluster ?? "", term, members: nodes.map(({ id }) => id), primary: primary.id },
+    ...{ user: "repl", createsAccount: false, semiSync: true },
+    source: { host: "127.0.0.1", port: primary.sandbox.port },
+  };
+  await xenon(existing, primary, "cluster pause");
+  for (const node of [primary, existing.db(1)]) await call(node, releaseMethods.detach, { plan });
+  await existing.stopAgents(nodes, "SIGKILL");
+  await existing.startAgents();
+  const add = await existing.xenon(primary, "cluster", "add", existing.db(1).id);
+  assert.match(add.stderrTail, /release is not finished/);
+
+  await xenon(existing, existing.db(3), "cluster release");
+  await assertRoles(existing, "repl");
+  const { enabled, timeoutMs, waitPoint } = (await replicationOf(primary)).semiSyncSource ?? {};
+  assert.deepEqual([enabled, timeoutMs, waitPoint], [true, 1_000, "AFTER_COMMIT"]);
+  assert.deepEqual(await accounts(primary), ["repl"]);
+  assert.deepEqual((await writer.stop()).errors, []);
+  await existing.assertSameData();
+
+  // After a reboot an agent may be the one that starts its server.
+  await existing.stopAgents([primary]);
+  await primary.sandbox.server.shutdown({ termMs: waitMs });
+  await existing.startAgents([primary]);
+  await assertRoles(existing, "repl");
+});
