@@ -136,6 +136,13 @@ export class Interpreter {
     }
   }
 
+  /** The cluster was released: nothing is fenced or followed, and no leader-stop-command runs. */
+  detach(): void {
+    this.#leadership.abort(new Error("the cluster was released"));
+    this.#shutter.hasLed = false;
+    this.#following = undefined;
+  }
+
   /** Starts an operation; its failure is an event too. */
   #operate(op: number, work: () => Promise<OperationDone>): void {
     const { watch, post, clock } = this.#options;

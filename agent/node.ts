@@ -11,7 +11,7 @@ import { isManaged } from "../raft/managed.ts";
 import { memberOf } from "../raft/quorum.ts";
 import { takesWrites } from "../raft/stage.ts";
 import { leaseEnd } from "../raft/timing.ts";
-import type { NodeId, ServerView } from "../raft/types.ts";
+import type { Durable, NodeId, ServerView } from "../raft/types.ts";
 import { AdoptionSteps } from "./adoption/steps.ts";
 import { AwayEstimate } from "./status/away.ts";
 import { Counters } from "./status/counters.ts";
@@ -176,6 +176,16 @@ export class Node {
       return { kind: "leave", at, request, serverStays };
     });
     return refused;
+  }
+
+  /** Leaves the cluster without a fence, if `decide` returns a state that has no member list. */
+  async detach(decide: (state: State) => Promise<Durable | null>): Promise<void> {
+    await this.#loop.restart(async (state) => {
+      const durable = await decide(state);
+      if (durable !== null) this.#interpreter.detach();
+      return durable;
+    });
+    await this.#options.database.finish();
   }
 
   /** What the GET pages and `node.status` show. */

@@ -76,7 +76,9 @@ export class Upkeep {
 
   /** After a look that was answered. Never rejects; what fails is said once and tried again. */
   seen(view: ServerView, facts: ServerFacts): void {
-    if (this.#running || !isManaged(this.#options.state().durable)) return;
+    const managed = isManaged(this.#options.state().durable);
+    if (!managed) this.#prepared = "";
+    if (this.#running || !managed) return;
     this.#running = true;
     this.#round(view, facts).then((because) => this.#say(because ?? ""), (error) => {
       this.#say(messageOf(error));

@@ -31,7 +31,7 @@ import { jobMethods } from "../jobs/job_calls.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { createHandler } from "../rpc/handler.ts";
 import { nodeHashes } from "../rpc/hashes.ts";
-import { pagesOf } from "../status/pages.ts";
+import { type Pages, pagesOf } from "../status/pages.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { shownSettings } from "../config/config_effective.ts";
 import { Store } from "../store.ts";
@@ -60,7 +60,8 @@ import { readTraits } from "./traits.ts";
 import { type OpenHistory, openHistory } from "./history.ts";
 import { copyAccount, type JobParts, openJobs, startRejoin } from "./jobs.ts";
 import { openLog, openRing } from "./log.ts";
-import { type OpenMetrics, openMetrics } from "./metrics.ts";
+import { openMetrics } from "./metrics.ts";
+import { Release } from "./release.ts";
 import { Reload } from "./reload.ts";
 import { settingMethods } from "./set_setting.ts";
 import { reportTo } from "./reports.ts";
@@ -119,12 +120,13 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const common = { config, secrets, clock, logger, version };
     const parts = { ...common, renewPassword, traits, node: () => node };
     const built = await build(parts, resources);
-    node = new Node(built.options);
+    const release = await Release.open({ ...built, config, secrets });
+    node = new Node(release.options);
     const { jobs } = built;
     // Before the connections that it uses are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path: found.path, config, secrets, logger });
-    const methods = {
+    const methods = release.methods(node, {
       ...node.methods(),
       ...reload.methods(),
       ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
@@ -132,9 +134,10 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...built.methods,
       ...takenBackMethods(config),
       ...checkupMethods(config),
-    };
+    });
     const metrics = resources.use(openMetrics({ ...built.options, ...built, node }));
-    const listener = await listen({ node, methods, metrics, config, secrets, clock, logger, ring });
+    const pages = pagesOf(release.shown(node), metrics.text);
+    const listener = await listen({ node, methods, pages, config, secrets, clock, logger, ring });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();
@@ -329,13 +332,13 @@ interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPa
   readonly node: Node;
   readonly ring: LogRing;
   readonly methods: RpcMethods;
-  readonly metrics: OpenMetrics;
+  readonly pages: Pages;
 }
 
 async function listen(
   parts: Listening,
 ): Promise<Listener> {
-  const { node, methods, metrics, config, secrets, clock, logger, ring } = parts;
+  const { node, methods, pages, config, secrets, clock, logger, ring } = parts;
   const onFault = (error: unknown) => {
     // A broken promise inside the program: a dead agent is only a failover.
     if (error instanceof InvariantError) fatal(logger, error);
@@ -349,7 +352,7 @@ async function listen(
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
     methods: { ...methods, ...logMethods(ring, () => new Date().toISOString()) },
-    pages: pagesOf(node, metrics.text),
+    pages,
     onFault,
   });
   const { bindHost } = config.rpc;

@@ -48,6 +48,8 @@ export async function runCluster(command: ClusterCommand, around: Surroundings):
         found,
       });
     }
+    case "release":
+      return await (await import("./release.ts")).releaseCluster(cluster, command, around);
     case "switchover":
       return await (await import("./switchover.ts")).switchOver(cluster, command, around);
     case "failover":

@@ -6,6 +6,7 @@ import type { When } from "../when.ts";
 import { addChange } from "./change_words.ts";
 import type { FailoverWish } from "./failover.ts";
 import type { PauseWish, ResumeWish } from "./pause.ts";
+import { addRelease, type ReleaseCommand } from "./release_words.ts";
 import type { SwitchoverWish } from "./switchover.ts";
 import {
   commonOf,
@@ -47,6 +48,7 @@ export type ClusterCommand =
     | FailoverWish
     | PauseWish
     | ResumeWish
+    | ReleaseCommand
     | { readonly kind: "leave"; readonly yes: boolean; readonly force: boolean }
   );
 
@@ -82,6 +84,7 @@ export function addCluster(tree: Tree, found: Found<ClusterCommand>): void {
   addFailover(group, found);
   addPause(group, found);
   addLeave(group, found);
+  addRelease(group, (release) => found({ group: "cluster", ...release }));
   addStatus(group, found);
   addFacts(group, found, {
     kind: "gtid",

@@ -121,13 +121,14 @@ export class MysqlServer {
   /**
    * Starts the server unless it runs already, and returns as soon as its process exists. It is not
    * ready to answer then: crash recovery comes first. `whyItDied` explains a start that failed.
+   * Without `closed` the server gets only its own settings.
    */
-  start(): Promise<ServerProcess> {
-    this.#starting ??= this.#startUnlessRunning().finally(() => this.#starting = null);
+  start({ closed = true } = {}): Promise<ServerProcess> {
+    this.#starting ??= this.#startUnlessRunning(closed).finally(() => this.#starting = null);
     return this.#starting;
   }
 
-  async #startUnlessRunning(): Promise<ServerProcess> {
+  async #startUnlessRunning(closed: boolean): Promise<ServerProcess> {
     const running = await this.identify();
     if (running !== null) return running;
     const settings = this.#settings;
@@ -136,7 +137,7 @@ export class MysqlServer {
     this.#logBegin = logSize(this.errorLog);
     return settings.kind === "service"
       ? await this.#startService(settings)
-      : await this.#startDirectly(settings);
+      : await this.#startDirectly(settings, closed);
   }
 
   /** Asks the server to stop. Only for one that acknowledges nothing any more: see `kill`. */
@@ -194,7 +195,7 @@ export class MysqlServer {
     return explainEnd(this.errorLog, this.#logBegin);
   }
 
-  async #startDirectly(settings: DirectSettings): Promise<ServerProcess> {
+  async #startDirectly(settings: DirectSettings, closed: boolean): Promise<ServerProcess> {
     const version = await versionOf(settings.mysqld);
     const { errorLog } = this;
     const paths = await writtenPaths(settings);
@@ -203,7 +204,7 @@ export class MysqlServer {
     const pid = await startDetached([
       settings.mysqld,
       ...ownWords(settings),
-      ...closedStartOptions(version, namedLibraries(ownWords(settings))),
+      ...closed ? closedStartOptions(version, namedLibraries(ownWords(settings))) : [],
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {
