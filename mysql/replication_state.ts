@@ -76,7 +76,7 @@ export interface BinlogReader {
   /** Without the client's port. */
   readonly host: string;
   readonly user: string;
-  /** "" for a reader that is no MySQL server, or if performance_schema is off. */
+  /** "" for a reader that is no MySQL server. */
   readonly serverUuid: string;
   /** Null for a reader that did not register as a replica. */
   readonly serverId: number | null;
@@ -216,8 +216,11 @@ export async function readReaders(
   const sessions = await query(readersQuery);
   if (sessions.length === 0) return [];
   const registered = (await query(showReplicas(version))).map(renamed);
-  return sessions.map((row) => {
-    const serverUuid = text(row, "uuid", "").toLowerCase();
+  // Without performance_schema no session shows its UUID, and the registered replicas are paired in order.
+  const paired = sessions.every((row) => text(row, "uuid", "") === "") ? registered : [];
+  return sessions.map((row, index) => {
+    const serverUuid = text(row, "uuid", text(paired[index] ?? {}, "replica_uuid", ""))
+      .toLowerCase();
     const entry = registered.find((one) =>
       serverUuid !== "" && text(one, "replica_uuid", "").toLowerCase() === serverUuid
     );

@@ -111,6 +111,7 @@ const spans = {
     until: "8.0.11",
     source: "manual, INNODB_TABLESPACES",
   },
+  "the summary tables of errors": { from: "8.0.11", source: "manual, Error Summary Tables" },
   "the table log_status": { from: "8.0.11", source: "manual, The log_status Table" },
   "the table keyring_component_status": {
     from: "8.0.24",

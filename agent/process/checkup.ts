@@ -1,8 +1,9 @@
-/** Lets other members ask how this host is, and how its server replicates. */
+/** The methods that need only the configuration, and log in to the server anew for each call. */
 import { replicationMethod } from "../adoption/wire_replication.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import { gtidModeMethods } from "./gtid_mode.ts";
 import { seeHost } from "./host_sight.ts";
 import { readNodeReplication } from "./replication.ts";
 
@@ -11,6 +12,7 @@ export function checkupMethods(config: Config): RpcMethods {
   let looking: Promise<Checkup> | null = null;
   const look = () => seeHost(config).then((sight) => checkupOf(sight, Date.now()));
   return {
+    ...gtidModeMethods(config),
     [replicationMethod]: () => readNodeReplication(config),
     "node.checkup": async () => {
       looking ??= look().finally(() => looking = null);

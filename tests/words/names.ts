@@ -35,7 +35,9 @@ export const everywhere: ReadonlySet<string> = new Set([
     repl_slave_priv service_state space state super_priv thread_id time time_zone timer_wait total_extents
     trx_id trx_mysql_thread_id trx_query trx_rows_modified variable_name variable_value`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
-  ...list(`member_state replication_group_members schema_name schemata`),
+  ...list(
+    `member_state replication_group_members schema_name schemata log_error_verbosity uninstall`,
+  ),
   ...list(`
     autocommit bind_address character_set_filesystem character_set_server collation_server completion_type
     datadir enforce_gtid_consistency gtid_executed gtid_mode gtid_next gtid_owned gtid_purged hostname
@@ -77,6 +79,12 @@ export const limited: Readonly<Record<string, Word>> = {
   variables_info: "the table variables_info",
   variable_path: "the table variables_info",
   variable_source: "the table variables_info",
+  events_errors_summary_global_by_error: "the summary tables of errors",
+  error_number: "the summary tables of errors",
+  sum_error_raised: "the summary tables of errors",
+  last_seen: "the summary tables of errors",
+  persisted_globals_load: "SET PERSIST",
+  persisted_variables: "SET PERSIST",
   log_status: "the table log_status",
   keyring_component_status: "the table keyring_component_status",
   clone: "the plugin clone",

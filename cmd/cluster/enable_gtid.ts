@@ -1,0 +1,229 @@
+/**
+ * `xenon cluster add --enable-gtid`: MySQL's procedure "Enabling GTID Transactions Online", before the adoption.
+ * The first run only turns warnings on. Every step is complete on all servers before the next one begins.
+ */
+import type * as v from "valibot";
+import {
+  collectTopology,
+  type Topology,
+  type TopologyServer,
+} from "../../agent/adoption/topology.ts";
+import { channelSummary } from "../../agent/adoption/topology_text.ts";
+import { anonymousSchema, gtidMethods, violationsSchema } from "../../agent/adoption/wire_gtid.ts";
+import { type ChangeReport, changeReportSchema } from "../../agent/adoption/wire_release.ts";
+import { nodeReplicationSchema, replicationMethod } from "../../agent/adoption/wire_replication.ts";
+import { counted } from "../../mysql/counted.ts";
+import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
+import type { LogPosition } from "../../mysql/replication_state.ts";
+import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
+import { callTyped, reportLines } from "../calls/typed_call.ts";
+import { CommandError, failure, type Outcome, success } from "../exit.ts";
+import type { CommonOptions } from "../options.ts";
+import type { Cluster, Surroundings } from "../ports.ts";
+
+export interface EnableGtidRequest {
+  /** The nodes named on the command line. */
+  readonly nodes: readonly string[];
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly common: CommonOptions;
+}
+
+const pollMs = 200;
+const repeat = "correct that and repeat the command; replication keeps working in this state";
+const drift = "GTIDs cover only transactions from now on. Earlier drift between the servers can " +
+  "only be found by checksums, for example with pt-table-checksum.";
+
+/** Null if all servers have GTIDs, also after a restart, and the adoption can follow. */
+export function enableGtid(
+  cluster: Cluster,
+  request: EnableGtidRequest,
+  around: Surroundings,
+): Promise<Outcome | null> {
+  return new GtidProcedure(cluster, request, around).run();
+}
+
+class GtidProcedure {
+  readonly #cluster: Cluster;
+  readonly #request: EnableGtidRequest;
+  readonly #around: Surroundings;
+  readonly #reports: (ChangeReport & { readonly id: string })[] = [];
+
+  constructor(cluster: Cluster, request: EnableGtidRequest, around: Surroundings) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#around = around;
+  }
+
+  async run(): Promise<Outcome | null> {
+    const { nodes, dryRun = false } = this.#request;
+    const ids = [...new Set([this.#cluster.local, ...nodes])];
+    const topology = await collectTopology(ids, (id) => this.#read(id));
+    const { servers } = topology;
+    const pending = servers.filter(({ server }) => server.gtidMode !== "ON");
+    if (pending.length === 0 && dryRun) return null;
+    if (pending.length > 0) refuseBlocked(topology);
+    const unwatched = pending.filter(({ server, sources, empty }) =>
+      server.enforceGtidConsistency === "OFF" && !empty &&
+      (sources.length === 0 || !server.readOnly)
+    );
+    if (unwatched.length > 0) return await this.#firstRun(servers);
+    if (pending.length > 0) await this.#confirm(topology);
+    for (const step of gtidSteps.slice(1)) {
+      await this.#step(servers, step);
+      if (dryRun || step === "enforce" || step === "OFF_PERMISSIVE") continue;
+      // After ON too: auto-position must not start in a binary log that has anonymous transactions.
+      await this.#untilReplicated(topology);
+    }
+    const lines = reportLines(this.#reports);
+    if (dryRun) return printed(["Dry run. Before the adoption, GTIDs would be enabled:", ...lines]);
+    if (this.#reports.some(({ manual }) => manual.length > 0)) {
+      const why =
+        "GTIDs are enabled, but would be off after a restart; the cluster is not formed " +
+        "yet; next: change the option files as listed, then repeat the command";
+      return { ...failure(1, why), stdout: printed([...lines, "", drift]).stdout };
+    }
+    if (pending.length > 0) this.#say([...lines, `GTIDs are enabled on all servers. ${drift}`]);
+    return null;
+  }
+
+  async #firstRun(servers: readonly TopologyServer[]): Promise<Outcome> {
+    await this.#step(servers, "warn");
+    const lines = reportLines(this.#reports);
+    const meaning =
+      "MySQL then warns of every statement that GTIDs would reject, and still runs it.";
+    if (this.#request.dryRun) return printed(["Dry run. The first run would:", ...lines, meaning]);
+    const why = "Step 1 of 2 is done, and the cluster is not formed yet; next: let the " +
+      "application run through a full cycle, including nightly jobs, then repeat the command";
+    return { ...failure(1, why), stdout: printed([...lines, meaning]).stdout };
+  }
+
+  async #confirm({ servers }: Topology): Promise<void> {
+    const { dryRun, yes } = this.#request;
+    for (const { id, unmanaged } of servers) {
+      const { violations } = await this.#call(id, gtidMethods.violations, violationsSchema);
+      const lines = violations?.map(({ kind, count, lastSeen }) =>
+        `${counted(count, "violation")} of GTID consistency, the last at ${lastSeen}: ${kind}`
+      ) ?? ['violations are unknown; search its error log for "violates GTID consistency"'];
+      const readers = unmanaged.filter(({ byGtid }) =>
+        !byGtid
+      ).map(({ user, host }) => `the binary log reader ${user}@${host} will receive GTID events`);
+      const found = lines.length === 0 ? ["no violation of GTID consistency was seen"] : lines;
+      this.#say([...found, ...readers].map((line) =>
+        `${id}: ${line}`
+      ));
+    }
+    if (dryRun || yes) return;
+    const { interactive, ask } = await this.#around.programs.openSetup();
+    const risk = "Statements that violate GTID consistency fail once GTIDs are enabled";
+    if (interactive && /^y(es)?$/i.test(await ask(`${risk}. Continue? (yes/no)`))) return;
+    throw new CommandError(`Nothing was changed. ${risk}`, {
+      next: "fix those in the application, then repeat the command with --yes",
+    });
+  }
+
+  async #step(servers: readonly TopologyServer[], step: GtidStep): Promise<void> {
+    const params = { step, dryRun: this.#request.dryRun ?? false };
+    for (const { id } of servers) {
+      const method = { method: gtidMethods.step, params };
+      this.#reports.push({ id, ...await this.#call(id, method, changeReportSchema) });
+    }
+  }
+
+  /** Waits until no anonymous transaction is in progress or still to be applied, from the primary downwards. */
+  async #untilReplicated({ servers, primaries }: Topology): Promise<void> {
+    const left = new Set(servers);
+    const isReady = ({ id, sources }: TopologyServer) =>
+      primaries.includes(id) ||
+      ![...left].some((one) => sources.some(({ node }) => node === one.id));
+    while (left.size > 0) {
+      const node = [...left].find(isReady) ?? [...left][0]!;
+      left.delete(node);
+      for (const { channel, node: source } of node.sources) {
+        if (source === null || channel.autoPosition || channel.applier === "stopped") continue;
+        const end = (await this.#read(source)).server?.binlogEnd ?? null;
+        await this.#wait(`${node.id} has applied the binary log of ${source}`, async () => {
+          const { server } = await this.#read(node.id);
+          const now = server?.channels.find(({ name }) => name === channel.name);
+          return now !== undefined && end !== null && hasReached(now.applied, end);
+        });
+      }
+      await this.#wait(`the transactions without a GTID on ${node.id} have ended`, async () => {
+        return (await this.#call(node.id, gtidMethods.anonymous, anonymousSchema)).count === 0;
+      });
+    }
+  }
+
+  async #wait(what: string, isDone: () => Promise<boolean>): Promise<void> {
+    const { world } = this.#around;
+    const endsAt = world.now() + workDeadlineMs(this.#request.common);
+    for (let round = 0; !await isDone(); round++) {
+      if (round === 5) world.say(`Waiting until ${what}`);
+      if (world.now() >= endsAt) {
+        throw new CommandError(`Cannot enable GTIDs yet: timed out waiting until ${what}`, {
+          next: "repeat the command, with a longer --timeout; replication keeps working meanwhile",
+        });
+      }
+      await world.sleep(pollMs);
+    }
+  }
+
+  #read(id: string) {
+    return this.#call(id, replicationMethod, nodeReplicationSchema);
+  }
+
+  async #call<Schema extends v.GenericSchema>(
+    id: string,
+    call: string | { readonly method: string; readonly params: Record<string, unknown> },
+    schema: Schema,
+  ): Promise<v.InferOutput<Schema>> {
+    const question = typeof call === "string" ? { method: call, params: {} } : call;
+    const deadlineMs = changeDeadlineMs(this.#request.common);
+    const reply = await callTyped(this.#cluster, id, { ...question, schema, deadlineMs });
+    if (reply.failure === undefined) return reply.value;
+    throw new CommandError(`Cannot enable GTIDs: ${reply.failure}`, { next: repeat });
+  }
+
+  #say(lines: readonly string[]): void {
+    for (const line of lines) this.#around.world.say(line.replace(/\p{Cc}/gu, " "));
+  }
+}
+
+/** A server that is left out of the procedure stops replicating at the first transaction with a GTID. */
+function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
+  const include = "start an agent beside it and name it in this command";
+  const details = [
+    ...withoutServer.filter(({ witness }) => !witness).map(({ id, error }) => `${id}: ${error}`),
+    ...servers.flatMap(({ id, server, sources, unmanaged }) =>
+      [
+        ...unmanaged.filter(({ serverUuid, byGtid }) => serverUuid !== "" && !byGtid).map((one) =>
+          `the replica at ${one.host} (server_id ${one.serverId}) uses no GTIDs and would stop: ` +
+          `${include}, or stop its replication and convert it later`
+        ),
+        ...server.gtidMode === "ON" ? [] : sources.flatMap(({ channel, node }) => {
+          const stopped = channel.receiver === "stopped" && channel.applier === "stopped";
+          if (stopped && primaries.includes(id)) return [];
+          const { sourceHost, sourcePort } = channel;
+          if (node === null) return `its source ${sourceHost}:${sourcePort} is no node: ${include}`;
+          const runs = channel.receiver === "running" && channel.applier === "running";
+          return runs ? [] : `start its replication first (${channelSummary(channel)})`;
+        }),
+      ].map((reason) => `${id}: ${reason}`)
+    ),
+  ];
+  if (details.length === 0) return;
+  throw new CommandError("Cannot enable GTIDs, and nothing was changed", {
+    details: details.map((reason) => `- ${reason.replace(/\p{Cc}/gu, " ")}`),
+    next: "correct the reasons above and repeat the command",
+  });
+}
+
+/** The numbers of binary logs grow beyond six digits. */
+function hasReached(applied: LogPosition, end: LogPosition): boolean {
+  const numberOf = ({ file }: LogPosition) => Number(/\d+$/.exec(file)?.[0] ?? 0);
+  return (numberOf(applied) - numberOf(end) || applied.position - end.position) >= 0;
+}
+
+function printed(lines: readonly string[]): Outcome {
+  return success(`${lines.join("\n")}\n`);
+}

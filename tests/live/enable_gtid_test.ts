@@ -1,0 +1,71 @@
+/** `xenon cluster add --enable-gtid` on replication with file positions, under writes. */
+import assert from "node:assert/strict";
+import { succeeded } from "../../mysql/process.ts";
+import { has } from "../../mysql/since.ts";
+import { ExistingTopology, replicationOf, sql } from "./existing_topology.ts";
+import { testWithSeries } from "./series.ts";
+
+async function enableAndAdopt(mysqld?: string): Promise<void> {
+  await using existing = await ExistingTopology.open({ gtid: false, ...mysqld && { mysqld } });
+  const { primary, nodes, lab } = existing;
+  const [first, last] = [existing.db(1), existing.db(3)];
+  const modes = async () =>
+    (await Promise.all(nodes.map(replicationOf)))
+      .map((one) => `${one.enforceGtidConsistency} ${one.gtidMode}`);
+  const add = (...options: readonly string[]) =>
+    existing.xenon(
+      last,
+      "cluster",
+      "add",
+      `${first.id},${primary.id}`,
+      "--enable-gtid",
+      ...options,
+    );
+  await existing.startAgents();
+  await using writer = await existing.startWriter();
+
+  const blocked = await existing.xenon(last, "cluster", "add", primary.id, "--enable-gtid");
+  assert.match(blocked.stderrTail, /server_id 1\) uses no GTIDs/);
+  assert.match((await add("--dry-run")).stdoutTail, /enforce_gtid_consistency = WARN/);
+  assert.deepEqual(await modes(), Array(3).fill("OFF OFF"));
+
+  assert.match((await add("--yes")).stderrTail, /Step 1 of 2/);
+  await sql(
+    primary,
+    "CREATE TABLE shop.copy ENGINE = MyISAM SELECT 1 AS id",
+    "DROP TABLE shop.copy",
+  );
+  const unconfirmed = await add();
+  assert.match(unconfirmed.stderrTail, /1 violation .* CREATE TABLE \.\.\. SELECT[^]*--yes/);
+  assert.deepEqual(await modes(), Array(3).fill("WARN OFF"));
+
+  let result = await add("--yes");
+  assert.match(result.stdoutTail + result.stderrTail, /only be found by checksums/);
+  if (!has(primary.sandbox.version, "SET PERSIST")) {
+    assert.match(result.stdoutTail, /change line \d+ of \S+my.cnf to "gtid_mode = ON"/);
+    assert.equal((await primary.status())?.cluster, null);
+    // With an included directory the agent writes its own option file.
+    for (const { sandbox: { folder, myCnfPath } } of nodes) {
+      Deno.mkdirSync(`${folder}/conf.d`);
+      Deno.writeTextFileSync(myCnfPath, `!includedir ${folder}/conf.d\n`, { append: true });
+    }
+    result = await add();
+  }
+  assert.ok(succeeded(result), result.stderrTail);
+  assert.ok(await lab.waitWhole(60_000));
+  assert.equal(await lab.leader(), primary);
+  assert.deepEqual((await writer.stop()).errors, []);
+  await existing.assertSameData();
+
+  await existing.stopAgents([first]);
+  await existing.restartServer(first);
+  assert.deepEqual(await modes(), Array(3).fill("ON ON"));
+}
+
+Deno.test("GTIDs are enabled online in two runs, and survive a restart", () => enableAndAdopt());
+
+await testWithSeries(
+  "GTIDs are enabled on MySQL 5.7, which has no SET PERSIST",
+  { series: ["5.7"] },
+  (_, [mysqld]) => enableAndAdopt(mysqld),
+);
