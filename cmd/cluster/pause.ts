@@ -2,10 +2,12 @@
  * `xenon cluster pause` and `resume`: while it lasts no node takes over by itself. Every one that
  * answers writes it down, and the others hear of it from the leader.
  */
+import { inspectionSchema, releaseMethods } from "../../agent/adoption/wire_release.ts";
 import { spanInWords } from "../../raft/reason_words.ts";
 import { leaderIsOpen } from "../calls/conditions.ts";
 import { gatherAnywhere, type Gathered } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
+import { callTyped, valuesIn } from "../calls/typed_call.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { timeOf } from "../history/show.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
@@ -66,6 +68,7 @@ export async function resumeFailovers(
   { world }: Surroundings,
 ): Promise<Outcome> {
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
+  await refuseDuringRelease(cluster, seen);
   const told = await tell(cluster, seen, {
     forMs: 0,
     reason: "",
@@ -77,6 +80,22 @@ export async function resumeFailovers(
     factsOf({ paused: false, until: null, reason: "", sentence, ...told }),
     { form: wish.form, world },
   );
+}
+
+/** The primary of an unfinished release is writable without a leader, and an election would block its commits. */
+async function refuseDuringRelease(cluster: Cluster, { nodes }: Seen): Promise<void> {
+  const call = { method: releaseMethods.inspect, params: {}, deadlineMs: roundDeadlineMs };
+  const outside = nodes.filter((one) => one.kind === "answered" && one.status.cluster === null);
+  const replies = await Promise.all(
+    outside.map(({ id }) => callTyped(cluster, id, { ...call, schema: inspectionSchema })),
+  );
+  const left = valuesIn(replies).find(({ id, released }) =>
+    released?.finished === false && released.plan.primary === id
+  );
+  if (left === undefined) return;
+  throw new CommandError(`Cannot resume failovers: the primary ${left.id} has left the cluster`, {
+    next: "finish that with xenon cluster release; xenon cluster add adopts the servers again",
+  });
 }
 
 function whatEnds({ nodes, view }: Seen): string {

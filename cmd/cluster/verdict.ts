@@ -77,7 +77,8 @@ function judgeWrites(gathered: Gathered | Unanswered): Verdict {
     return { name: "nobody_answers", sentence };
   }
   if (view.cluster === null) {
-    const sentence = `${view.id} is in no cluster: xenon cluster add founds one`;
+    const sentence =
+      `${view.id} is in no cluster: its agent only observes, and there is no failover`;
     return { name: "no_cluster", sentence };
   }
   if (view.role !== "LEADER") return leaderless(gathered);

@@ -1,12 +1,14 @@
 /** Runs `xenon why`: from any member, also where its own agent is dead or a majority is gone. */
 import { askLocal, gatherAnywhere, type Gathered, type Unanswered } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
+import { askObserved } from "../cluster/observed.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { askHistory } from "../history/ask.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import { explainCluster } from "./cluster.ts";
 import { explainNode } from "./node.ts";
+import { explainObserved } from "./observed.ts";
 import { renderSections } from "./sections.ts";
 import type { WhyCommand } from "./words.ts";
 
@@ -24,9 +26,13 @@ export async function runWhy(command: WhyCommand, around: Surroundings): Promise
       next: `name one of ${seen.nodes.map(({ id }) => id).join(", ")}`,
     });
   }
-  const { verdict, sections, value } = node === undefined
+  const explained = node === undefined
     ? explainCluster(seen, changes[0] ?? null)
     : explainNode(seen, node);
+  const observed = await askObserved(cluster, seen.view, deadlineMs);
+  const { verdict, sections, value } = observed === null
+    ? explained
+    : explainObserved(explainCluster(seen, null), observed);
   const rows = sections.flatMap(({ title, lines }) =>
     lines.map((line) => [title, line.node, line.sentence])
   );

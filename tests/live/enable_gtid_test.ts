@@ -5,6 +5,20 @@ import { has } from "../../mysql/since.ts";
 import { ExistingTopology, replicationOf, sql } from "./existing_topology.ts";
 import { testWithSeries } from "./series.ts";
 
+/** Status, why, doctor and metrics of agents outside a cluster. */
+async function assertObservingOutput(existing: ExistingTopology): Promise<void> {
+  const { primary } = existing;
+  const status = await existing.xenon(primary, "cluster", "status");
+  assert.match(status.stdoutTail, /primary, writable.*\n.*server_id [13], file position/);
+  const why = await existing.xenon(existing.db(1), "why");
+  assert.match(why.stdoutTail, /only observes[^]*replicating[^]*--enable-gtid/);
+  const { stdoutTail: doctor } = await existing.xenon(primary, "doctor");
+  assert.match(doctor, /Notes[^]*gtid_mode is OFF.*\n.*sets it online[^]*only observes/);
+  const metrics = await (await fetch(`http://${primary.id}/metrics`)).text();
+  assert.match(metrics, /^xenon_observing 1$/m);
+  assert.doesNotMatch(metrics, /^xenon_replication_receiver_running 0$/m);
+}
+
 async function enableAndAdopt(mysqld?: string): Promise<void> {
   await using existing = await ExistingTopology.open({ gtid: false, ...mysqld && { mysqld } });
   const { primary, nodes, lab } = existing;
@@ -24,6 +38,7 @@ async function enableAndAdopt(mysqld?: string): Promise<void> {
   await existing.startAgents();
   await using writer = await existing.startWriter();
 
+  await assertObservingOutput(existing);
   const blocked = await existing.xenon(last, "cluster", "add", primary.id, "--enable-gtid");
   assert.match(blocked.stderrTail, /server_id 1\) uses no GTIDs/);
   assert.match((await add("--dry-run")).stdoutTail, /enforce_gtid_consistency = WARN/);

@@ -144,6 +144,9 @@ Deno.test("an interrupted release is finished by a second run, and keeps the ope
   const add = await existing.xenon(primary, "cluster", "add", existing.db(1).id);
   assert.match(add.stderrTail, /release is not finished/);
 
+  const resume = await existing.xenon(existing.db(3), "cluster", "resume");
+  assert.match(resume.stderrTail, /has left the cluster/);
+
   await xenon(existing, existing.db(3), "cluster release");
   await assertRoles(existing, "repl");
   const { enabled, timeoutMs, waitPoint } = (await replicationOf(primary)).semiSyncSource ?? {};

@@ -1,0 +1,60 @@
+/** What commands print for an agent outside a cluster: the replication that its server takes part in. */
+import { topologyOf } from "../../agent/adoption/topology.ts";
+import { topologyLines } from "../../agent/adoption/topology_text.ts";
+import {
+  type NodeReplication,
+  nodeReplicationSchema,
+  replicationMethod,
+} from "../../agent/adoption/wire_replication.ts";
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { callTyped } from "../calls/typed_call.ts";
+import type { Facts } from "../output/facts.ts";
+import type { Cluster } from "../ports.ts";
+
+export const observedTitle = "Existing replication, as this server sees it";
+export const adoptionHint =
+  'See what adopting it would change: "xenon cluster add NODES --dry-run"';
+
+/** The answer needs a new login. */
+const deadlineMsMin = 5_000;
+
+/** Null for a member, and if the agent cannot read its server or is of an older version. */
+export async function askObserved(
+  cluster: Cluster,
+  view: NodeStatus | null,
+  deadlineMs: number,
+): Promise<NodeReplication | null> {
+  if (view === null || view.cluster !== null || view.mysql.option === "") return null;
+  const reply = await callTyped(cluster, view.id, {
+    method: replicationMethod,
+    params: {},
+    schema: nodeReplicationSchema,
+    deadlineMs: Math.max(deadlineMs, deadlineMsMin),
+  });
+  return reply.failure === undefined ? reply.value : null;
+}
+
+/** Errant transactions are left out: one server alone cannot tell them from those of its time as a primary. */
+export function observedLines(node: NodeReplication): readonly string[] {
+  const topology = topologyOf([node]);
+  const servers = topology.servers.map((server) => ({ ...server, errant: "" }));
+  return topologyLines({ ...topology, servers });
+}
+
+/** The same as a block of text. */
+export function observedBlock(node: NodeReplication): readonly string[] {
+  return [observedTitle, ...observedLines(node).map((line) => `  ${line}`), adoptionHint];
+}
+
+/** Adds the replication to the facts of `cluster status`. */
+export function withObserved(facts: Facts, node: NodeReplication | null): Facts {
+  if (node === null) return facts;
+  const text = `\n${observedBlock(node).join("\n")}\n`;
+  const { brief, below = "", value } = facts;
+  return {
+    ...facts,
+    below: below + text,
+    ...brief && { brief: (columns) => brief(columns) + text },
+    value: { ...value as object, replication: node },
+  };
+}

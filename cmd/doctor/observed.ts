@@ -1,0 +1,73 @@
+/** `xenon doctor` on a host outside a cluster, whose server may be in production. */
+import { topologyOf } from "../../agent/adoption/topology.ts";
+import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
+import { good } from "../../agent/doctor/finding.ts";
+import type { HostFinding } from "../../agent/doctor/host_checks.ts";
+import { askLocal } from "../calls/gather.ts";
+import { observedBlock } from "../cluster/observed.ts";
+import { CommandError } from "../exit.ts";
+import type { Cluster } from "../ports.ts";
+
+const observing = "This host is in no cluster: the agent only observes, and changes nothing";
+const gtidSettings = ["gtid_mode", "enforce_gtid_consistency"];
+const setOnline = ["sync_binlog", "innodb_flush_log_at_trx_commit", "log_error_verbosity"];
+
+/** By the agent's answer, or by its files while it does not run. */
+export async function isOutsideCluster(
+  open: () => Promise<Cluster | null>,
+  deadlineMs: number,
+): Promise<boolean> {
+  const unknown = (error: unknown) => {
+    if (error instanceof CommandError) return null;
+    throw error;
+  };
+  const cluster = await open().catch(unknown);
+  if (cluster === null) return true;
+  if ((await cluster.members?.() ?? null) !== null) return false;
+  return ((await askLocal(cluster, deadlineMs).catch(unknown))?.cluster ?? null) === null;
+}
+
+/** An empty server keeps the usual advice: it can be set up and restarted without harm. */
+export function observedFindings(
+  findings: readonly HostFinding[],
+  node: NodeReplication,
+): readonly HostFinding[] {
+  const isEmpty = topologyOf([node]).servers[0]?.empty ?? true;
+  return [
+    good("observing", observing),
+    ...isEmpty ? findings : findings.map(beforeAdoption),
+    ...node.managers.map(({ name, advice }): HostFinding => ({
+      severity: "warning",
+      name: "other_manager",
+      about: name,
+      sentence: `${name} is running, and would compete with xenon after an adoption`,
+      fix: advice,
+    })),
+  ];
+}
+
+export function observedSteps(node: NodeReplication): readonly string[] {
+  return [observing, ...observedBlock(node)];
+}
+
+function beforeAdoption(finding: HostFinding): HostFinding {
+  const { name, about, severity, fix } = finding;
+  if (severity === "good") return finding;
+  const note = { ...finding, severity: "note", restart: false, mend: null } as const;
+  const isSetting = (names: readonly string[]) => name === "setting" && names.includes(about);
+  if (isSetting(gtidSettings)) {
+    // A server that restarts alone with gtid_mode=ON cannot replicate with the others.
+    return {
+      ...note,
+      fix: '"xenon cluster add NODES --enable-gtid" sets it online on all servers',
+    };
+  }
+  if (isSetting(setOnline)) {
+    return { ...note, fix: '"xenon cluster add" sets it online where the cluster needs it' };
+  }
+  // Without a cluster, nothing would start the server or make it writable again.
+  if (name === "unit_starts" || isSetting(["super_read_only"])) {
+    return { ...note, fix: `only after "xenon cluster add": ${fix}` };
+  }
+  return finding;
+}

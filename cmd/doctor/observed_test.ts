@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { fakeReplication } from "../../agent/adoption/fake_replication.ts";
+import type { HostFinding } from "../../agent/doctor/host_checks.ts";
+import { observedFindings } from "./observed.ts";
+import { needsWork } from "./show.ts";
+
+function setting(about: string): HostFinding {
+  const mend = { kind: "line", name: about, value: "ON" } as const;
+  return { severity: "error", name: "setting", about, sentence: "", fix: "", restart: true, mend };
+}
+
+Deno.test("what an adoption sets online is no failure, and --fix writes none of it", () => {
+  const settings = ["gtid_mode", "sync_binlog", "super_read_only"].map(setting);
+  const findings = observedFindings(settings, fakeReplication(1));
+  assert.equal(needsWork(findings), false);
+  assert.deepEqual(findings.filter(({ restart, mend }) => restart || mend), []);
+});
+
+Deno.test("a setting that needs a restart, and every setting of an empty server, stays a failure", () => {
+  assert.ok(needsWork(observedFindings([setting("log_bin")], fakeReplication(1))));
+  const empty = fakeReplication(1, { hasData: false });
+  assert.ok(needsWork(observedFindings([setting("gtid_mode")], empty)));
+});
+
+Deno.test("another manager on the host is a warning", () => {
+  const managers = [{ name: "MHA", pid: 7, advice: "stop it" }];
+  const last = observedFindings([], { ...fakeReplication(1), managers }).at(-1);
+  assert.deepEqual([last?.severity, last?.about, last?.fix], ["warning", "MHA", "stop it"]);
+});
