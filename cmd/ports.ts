@@ -1,5 +1,6 @@
 /** What commands need from the world, owned by them. The real ones are in cmd/real. */
 
+import type { NodeReplication } from "../agent/adoption/wire_replication.ts";
 import type { FileFindings, FoundConfig } from "../agent/config/config.ts";
 import type { Config } from "../agent/config/config_shape.ts";
 import type { HostSight } from "../agent/doctor/host_checks.ts";
@@ -116,6 +117,8 @@ export interface Screen extends Disposable {
 /** Looks at a host, and writes what an operator agreed to. */
 export interface Doctor {
   see(config: Config): Promise<HostSight>;
+  /** The replication that the server takes part in. */
+  replication?(config: Config): Promise<NodeReplication>;
   /** An option file of our own for the server. */
   writeOptions(path: string, text: string): Promise<void>;
   /** Writes the drop-in of `stop_hook.ts` for this unit and reloads systemd. */

@@ -53,6 +53,10 @@ export type FindingName =
   | "rewind"
   /** The agent could not write where it must. */
   | "folder_closed"
+  /** The host is in no cluster, so its agent changes nothing. */
+  | "observing"
+  /** Another program fails MySQL over or moves its virtual IP. */
+  | "other_manager"
   /** The clocks of two members tell different times. */
   | "clocks_differ"
   /** Clients meet another value of this variable after a failover. */

@@ -52,7 +52,7 @@ export function remedyFor(wish: Wish, version: Version, place: OptionPlace): Rem
   if (present !== undefined && isSame(present, value)) {
     return byRestart("the line is written, and counts after the next start of MySQL");
   }
-  if (ownLines.some((line) => line.name === name)) {
+  if (ownLines.some((line) => line.name === name && isSame(line.value, value))) {
     return byRestart(
       `${ownFile} has the line, and a file that is read later says otherwise: remove ${name} there`,
     );

@@ -33,6 +33,7 @@ function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
       "UUID of the cluster that the node is in.",
       present(cluster === null ? [] : [{ uuid: cluster }]),
     ),
+    gauge("xenon_observing", "1 while the node is in no cluster.", cluster === null),
     gauge("xenon_role", "1 for the present role.", oneOf("role", roles, status.role)),
     gauge("xenon_term", "Term of the protocol: each election has a higher one.", status.term),
     gauge("xenon_members", "Members of the cluster, idle ones too.", status.members.length),
@@ -122,7 +123,9 @@ function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
   const { mysql, mysqld, ageMs } = status;
   const { version } = mysql;
   const alive = mysql.state === "ALIVE";
-  const replicates = status.role !== "LEADER" && alive;
+  // Outside a cluster a server without a source is no replica.
+  const hasSource = status.cluster !== null || mysql.sourceLogFile + mysql.lastError !== "";
+  const replicates = status.role !== "LEADER" && alive && hasSource;
   const behind = mysql.secondsBehind === "" ? null : Number(mysql.secondsBehind);
   return [
     gauge(

@@ -4,7 +4,7 @@ import { CommandError, type Outcome, success } from "../exit.ts";
 import { silentAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
-import type { Cluster, World } from "../ports.ts";
+import type { Cluster, Surroundings, World } from "../ports.ts";
 import { tellSentences } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
@@ -32,6 +32,8 @@ export interface ChangeCommand<Kind extends ChangeWord = ChangeWord> extends Add
   /** Until the change is complete, not only stored. */
   readonly wait: boolean;
   readonly dryRun?: boolean;
+  readonly enableGtid?: boolean;
+  readonly yes?: boolean;
   readonly common: CommonOptions;
 }
 
@@ -79,9 +81,14 @@ const changes: Readonly<Record<ChangeWord, Change>> = {
 export async function runChange(
   cluster: Cluster,
   command: ChangeCommand,
-  world: World,
+  around: Surroundings,
 ): Promise<Outcome> {
+  const { world } = around;
   const { kind, nodes, wait, dryRun = false, common } = command;
+  if (command.enableGtid) {
+    const stopped = await (await import("./enable_gtid.ts")).enableGtid(cluster, command, around);
+    if (stopped !== null) return stopped;
+  }
   const request = { ...command, deadlineMs: changeDeadlineMs(common) };
   // An older agent would ignore --primary. It does not know the dry run either, and says so.
   if (dryRun || command.primary !== undefined) {

@@ -29,6 +29,8 @@ export function addChange<Kind extends ChangeWord>(
         "The server with the correct data, if that is ambiguous",
         parseNode,
       )
+      .option("--enable-gtid", "First turn gtid_mode on without a restart; takes two runs")
+      .option("--yes", "Confirm the second run of --enable-gtid")
       .option("--ignore-managers", "Continue although keepalived or another manager is running");
   }
   command

@@ -17,7 +17,11 @@ import { pauseOf, verdictOf } from "./verdict.ts";
 
 /** `cluster status`: the table, its row count, the arithmetic, and one sentence a node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
-  return statusFacts(await gather(cluster, deadlineMs));
+  const gathered = await gather(cluster, deadlineMs);
+  const facts = statusFacts(gathered);
+  if (gathered.view.cluster !== null) return facts;
+  const { askObserved, withObserved } = await import("./observed.ts");
+  return withObserved(facts, await askObserved(cluster, gathered.view, deadlineMs));
 }
 
 /** The facts of `cluster status` from answers that are there already. */

@@ -39,7 +39,7 @@ export async function runCluster(command: ClusterCommand, around: Surroundings):
     case "addidle":
     case "remove":
     case "removeidle":
-      return await (await import("./change.ts")).runChange(cluster, command, world);
+      return await (await import("./change.ts")).runChange(cluster, command, around);
     case "leave": {
       const found = await findConfig(world, command.common.config);
       const wish = { ...command, deadlineMs: factsDeadlineMs(command.common) };

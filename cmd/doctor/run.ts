@@ -4,6 +4,7 @@ import type { Config } from "../../agent/config/config_shape.ts";
 import type { Finding } from "../../agent/doctor/finding.ts";
 import { checkHost, type HostFinding, type HostSight } from "../../agent/doctor/host_checks.ts";
 import { checkupOf } from "../../agent/doctor/wire_checkup.ts";
+import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { printFacts } from "../output/facts.ts";
@@ -11,6 +12,7 @@ import type { FoundConfig, Programs, Surroundings } from "../ports.ts";
 import { checkCluster, type ClusterFindings, noCluster } from "./cluster.ts";
 import { firstConfig } from "./first_config.ts";
 import { mend } from "./fix.ts";
+import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts";
 import { needsWork, shownFindings } from "./show.ts";
 import type { DoctorCommand } from "./words.ts";
 
@@ -22,7 +24,18 @@ export async function runDoctor(command: DoctorCommand, around: Surroundings): P
   const doctor = await programs.openDoctor();
   const look = async () => {
     const sight = config === null ? null : await doctor.see(config);
-    return { sight, findings: sight === null ? [] : checkHost(sight) };
+    const findings = sight === null ? [] : checkHost(sight);
+    const open = async () => looked.found && await programs.openCluster(looked.found);
+    const observed = sight?.login?.kind === "in" && doctor.replication &&
+        await isOutsideCluster(open, factsDeadlineMs(command.common))
+      ? await doctor.replication(sight.config)
+      : null;
+    if (observed === null) return { sight, findings, steps: [] };
+    return {
+      sight,
+      findings: observedFindings(findings, observed),
+      steps: observedSteps(observed),
+    };
   };
   let host = await look();
   if (command.fix && host.sight !== null) {
@@ -44,7 +57,8 @@ export async function runDoctor(command: DoctorCommand, around: Surroundings): P
     : await askOthers(host.sight, { command, world, programs, found: looked.found });
   const told = [...own, ...cluster.findings];
   const findings = [...cluster.silence, ...told];
-  const next = nextSteps(host.findings, host.sight, { fix: command.fix, leads: cluster.leads });
+  const steps = nextSteps(host.findings, host.sight, { fix: command.fix, leads: cluster.leads });
+  const next = [...host.steps, ...steps];
   const shown = shownFindings({ findings, all: command.all, columns: world.columns, next });
   const outcome = printFacts(shown, { form: command.form, world });
   if (needsWork(told)) return { ...outcome, code: exitCodes.failed };

@@ -22,7 +22,7 @@ export async function runRaft(command: RaftCommand, around: Surroundings): Promi
       return await changeRole(cluster, command.kind, { ...command, deadlineMs });
     case "add":
     case "remove":
-      return await runChange(cluster, command, around.world);
+      return await runChange(cluster, command, around);
     case "switch": {
       const { name, on } = command;
       return await turnSwitch(cluster, { name, on, deadlineMs });

@@ -1,6 +1,7 @@
 /** What `xenon doctor` looks at and writes on this host. */
 import type { Config } from "../../agent/config/config_shape.ts";
 import { seeHost } from "../../agent/process/host_sight.ts";
+import { readNodeReplication } from "../../agent/process/replication.ts";
 import { connectAsAgent } from "../../agent/process/server_sight.ts";
 import { stopHookPath, stopHookText } from "../../agent/doctor/stop_hook.ts";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
@@ -14,7 +15,13 @@ const optionMode = 0o644;
 
 export { checkFiles } from "../../agent/process/check_files.ts";
 
-export const doctor: Doctor = { see: seeHost, writeOptions, installStopHook, tell };
+export const doctor: Doctor = {
+  see: seeHost,
+  replication: readNodeReplication,
+  writeOptions,
+  installStopHook,
+  tell,
+};
 
 /** Whole or not at all: a server that starts meanwhile reads the old lines or the new ones. */
 async function writeOptions(path: string, text: string): Promise<void> {

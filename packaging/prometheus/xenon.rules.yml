@@ -6,7 +6,7 @@ groups:
   - name: xenon-writes
     rules:
       - alert: XenonNobodyLeads
-        expr: max by (cluster) (xenon_leader_known) == 0
+        expr: max by (cluster) (xenon_leader_known) == 0 unless min by (cluster) (xenon_observing) == 1
         for: 30s
         labels:
           severity: critical

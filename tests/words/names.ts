@@ -36,7 +36,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     trx_id trx_mysql_thread_id trx_query trx_rows_modified variable_name variable_value`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(
-    `member_state replication_group_members schema_name schemata log_error_verbosity uninstall`,
+    `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
   ),
   ...list(`
     autocommit bind_address character_set_filesystem character_set_server collation_server completion_type

@@ -24,6 +24,7 @@ import { sandboxOptionFile } from "../../mysql/sandbox_options.ts";
 import { closedStartOptions } from "../../mysql/server/start_options.ts";
 import { originsQuery } from "../../mysql/survey.ts";
 import type { Version } from "../../mysql/version.ts";
+import { saidInRelease } from "./said_in_release.ts";
 
 export async function saidTo(
   version: Version,
@@ -36,6 +37,7 @@ export async function saidTo(
   const silent = followerWith({ ...facts, replication: { ...connecting, receiverError } });
   return {
     "agent/doctor/mending.ts": persisted(version),
+    ...saidInRelease(version),
     "backup/clone_offer.ts": [sizeQuery(version)],
     "backup/fixed_settings.ts": [fixedQuery],
     "backup/tool_grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
