@@ -48,7 +48,7 @@ const keptLines =
 
 /** Runs statements as root on one connection, and returns the rows of the last one. */
 export async function sql(
-  node: LabNode,
+  node: Pick<LabNode, "root">,
   ...statements: readonly string[]
 ): Promise<readonly Row[]> {
   await using connection = await node.root(statementMs);
@@ -60,6 +60,20 @@ export async function sql(
 export async function replicationOf(node: LabNode): Promise<ReplicationState> {
   await using connection = await node.root(statementMs);
   return await readReplicationState((one) => connection.query(one, { deadlineMs: statementMs }));
+}
+
+/** The tables and the account of `Writer`. */
+export async function createShop(primary: Pick<LabNode, "root">): Promise<void> {
+  const rows = Array.from({ length: 1_000 }, (_, index) => `(${index + 1}, 'item')`);
+  await sql(
+    primary,
+    "CREATE DATABASE shop",
+    "CREATE TABLE shop.items (id INT PRIMARY KEY, name VARCHAR(40) NOT NULL)",
+    "CREATE TABLE shop.writes (id BIGINT AUTO_INCREMENT PRIMARY KEY)",
+    `CREATE USER ${application.user} IDENTIFIED BY '${application.password}'`,
+    `GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO ${application.user}`,
+    `INSERT INTO shop.items VALUES ${rows.join(", ")}`,
+  );
 }
 
 /** Starts mysqld with its option file alone; the sandbox would add an agent's options. */
@@ -206,16 +220,7 @@ export class ExistingTopology implements AsyncDisposable {
     const started = await Promise.allSettled(this.nodes.map((node) => this.#start(node)));
     for (const one of started) if (one.status === "rejected") throw one.reason;
     await Promise.all(this.replicas.map((node) => this.replicate(node, this.primary)));
-    const rows = Array.from({ length: 1_000 }, (_, index) => `(${index + 1}, 'item')`);
-    await sql(
-      this.primary,
-      "CREATE DATABASE shop",
-      "CREATE TABLE shop.items (id INT PRIMARY KEY, name VARCHAR(40) NOT NULL)",
-      "CREATE TABLE shop.writes (id BIGINT AUTO_INCREMENT PRIMARY KEY)",
-      `CREATE USER ${application.user} IDENTIFIED BY '${application.password}'`,
-      `GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO ${application.user}`,
-      `INSERT INTO shop.items VALUES ${rows.join(", ")}`,
-    );
+    await createShop(this.primary);
     await this.assertSameData(this.replicas);
   }
 

@@ -1,0 +1,108 @@
+/** The order of a release, against agents that become unreachable at every possible call. */
+import assert from "node:assert/strict";
+import type { ReleasePlan } from "../../agent/adoption/wire_release.ts";
+import { guideNodes, statusOf } from "../fake_cluster.ts";
+import { createFakeWorld } from "../fake_world.ts";
+import type { Cluster, Programs, Question } from "../ports.ts";
+import { releaseCluster } from "./release.ts";
+
+const [primary = "", , last = ""] = guideNodes;
+
+class Agents {
+  readonly paused = new Set<string>();
+  readonly left = new Map<string, ReleasePlan>();
+  readonly finished = new Set<string>();
+  readonly steps = new Set<string>();
+  /** Collected, because a command would take a thrown assertion for a failed call. */
+  readonly violations: string[] = [];
+  /** No agent answers from this call on. */
+  silentFrom = Infinity;
+  lost = "";
+  calls = 0;
+
+  release(local: string, options = {}) {
+    const cluster: Cluster = {
+      local,
+      call: (id, question) =>
+        Promise.resolve(
+          this.calls++ >= this.silentFrom || id === this.lost
+            ? { kind: "silent", because: "no answer" }
+            : { kind: "answered", result: this.#answer(id, question) },
+        ),
+    };
+    const common = { config: undefined, timeoutMs: undefined };
+    const command = { kind: "release", dryRun: false, yes: true, force: false, common } as const;
+    const around = { world: createFakeWorld(), programs: {} as Programs };
+    return releaseCluster(cluster, { ...command, ...options }, around);
+  }
+
+  #answer(id: string, { method, params }: Question): unknown {
+    if (method === "node.status") return statusOf(id);
+    if (method === "release.inspect") return this.#inspection(id);
+    if (method === "release.probe") {
+      const semiSync = { waitCount: 0, acknowledges: false };
+      return { blocker: null, user: "repl", account: "absent", semiSync };
+    }
+    if (method === "raft.pause") this.paused[params.forMs === 0 ? "delete" : "add"](id);
+    if (method === "release.finish") this.finished.add(id);
+    if (method === "release.detach") {
+      const mayLeave = id === primary ? this.paused.size === 3 : this.left.has(primary);
+      if (!mayLeave) this.violations.push(`${id} left too early`);
+      this.left.set(id, params.plan as ReleasePlan);
+    }
+    if (method === "release.step" && !params.dryRun) {
+      if (this.left.size < (this.lost === "" ? 3 : 2)) this.violations.push("a member could elect");
+      this.steps.add(`${id} ${params.step}`);
+    }
+    return { changes: [], manual: [] };
+  }
+
+  #inspection(id: string): unknown {
+    const plan = this.left.get(id);
+    const member = { cluster: "c", term: 1, members: guideNodes, leader: primary, blocker: null };
+    return {
+      released: plan === undefined ? null : { plan, member: "m", finished: this.finished.has(id) },
+      member: plan === undefined ? member : null,
+      witness: false,
+      source: { host: "db", port: 3306 },
+    };
+  }
+}
+
+Deno.test("a release that is interrupted at any call is finished from any member", async () => {
+  const whole = new Agents();
+  await whole.release(primary);
+  for (let call = 0; call < whole.calls; call++) {
+    for (const local of guideNodes) {
+      const agents = new Agents();
+      agents.silentFrom = call;
+      await assert.rejects(agents.release(primary));
+      agents.silentFrom = Infinity;
+      await agents.release(local);
+      assert.deepEqual([agents.violations, agents.finished.size], [[], 3], `call ${call}`);
+      assert.deepEqual(agents.steps, whole.steps);
+    }
+  }
+});
+
+Deno.test("a dry run and an unreachable member change nothing, also with --force", async () => {
+  const agents = new Agents();
+  await agents.release(last, { dryRun: true });
+  agents.lost = last;
+  await assert.rejects(agents.release(primary, { force: true }), new RegExp(last));
+  assert.deepEqual([agents.paused.size, agents.left.size, agents.steps.size], [0, 0, 0]);
+});
+
+Deno.test("--force finishes an interrupted release without a lost member, and names it", async () => {
+  const agents = new Agents();
+  for (let call = 0; agents.left.size === 0; call++) {
+    agents.silentFrom = agents.calls + call;
+    await assert.rejects(agents.release(primary));
+  }
+  agents.silentFrom = Infinity;
+  agents.lost = last;
+  await assert.rejects(agents.release(primary), /no answer/);
+  const { stdout } = await agents.release(primary, { force: true });
+  assert.ok(stdout.includes(`Not released, keep its agent stopped: ${last}`));
+  assert.deepEqual([agents.violations, agents.finished.size], [[], 2]);
+});
