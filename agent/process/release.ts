@@ -133,13 +133,17 @@ export class Release {
       await this.#save({ plan, member: durable.member, finished: false });
       if (config.id === plan.primary) await vip.keep();
       this.#detached = true;
+      log.write(
+        "info",
+        `Leaving cluster ${plan.cluster} for a release: the agent only observes`,
+        {},
+      );
       return durable;
     }).catch((cause) => {
       throw new RpcError("refused", messageOf(cause), { cause });
     });
     const { monitor, purge } = store.current.memory;
     await store.remember({ ...freshMemory, purge, monitor: monitor === false ? false : null });
-    log.write("info", `Left cluster ${plan.cluster} for a release: the agent only observes`, {});
   }
 
   async #step(params: StepParams): Promise<ChangeReport> {

@@ -84,7 +84,10 @@ class ReleaseRun {
     required(await this.#callAll(ids, releaseMethods.detach, { plan }), again);
     const reports = await this.#steps(seen, plan);
     required(await this.#callAll(ids, releaseMethods.finish, { plan }), again);
-    const head = `Released cluster ${plan.cluster}: ${resultOf(plan)}. The agents only observe.`;
+    const result = ids.includes(plan.primary)
+      ? resultOf(plan)
+      : "its primary is lost and no server was changed; choose a new one with xenon cluster add";
+    const head = `Released cluster ${plan.cluster}: ${result}. The agents only observe.`;
     const lost = skipped.map((one) => `Not released, keep its agent stopped: ${one}`);
     return printed([head, ...lost, "", ...reportLines(reports)]);
   }

@@ -42,7 +42,7 @@ Deno.test("verdictOf() says who leads, and whether writes go through", () => {
   assert.match(interim, /only keeps the data for the next leader, as it never takes writes$/);
   assert.match(
     verdictOf(seen([], { cluster: null })),
-    /is in no cluster: xenon cluster add founds/,
+    /is in no cluster: its agent only observes/,
   );
 });
 
