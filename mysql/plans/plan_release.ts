@@ -71,7 +71,10 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
       return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
     }),
     ...keepAfterRestart(startup, { names: ["super_read_only"], value: "OFF", fallback: "OFF" }),
-    ...keepAfterRestart(startup, { names: ["read_only"], value: "OFF", fallback: "OFF" }),
+    // The line super_read_only turns read_only on before the persisted variables are applied.
+    ...isStrict(startup) && startup.persisted !== null
+      ? [sqlChange("SET PERSIST_ONLY read_only = OFF")]
+      : keepAfterRestart(startup, { names: ["read_only"], value: "OFF", fallback: "OFF" }),
     ...unpersist(startup, skipNames),
   ];
 }
@@ -97,7 +100,7 @@ export function releaseReplica(
     },
     sqlChange(dialect.startReplica),
   ];
-  const strict = flagOf(startup.written.get("super_read_only")?.value ?? "");
+  const strict = isStrict(startup);
   const uninstall = uninstallPlugins(facts);
   const skip = dialect.variables.skipReplicaStart;
   return [
@@ -193,6 +196,11 @@ function dialectFor({ state, startup }: Omit<ReleaseFacts, "accounts">): Dialect
   const wordsOf = (half: SemiSyncReplicaState | null) =>
     half === null ? undefined : /_(master|slave)$/.test(half.plugin) ? "master" : "source";
   return dialectOf(startup.version, wordsOf(state.semiSyncSource), wordsOf(state.semiSyncReplica));
+}
+
+/** Do the option files set super_read_only? */
+function isStrict({ written }: StartupFacts): boolean {
+  return flagOf(written.get("super_read_only")?.value ?? "");
 }
 
 function numberOr(text: string | undefined, fallback: number): number {
