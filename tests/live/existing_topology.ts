@@ -254,7 +254,9 @@ export class ExistingTopology implements AsyncDisposable {
     return [
       "log_bin=binlog",
       `${variables.logReplicaUpdates}=ON`,
-      ...gtid ? ["gtid_mode=ON", "enforce_gtid_consistency=ON"] : ["gtid_mode=OFF"],
+      ...gtid
+        ? ["gtid_mode=ON", "enforce_gtid_consistency=ON"]
+        : ["gtid_mode=OFF", "enforce_gtid_consistency=OFF"],
       ...this.replicas.includes(node) ? ["read_only=ON"] : [],
       ...semiSync === undefined ? [] : [
         `plugin_load_add=${source.library}`,

@@ -62,7 +62,7 @@ async function releaseAndRestart(mysqld?: string): Promise<void> {
   }
   await using writer = await existing.startWriter();
   const planned = await xenon(existing, existing.db(1), "cluster release --dry-run");
-  assert.match(planned, /DROP USER.*\n  UNINSTALL PLUGIN/);
+  assert.match(planned, /DROP USER.*\s+UNINSTALL PLUGIN/);
   assert.equal((await primary.status())?.role, "LEADER");
   assert.equal((await primary.status())?.pause, null);
 
