@@ -18,6 +18,7 @@ export interface LeaderChecksOptions {
   readonly log: Log;
   readonly vip: Pick<VirtualIp, "address">;
   readonly state: () => State;
+  readonly errants: { beforeSwitchover(): Promise<Reason | null> };
 }
 
 /** The command forbids what it was asked about. */
@@ -64,7 +65,8 @@ export class LeaderChecks {
   /** At the successor of a leader that will hand over by itself: why it should not. */
   async beforeAsked(): Promise<Reason | null> {
     const because = await this.#options.hooks.check("leader", this.#facts(0));
-    return because === null ? null : { name: "leading_vetoed", because };
+    if (because !== null) return { name: "leading_vetoed", because };
+    return await this.#options.errants.beforeSwitchover();
   }
 
   /** At a node that will ask the leader to hand over: why it should not. */

@@ -16,6 +16,7 @@ class Stage {
     config: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
     vip: { address: "192.0.2.9" },
     clock: this.clock,
+    errants: { beforeSwitchover: () => Promise.resolve(null) },
     log: { write: (_level: string, sentence: string) => void this.said.push(sentence) },
     hooks: {
       check: (about: string, facts: Facts) => {
@@ -27,7 +28,12 @@ class Stage {
   } as unknown as LeaderChecksOptions);
 }
 
-const positions = { subtract: () => "", withoutOrigin: () => "", contains: () => true };
+const positions = {
+  union: () => "",
+  subtract: () => "",
+  withoutOrigin: () => "",
+  contains: () => true,
+};
 const membership = {
   epoch: 1,
   term: 1,

@@ -8,6 +8,7 @@ import type { CompletionCommand } from "./completion/words.ts";
 import type { ConfigCommand } from "./config/words.ts";
 import type { DemoCommand } from "./demo/words.ts";
 import type { DoctorCommand } from "./doctor/words.ts";
+import type { ErrantCommand } from "./errant/words.ts";
 import type { HistoryCommand } from "./history/words.ts";
 import type { JobsCommand } from "./jobs/words.ts";
 import type { InitCommand } from "./init/words.ts";
@@ -28,6 +29,7 @@ export type Command =
   | ConfigCommand
   | DemoCommand
   | DoctorCommand
+  | ErrantCommand
   | HistoryCommand
   | JobsCommand
   | InitCommand

@@ -45,6 +45,8 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
       return await (await import("./why/run.ts")).runWhy(command, around);
     case "history":
       return await (await import("./history/run.ts")).runHistory(command, around);
+    case "errant":
+      return await (await import("./errant/run.ts")).runErrant(command, around);
     case "jobs":
       return await (await import("./jobs/run.ts")).runJobs(command, around);
     case "mysql":

@@ -71,4 +71,6 @@ export interface Following {
   readonly acknowledge: boolean;
   /** The own membership, of which the account at the source is named. */
   readonly replica: Replica;
+  /** To be committed as empty transactions before the receiver starts; see errant.ts. */
+  readonly skip?: Position;
 }

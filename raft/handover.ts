@@ -136,6 +136,10 @@ export function handoverRefusal(
     const { unfit: because, unfitName: reason = null } = reply;
     return { name: "successor_unfit", node, because, reason };
   }
+  // An interim leader is completing a failover, which an emptied MEMORY table does not block.
+  if (reply.emptied === true && state.stage === "leading") {
+    return { name: "successor_emptied", node };
+  }
   if (reply.trouble === "agent_login_failed") return { name: "successor_login_failed", node };
   const transactions = outOfReach(config, state, node);
   if (transactions !== EMPTY_POSITION) {

@@ -1,16 +1,16 @@
 /**
  * A node that never takes writes (`[raft] priority = 0`) may be the only one that holds the last of them. So it stands
  * too, after all others. Elected, it does the whole promotion but for the last step, so that the others fetch what they
- * lack, and hands over to the first one that has it. Nobody writes meanwhile.
+ * lack, and hands over to the first one that has it. Nobody writes meanwhile. The same holds for a diverged node.
  */
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { settleWish, type Step } from "./common.ts";
 import { beginHandover, bySuitability, handoverRefusal, successorsOf } from "./handover.ts";
-import { heartbeats } from "./leader.ts";
+import { heartbeats, resign } from "./leader.ts";
 import { hasAnswered, isClosed } from "./answers.ts";
-import { closedBy } from "./priority.ts";
+import { divergedBy, readOnlyBy, withErrant } from "./errant.ts";
 import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { say } from "./reason_words.ts";
@@ -38,9 +38,12 @@ export function interim(
 
 /** Hands over to the first one that can take writes, or says who is waited for. Does nothing on other nodes. */
 export function handOn(config: Config, state: Leader, at: Millis): Step {
-  const because = closedBy(config);
+  const because = readOnlyBy(config, state);
   if (because === null || state.handover !== null) return [state, []];
   if (state.stage === "leading") return leaveOpen(config, state, at);
+  if (state.stage === "interim" && state.diverged && divergedBy(config, state.server) === null) {
+    return resign(config, state, { at, why: { name: "divergence_cleared" } });
+  }
   const others = bySuitability(config, state).filter((id) => !isClosed(state, id));
   // What stands against them is told from the election on.
   const ready: Leader = { ...state, stage: "interim" };
@@ -83,7 +86,7 @@ function successorRefusal(
   const fresh = reply === undefined && hasAnswered(config, state, { id: node, at });
   const refused = fresh ? null : handoverRefusal(config, state, wanted);
   if (refused !== null) return refused;
-  const held = reply?.held ?? EMPTY_POSITION;
+  const held = withErrant(config, reply?.held ?? EMPTY_POSITION, reply?.errantSet);
   const cluster = membership?.cluster ?? "";
   const whole = config.positions.markerTerm(held, cluster) >= term &&
     config.positions.contains(held, base.position);

@@ -8,6 +8,7 @@ import type { Follower, State } from "./state.ts";
 import type { Config, Durable, Position, ServerView } from "./types.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
 import { persisting, stayApart } from "./common.ts";
+import { withErrant } from "./errant.ts";
 
 /** What a server wrote itself, which its leader has and it has not. */
 export function lostOwn(
@@ -32,7 +33,7 @@ export function inStepWithLeader(state: State, view: ServerView): state is Follo
 /** What the leader began with and the server that is seen has not; empty without a leader. */
 export function missingOf(config: Config, state: Follower, view: ServerView): Position {
   const base = state.leader?.base.position ?? EMPTY_POSITION;
-  return config.positions.subtract(base, view.held);
+  return config.positions.subtract(base, withErrant(config, view.held, view.errants?.set));
 }
 
 /**

@@ -7,6 +7,7 @@ import { changeMember } from "./change.ts";
 import { persisting, pointAt, settleWish, type Step, toAll } from "./common.ts";
 import { beginHandover, handoverCandidate, leaveClosed } from "./handover.ts";
 import { pauseSaid } from "./pause.ts";
+import { divergedBy } from "./errant.ts";
 import { closedBy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import { leadsOn } from "./returning.ts";
@@ -92,7 +93,7 @@ export function notHandedOver(state: State): Step {
 /** "Try to become leader": through the present leader when there is one, else by an election. */
 function stand(config: Config, state: State, event: OperatorWish): Step {
   const { request, at } = event;
-  const closed = closedBy(config);
+  const closed = divergedBy(config, state.server) ?? closedBy(config);
   if (state.role === "leader") {
     const refused = state.stage === "leading" ? null : closed;
     return [state, [{ kind: "answer", request, refused }]];

@@ -7,12 +7,14 @@ import type { Reason } from "./reason.ts";
 import type { Config, Durable, Leadership, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { dataRefusal } from "./vote.ts";
+import { withErrant } from "./errant.ts";
 
 type Judge = Pick<Config, "positions">;
 
 /** What a node has, and what its agent knows of the way that this came. Earlier versions do not tell that. */
 export interface Copy extends Partial<Pick<Durable, "checked">> {
   readonly held: Position;
+  readonly errantSet?: Position;
 }
 
 /** So many leaders are remembered, besides that of the own marker. */
@@ -83,7 +85,8 @@ export function copyRefusal(
   const secondHand = lastLeader !== null &&
     lastLeader.id !== markerLeader(config, cluster, candidate)?.id;
   if (secondHand && isStray(config, cluster, { copy: voter, sound: candidate })) return null;
-  return dataRefusal(config, cluster, { candidate: candidate.held, promised });
+  const all = withErrant(config, candidate.held, candidate.errantSet);
+  return dataRefusal(config, cluster, { candidate: all, promised });
 }
 
 /** A node as a voter: with what its server shows, and what it may have lost of its promise. */

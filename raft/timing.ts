@@ -4,6 +4,7 @@ import type { Config, Membership, Millis, NodeId } from "./types.ts";
 import { closedBy, priorityWaitMs } from "./priority.ts";
 import { spread } from "./prng.ts";
 import { othersCanElect, quorum, voters } from "./quorum.ts";
+import { divergedBy } from "./errant.ts";
 
 /** When this node wants its next tick, in its own monotonic milliseconds. */
 export function nextDeadline(config: Config, state: State): Millis {
@@ -94,7 +95,7 @@ function deferenceMs(config: Config, { durable, server, second }: Common): Milli
   // does not know any more whom its receiver follows.
   if (uncertain !== null && lastLeader?.id !== config.id) return config.electionMs;
   // Elected, it only keeps the place for one that takes writes.
-  if (closedBy(config) !== null) return config.electionMs;
+  if ((divergedBy(config, server) ?? closedBy(config)) !== null) return config.electionMs;
   // Elected, it would have to apply all that before it opens. It loses nothing, as it applies meanwhile.
   const applyingMs = Math.min(server.unapplied * applyMs, config.electionMs / 2);
   return Math.max(applyingMs, priorityWaitMs(config), second ? config.electionMs / 2 : 0);

@@ -43,8 +43,7 @@ Deno.test("a stopped server, kept logs and an unchecked semi-sync are said with 
 Deno.test("transactions that only this server has are named", () => {
   const memory = { ...freshMemory, errant: "3e11fa47-71ca-11e1-9e33-c80aa9429562:7" };
   assert.deepEqual(notesOf({ ...context, memory }), [
-    "only this server has 3e11fa47-71ca-11e1-9e33-c80aa9429562:7, written here while another node " +
-    "led: the others get it when this node leads",
+    `the primary lacks the errant transactions 3e11fa47-71ca-11e1-9e33-c80aa9429562:7: see "xenon errant list"`,
   ]);
 });
 

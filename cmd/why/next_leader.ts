@@ -110,9 +110,11 @@ function hindranceOf(node: NodeAnswer, { voting, view }: Others): Hindrance | nu
 }
 
 function lackingOf({ id, status }: Answered, { voting, view }: Others): Hindrance | null {
-  const candidate = heldBy(status);
+  const candidate = gtidPositions.union(heldBy(status), position(status.errant));
   const refusals = voting.flatMap((voter) => {
     if (voter.id === id) return [];
+    // A diverged voter passes on what only it has, and then hands over.
+    if (voter.status.unfit?.reasons[0]?.name === "diverged") return [];
     const promised = heldBy(voter.status);
     const refused = dataRefusal({ positions: gtidPositions }, view.cluster ?? "", {
       candidate,

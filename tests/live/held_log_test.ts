@@ -108,7 +108,7 @@ class Seen implements Disposable {
       managed: () => true,
       unwanted: () => null,
       apart: () => null,
-      errant: { get: () => "", set: () => {} },
+      errant: () => "",
       following: () => false,
       leaderEnd: () => null,
       takesConnections: () => Promise.resolve(true),

@@ -76,10 +76,11 @@ Deno.test("a disabled node neither votes nor acknowledges, and a leader hands ov
   await lead(first);
   await write(first, "CREATE DATABASE of_all");
 
-  // A transaction of its own is left out of comparisons, until the node leads and gives it to all.
+  // A harmless errant transaction does not keep a replica from becoming the primary.
   await second.until((status) => status?.role === "FOLLOWER" && status.leader === first.id);
+  await done(second.xenon("config", "set", "--yes", "raft.reconcile-errant", "false"));
   await write(second, "FLUSH TABLES");
-  await errantOf(second, (errant) => errant !== "");
+  await second.until(() => JSON.parse(second.state()).payload.memory.errantRecord.harmless !== "");
   await lead(second);
   await errantOf(second, (errant) => errant === "");
   await lead(first);

@@ -6,7 +6,6 @@ import type { Effect, Following } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { State } from "../../raft/state.ts";
-import { closedBy } from "../../raft/priority.ts";
 import { mayForget } from "../../raft/receipt.ts";
 import { mayReturn } from "../../raft/returning.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
@@ -333,7 +332,7 @@ export class SimAgent {
     this.happens({ ...outcome, op } as Happening);
     if (outcome.kind === "frozen") this.#world.hook("frozen", this.index);
     const term = this.#leads;
-    if (outcome.kind === "promoted" && term !== null && closedBy(this.#world.config) === null) {
+    if (outcome.kind === "promoted" && term !== null && this.#site().server.openedFor === term) {
       this.#keeper?.opened();
       const begin = () => fillMarkers(this.#site(), term);
       this.#work?.add({ scope: "leadership", op: null, begin });

@@ -26,6 +26,8 @@ export type CheckerName =
   | "oneAddress"
   | "leaseEnds"
   | "closedStays"
+  | "errantStays"
+  | "divergedStaysReadOnly"
   | "liveness";
 
 /** A broken promise ends the run. */
@@ -37,6 +39,15 @@ export class Violation extends Error {
     super(`${checker}: ${message}`);
     this.checker = checker;
   }
+}
+
+/** A transaction that changed data on a replica never reaches another server. */
+function demandNotSpread({ index }: FakeServer, { origin, changedOn = index }: Transaction): void {
+  if (changedOn === index) return;
+  const sentence = `${nameOf(index)} executed ${origin}, which changed data on ${
+    nameOf(changedOn)
+  }`;
+  throw new Violation("errantStays", sentence);
 }
 
 interface Opening {
@@ -74,6 +85,7 @@ export class Checkers implements Observer {
     this.#servers = servers;
     for (const server of servers) {
       server.onAcknowledged = (session) => this.#heardOk(server, session);
+      server.onExecuted = (transaction) => demandNotSpread(server, transaction);
       server.onNumbered = (transaction) => this.#numberedOnce(transaction);
     }
   }
@@ -174,6 +186,12 @@ export class Checkers implements Observer {
 
   opened = (index: number, term: number): void => {
     const server = this.#servers[index] as FakeServer;
+    if (server.errant.hasDiverged) {
+      throw new Violation(
+        "divergedStaysReadOnly",
+        `${nameOf(index)} has diverged and takes writes`,
+      );
+    }
     this.#openings.push({ index, term, at: this.#clock.now });
     const newest = this.newestOpening;
     // One that opens late, after a newer one, can acknowledge nothing: that is checked elsewhere.

@@ -4,6 +4,7 @@
  * super_read_only hangs behind them; every way to end the wait has its own consequences.
  */
 import { RelayLog } from "./relay_log.ts";
+import { ErrantRecord } from "./errant.ts";
 import { MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Connection } from "./replication.ts";
@@ -90,13 +91,14 @@ export class FakeServer {
   /** Connections of replicas. */
   readonly downstream = new Set<Connection>();
 
-  /** Own commits, the newest ones, that were born here while the node did not lead; its agent knows. */
-  errant = 0;
+  /** What its agent remembers about errant transactions. */
+  readonly errant = new ErrantRecord();
   /** Bookkeeping of the observer, unknown to MySQL: the term that this process was opened for. */
   openedFor: number | null = null;
   onAppended: () => void = () => {};
   /** A new transaction of this server got its number. */
   onNumbered: (transaction: Transaction) => void = () => {};
+  onExecuted: (transaction: Transaction) => void = () => {};
   onAcknowledged: (session: Session) => void = () => {};
   readonly #flaws: Flaws;
 
@@ -147,11 +149,10 @@ export class FakeServer {
     return this.binlog.length;
   }
 
-  /** FLUSH TABLES on a replica: it gets a number, super_read_only or not. */
-  commitLocally(): void {
+  /** FLUSH TABLES on a replica, or a write by an operator who made it writable for a moment. */
+  commitLocally(changesData: boolean): void {
     if (!this.alive || this.hung || this.semiSync.on || this.commitsWait) return;
-    this.errant++;
-    this.commitEmpty();
+    this.#append(this.errant.create(this, changesData), null);
   }
 
   /** ALTER USER ... ACCOUNT LOCK: it holds where it is executed. */
@@ -289,10 +290,10 @@ export class FakeServer {
   /** The data folder is replaced by a copy of what the donor has executed; the server is new. */
   rebuildFrom(donor: FakeServer): void {
     this.origin = `${this.origin}r`;
-    this.errant = 0;
+    this.errant.reset();
     this.unsynced = false;
     this.#resetSettings();
-    this.binlog = donor.binlog.slice(0, donor.committed);
+    this.binlog = donor.errant.copied(donor.binlog.slice(0, donor.committed));
     this.relay = [];
     this.applied = 0;
     this.executed = donor.executed.clone();
@@ -364,6 +365,7 @@ export class FakeServer {
   }
 
   #execute(transaction: Transaction): void {
+    this.onExecuted(transaction);
     this.executed.add(transaction);
     if (transaction.locks !== undefined) this.locked.add(transaction.locks);
   }

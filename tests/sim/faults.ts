@@ -30,6 +30,9 @@ export type FaultKind =
   | "emptiedRelayLog"
   /** Only aimed: docs/simulator.md says why. */
   | "localCommit"
+  | "localWrite"
+  | "acceptErrant"
+  | "forceErrant"
   /** Only aimed: an operator gives up whom this node does not reach, as if they were lost. */
   | "giveUp"
   /** Only aimed: the agent dies, and its state file is gone when it returns. */

@@ -46,6 +46,10 @@ export interface Flaws {
   readonly binlogUnsynced: boolean;
   /** What a follower's server committed by itself is a part of its position. */
   readonly errantCounts: boolean;
+  /** A replica connects to a leader without first committing its errant transactions as empty ones. */
+  readonly skipsNothing: boolean;
+  /** An errant transaction is forgotten as soon as the primary has its GTID. */
+  readonly forgetsAccepted: boolean;
   /** A server from which something was taken back gives the same numbers out again. */
   readonly takesBackUnderItsName: boolean;
   /** A former leader takes its own writes back before a later leader can tell what was promised. */
@@ -84,6 +88,8 @@ export const noFlaws: Flaws = {
   reconnects: false,
   binlogUnsynced: false,
   errantCounts: false,
+  skipsNothing: false,
+  forgetsAccepted: false,
   takesBackUnderItsName: false,
   takesBackUnasked: false,
   addressKept: false,

@@ -12,6 +12,7 @@ import type { LateAnswers } from "./late_answers.ts";
 import { Operators } from "./operators.ts";
 import type { Replication } from "./replication.ts";
 import type { HookPoint } from "./surroundings.ts";
+import { errantFault } from "./errant.ts";
 
 export interface Cluster {
   readonly clock: Clock;
@@ -209,7 +210,10 @@ export class Hosts {
         return clock.after(fault.forMs, () => replication.applyMs[index] = usual);
       }
       case "localCommit":
-        return this.#commitLocally(index);
+      case "localWrite":
+      case "acceptErrant":
+      case "forceErrant":
+        return errantFault(fault.kind, index, this.#cluster);
       case "looseRelayLog":
         return this.#loosen(index, fault.forMs);
       case "emptiedRelayLog":
@@ -246,14 +250,6 @@ export class Hosts {
     replication.stopReceiver(server);
     server.emptyRelayLog();
     if (running) replication.startReceiver(server);
-  }
-
-  #commitLocally(index: number): void {
-    const leads = this.#cluster.agents[index]?.state?.role === "leader";
-    const server = this.#cluster.servers[index] as FakeServer;
-    if (!leads && server.superReadOnly && !this.#cluster.agents[index]?.isWitness) {
-      server.commitLocally();
-    }
   }
 
   #isolate(index: number, forMs: number, what: "all" | "words"): void {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type PlantedBug, plantedBugs } from "./planted.ts";
+import { plantedErrant } from "./planted_errant.ts";
 import { plantedGivenUp } from "./planted_given_up.ts";
 import { plantedRules } from "./planted_rules.ts";
 import { plantedStray } from "./planted_stray.ts";
@@ -7,7 +8,14 @@ import { plantedTime } from "./planted_time.ts";
 import { run } from "./world.ts";
 
 for (
-  const bug of [...plantedBugs, ...plantedRules, ...plantedTime, ...plantedGivenUp, ...plantedStray]
+  const bug of [
+    ...plantedBugs,
+    ...plantedRules,
+    ...plantedTime,
+    ...plantedGivenUp,
+    ...plantedStray,
+    ...plantedErrant,
+  ]
 ) {
   Deno.test(`the simulator finds the planted bug: ${bug.name}`, () => {
     for (let seed = 1; seed <= bug.seedsMax; seed++) {

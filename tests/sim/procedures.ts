@@ -57,8 +57,8 @@ export function incarnationOf(server: FakeServer): Incarnation {
 /** What the server says that it holds. */
 export function heldBy(server: FakeServer, flaws: Flaws): Position {
   const all = flaws.heldIsExecuted ? server.executed : server.held;
-  const { errant, origin } = server;
-  return (errant === 0 || flaws.errantCounts ? all : all.without(origin, errant)).text();
+  const { open } = server.errant;
+  return (open.size === 0 || flaws.errantCounts ? all : all.without(open)).text();
 }
 
 /** A new life of an agent begins by ending what the old one left under way. */
@@ -88,6 +88,7 @@ export function* freeze(site: Site, until: Position): Procedure {
     if (!server.alive) throw new ProcedureFailed("the server had to be killed");
   }
   const held = yield* statement(site, () => heldBy(server, flaws));
+  if (server.errant.unseen) throw new ProcedureFailed("an errant transaction has just appeared");
   if (server.relayLog.received < server.relayLog.told && !flaws.freezeTrustsEmptied) {
     throw new ProcedureFailed("somebody emptied its relay log");
   }
@@ -119,8 +120,7 @@ export function* promote(anyRun: Site, promotion: Promotion): Procedure {
   yield* acknowledgement(site, place);
   site.at("promoteStep");
   if (promotion.staysClosed) {
-    // What was born here went to the others in front of the marker.
-    yield* statement(site, () => server.errant = 0);
+    yield* statement(site, () => server.errant.settle(server.executed));
     return { kind: "promoted" };
   }
   yield* openNow(site, promotion.term);
@@ -134,8 +134,7 @@ function* openNow(site: Site, term: number): Generator<number, void, void> {
   yield* statement(site, () => {
     if (flaws.opensHalf) server.openForMarker();
     else server.openForClients();
-    // It went to the others in front of the marker: it is ordinary now.
-    server.errant = 0;
+    server.errant.settle(server.executed);
     server.openedFor = term;
     site.opened(term);
   });
@@ -252,6 +251,8 @@ export interface Wanted {
   readonly source: number;
   readonly account: string;
   readonly acknowledges: boolean;
+  /** Errant transactions of the source. */
+  readonly skip: Position;
 }
 
 /** Points the receiver somewhere; `wanted` is asked again before every step. */
@@ -266,6 +267,9 @@ export function* follow(
   if (server.relayLog.lost) yield* statement(site, () => server.emptyRelayLog());
   // The source half of semi-sync would make the applier wait for acknowledgements.
   if (server.semiSync.on) yield* statement(site, () => server.setSemiSync(false, 0));
+  if (first.skip !== "" && !site.flaws.skipsNothing) {
+    yield* statement(site, () => server.errant.skip(server, first.skip));
+  }
   if (!site.flaws.changesBesideStopped) {
     yield* statement(site, () => replication.startApplier(server));
   }

@@ -65,8 +65,8 @@ function takeBack(
   const { config, state, flaws, later } = by;
   const { membership } = state.durable;
   if (later === null || membership === null) return null;
-  // In the model what is known to be errant is the newest of an origin, which is about to change.
-  if (server.errant > 0) return null;
+  // The model does not rewind a log that holds errant transactions.
+  if (server.errant.open.size > 0) return null;
   const { base } = later;
   const { cluster } = membership;
   const isExtra = ({ origin, number }: Transaction) =>

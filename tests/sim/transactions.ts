@@ -13,6 +13,17 @@ export interface Transaction {
   readonly number: number;
   /** The replication account that it locks, for ever, wherever it is executed. */
   readonly locks?: string;
+  /** An errant transaction that changed data on this host. The empty one of the same name has no such field. */
+  readonly changedOn?: number;
+}
+
+/** Each errant transaction has an origin of its own, behind its server's, so that sets need no gaps. */
+export function errantOrigin(origin: string, serial: number): string {
+  return `${origin}~${serial}~`;
+}
+
+function isOf(origin: string, name: string): boolean {
+  return name === origin || name.startsWith(`${origin}~`);
 }
 
 /** A set that grows. */
@@ -46,10 +57,10 @@ export class TransactionSet {
     this.#counts.set(origin, number);
   }
 
-  /** Without the newest `count` of an origin. */
-  without(origin: string, count: number): TransactionSet {
+  /** Without the transactions of these origins. */
+  without(origins: Iterable<string>): TransactionSet {
     const copy = this.clone();
-    copy.#counts.set(origin, Math.max(0, this.count(origin) - count));
+    for (const origin of origins) copy.#counts.delete(origin);
     return copy;
   }
 
@@ -79,13 +90,12 @@ export const compactPositions: Positions = {
   subtract,
   markerTerm: (position) => parse(position).markers.at(-1) ?? 0,
   withoutOrigin(position, origin) {
-    const counts = new Map(parse(position).counts);
-    counts.delete(origin);
+    const counts = new Map([...parse(position).counts].filter(([name]) => !isOf(origin, name)));
     return print({ markers: [], counts });
   },
   ofOrigin(position, origin) {
-    const count = parse(position).counts.get(origin);
-    return print({ markers: [], counts: new Map(count === undefined ? [] : [[origin, count]]) });
+    const counts = new Map([...parse(position).counts].filter(([name]) => isOf(origin, name)));
+    return print({ markers: [], counts });
   },
 };
 

@@ -20,7 +20,7 @@ export function viewOf(
     health: healthOf(server, seen),
     incarnation: server.alive ? incarnationOf(server) : null,
     held: heldBy(server, seen.flaws),
-    errant: server.errant > 0,
+    ...server.errant.view(seen.flaws),
     origin: server.origin,
     purged: EMPTY_POSITION,
     open: server.alive && !server.superReadOnly,
@@ -61,7 +61,7 @@ function forgets(
 /** Would the core learn anything new? */
 export function sameView(left: ServerView, right: ServerView): boolean {
   return left.health === right.health && left.unfit === right.unfit && left.held === right.held &&
-    left.errant === right.errant && left.open === right.open &&
+    JSON.stringify(left.errants) === JSON.stringify(right.errants) && left.open === right.open &&
     left.receivingFrom === right.receivingFrom && left.inStep === right.inStep &&
     left.origin === right.origin && left.incarnation?.process === right.incarnation?.process &&
     left.incarnation?.boot === right.incarnation?.boot &&

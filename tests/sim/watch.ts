@@ -4,7 +4,7 @@
  */
 import type { Following } from "../../raft/effect.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
+import { EMPTY_POSITION, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
 import { accountOf, follow, type Site, statement, type Wanted } from "./procedures.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { sameView, viewOf } from "./view.ts";
@@ -117,8 +117,8 @@ export class Watch {
   #wanted(): Wanted | null {
     const following = this.#agent.following();
     if (following === null) return null;
-    const { source, acknowledge, replica } = following;
+    const { source, acknowledge, replica, skip = EMPTY_POSITION } = following;
     const account = accountOf(replica);
-    return { source: this.#world.indexOf(source.id), account, acknowledges: acknowledge };
+    return { source: this.#world.indexOf(source.id), account, acknowledges: acknowledge, skip };
   }
 }

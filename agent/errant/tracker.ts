@@ -1,0 +1,125 @@
+/** Keeps the durable record of errant transactions up to date, and tells the protocol and the status. */
+import type { LogPosition } from "../../mysql/errant/log_search.ts";
+import { applierGaveUp, type ServerFacts } from "../../mysql/facts.ts";
+import { messageOf } from "../../mysql/message_of.ts";
+import { memberOf } from "../../raft/quorum.ts";
+import type { State } from "../../raft/state.ts";
+import type { Config, ServerView } from "../../raft/types.ts";
+import type { Log } from "../ports.ts";
+import type { Store } from "../store.ts";
+import type { Trouble } from "../troubles/trouble.ts";
+import * as record from "./record.ts";
+import { errantTroubles } from "./troubles.ts";
+
+export interface TrackerOptions {
+  readonly config: Config;
+  readonly store: Store;
+  readonly log: Log;
+  readonly state: () => State;
+  readonly found: (finder: string, troubles: readonly Trouble[]) => void;
+  /** The record changed: the server should be polled, so that the protocol hears of it. */
+  readonly hurry: () => void;
+}
+
+/** The errant transactions of one node. */
+export class ErrantTracker {
+  /** The last poll that was answered. */
+  facts: ServerFacts | null = null;
+  /** Where the binary log ended shortly before the first unclassified transaction; null if that is not known. */
+  hint: LogPosition | null = null;
+  readonly #options: TrackerOptions;
+  #earlierEnd: LogPosition | null = null;
+  /** What was tracked at the previous poll. GTIDs added since may be newer than the facts of this one. */
+  #tracked: string | null = null;
+
+  constructor(options: TrackerOptions) {
+    this.#options = options;
+  }
+
+  get known(): record.Known {
+    const { errant, errantRecord } = this.#options.store.current.memory;
+    return { errant, errantRecord };
+  }
+
+  /** Takes in a poll, and returns the errant set. `following`: a follower with no operation under way. */
+  seen(facts: ServerFacts, following: boolean): string {
+    const { config, state, log } = this.#options;
+    const before = this.known;
+    const { role, durable } = state();
+    const leads = role === "leader" || memberOf(durable.membership, config.id) === undefined;
+    const duty = leads ? "primary" : following && facts.superReadOnly ? "replica" : "between";
+    const known = this.#withoutVanished(record.polled(before, facts, duty), facts);
+    const found = known.errant === before.errant ? "" : record.minus(known.errant, before.errant);
+    if (found !== "") this.hint ??= this.#earlierEnd;
+    this.#earlierEnd = this.facts?.serverUuid === facts.serverUuid ? this.facts.binlogEnd : null;
+    this.facts = facts;
+    if (known !== before) {
+      this.#options.store.remember(known).catch((error) => {
+        log.write("error", `Cannot store the errant transactions: ${messageOf(error)}`, {});
+      });
+    }
+    const conflict = facts.replication !== null && applierGaveUp(facts.replication);
+    this.#options.found("errant", errantTroubles({ id: config.id, conflict }, known));
+    if (found !== "") {
+      log.write("warning", `Found errant transactions on this replica: ${found}`, {});
+    }
+    return known.errant;
+  }
+
+  /** What the protocol is told with each poll. */
+  view(): Pick<ServerView, "errant" | "errants"> {
+    const errants = record.errantsOf(this.known, this.facts?.executed ?? "");
+    return errants === undefined ? { errant: false } : { errant: true, errants };
+  }
+
+  /** On disk when it returns. */
+  async change(how: (known: record.Known) => record.Known): Promise<void> {
+    const before = this.known;
+    const known = how(before);
+    if (known === before) return;
+    await this.#options.store.remember(known);
+    this.#options.hurry();
+  }
+
+  /** A vote must not count an errant transaction that no poll has seen yet. */
+  demandSeen(held: string): void {
+    const found = record.newlyErrant(this.known, {
+      executed: held,
+      received: this.facts?.received ?? "",
+    });
+    if (found === "") return;
+    this.#options.hurry();
+    throw new Error(`the errant transactions ${found} have only just appeared`);
+  }
+
+  /** Must be on disk before the first commit as primary, or a restart would take acknowledged writes for errant. */
+  promoting(): Promise<void> {
+    return this.change((known) =>
+      known.errantRecord.baseline === null
+        ? known
+        : { ...known, errantRecord: { ...known.errantRecord, baseline: null } }
+    );
+  }
+
+  /** The replicas that acknowledged the term marker committed the errant GTIDs as empty transactions before. */
+  async promoted(staysReadOnly: boolean): Promise<void> {
+    const { executed = "", purged = "" } = this.facts ?? {};
+    await this.change((known) => record.settled(known, executed, purged));
+    const emptied = record.emptied(this.known);
+    if (staysReadOnly || emptied === "") return;
+    const tables = this.known.errantRecord.tables.join(", ");
+    const sentence = `A restart emptied the MEMORY tables ${tables} on this new primary, and the ` +
+      "replicas still have the old rows: run TRUNCATE TABLE on the primary to make them equal";
+    this.#options.log.write("warning", sentence, {});
+    await this.change((known) => record.cleared(known, emptied));
+  }
+
+  #withoutVanished(known: record.Known, { executed }: ServerFacts): record.Known {
+    const { accepted, skipped } = known.errantRecord;
+    const tracked = record.minus(record.plus(known.errant, accepted), skipped);
+    const expected = record.both(tracked, this.#tracked ?? tracked);
+    this.#tracked = tracked;
+    const gone = expected === "" ? "" : record.minus(expected, executed);
+    return gone === "" ? known : record.vanished(known, gone);
+  }
+}

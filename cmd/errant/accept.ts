@@ -1,0 +1,176 @@
+/** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
+import * as v from "valibot";
+import { minus } from "../../agent/errant/record.ts";
+import * as wire from "../../agent/errant/wire_errant.ts";
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { counted } from "../../mysql/counted.ts";
+import { count, parse } from "../../mysql/gtid.ts";
+import type { TableName } from "../../mysql/errant/table_checksums.ts";
+import { CommandError, type Outcome, success } from "../exit.ts";
+import type { Cluster, World } from "../ports.ts";
+import { ask, askReport } from "./ask.ts";
+
+export interface Acceptance {
+  readonly cluster: Cluster;
+  readonly world: World;
+  readonly replica: NodeStatus;
+  /** Null while there is none. */
+  readonly primary: NodeStatus | null;
+  readonly force: boolean;
+}
+
+type Pair = Acceptance & { readonly primary: NodeStatus };
+
+/** A table whose checksum takes longer is never locked for a comparison. */
+const lockableMs = 700;
+/** So long the GTIDs may stay owned by commits that wait for an acknowledgement. */
+const stalledMs = 10_000;
+
+/** Exits with 0 only if the replica is eligible afterwards. It can be repeated. */
+export async function accept(request: Acceptance): Promise<Outcome> {
+  const { cluster, replica: { id }, primary, force } = request;
+  const report = await askReport(cluster, id);
+  if (report.classes.length === 0) return success(`${id} has no errant transactions\n`);
+  const pair = primary === null || primary.id === id ? null : { ...request, primary };
+  const comparable = pair?.primary.troubles.every(({ name }) => name !== "diverged") ?? false;
+  if (!comparable && !force) {
+    throw new CommandError(`Cannot verify ${id}, because there is no primary to compare it with`, {
+      next:
+        `wait for a failover, or accept its data as it is with xenon errant accept ${id} --force`,
+    });
+  }
+  const lines = pair === null ? [] : await commitAll(pair, report.errant);
+  if (report.unverified !== "") {
+    lines.push(
+      pair === null || force
+        ? `The data of ${id} was not verified and may differ from that of the other members`
+        : await verify(pair, report, lines),
+    );
+  }
+  const params = { gtids: report.unverified, forced: force };
+  const clear = {
+    method: "errant.clear",
+    params,
+    schema: wire.reportSchema,
+    what: "store the result",
+  };
+  if (report.unverified !== "") await ask(cluster, id, clear);
+  if ((await askReport(cluster, id)).diverged) {
+    throw new CommandError(`${id} has new errant transactions`, {
+      details: lines,
+      next: `stop what writes to it, and see xenon errant show ${id}`,
+    });
+  }
+  return success([...lines, `${id} may become primary`].map((line) => `${line}\n`).join(""));
+}
+
+async function commitAll(
+  { cluster, world, replica, primary }: Pair,
+  all: string,
+): Promise<string[]> {
+  const what = "commit empty transactions";
+  let [gtids, movedAt, toldAt] = [all, world.now(), world.now()];
+  while (gtids !== "") {
+    const params = { gtids, node: replica.id, automatic: false };
+    const call = { method: "errant.commit", params, schema: wire.commitSchema, what };
+    const left = minus(gtids, (await ask(cluster, primary.id, call)).executed);
+    if (left !== minus(gtids)) movedAt = world.now();
+    else if (world.now() - movedAt < stalledMs) await world.sleep(200);
+    else {
+      throw new CommandError(`Cannot ${what} on ${primary.id}: its commits are waiting`, {
+        next: "see xenon why, then repeat the command",
+      });
+    }
+    if (world.now() - toldAt > stalledMs) {
+      world.say(`${counted(count(parse(left)), "transaction")} left to commit`);
+      toldAt = world.now();
+    }
+    gtids = left;
+  }
+  return all === "" ? [] : [`The primary ${primary.id} has ${all} as empty transactions`];
+}
+
+/** The line that reports the match. Throws if there is none. */
+async function verify(pair: Pair, report: wire.Report, done: readonly string[]): Promise<string> {
+  const { id } = pair.replica;
+  const others = `rebuild it with xenon errant rebuild ${id}, or keep its data with --force`;
+  if (report.scope === "none") {
+    const because = "a statement changed something other than tables, which checksums do not show";
+    throw new CommandError(`${id} stays ineligible: ${because}`, { details: done, next: others });
+  }
+  const tables = await tablesOf(pair, report);
+  const differing: string[] = [];
+  for (const table of tables) {
+    const difference = await compare(pair, table);
+    if (difference !== null) differing.push(`${nameOf(table)}: ${difference}`);
+  }
+  if (differing.length === 0) {
+    const names = report.scope === "all" ? "" : `: ${tables.map(nameOf).join(", ")}`;
+    return `Checksums match the primary's for ${counted(tables.length, "table")}${names}`;
+  }
+  throw new CommandError(`${id} stays ineligible: an empty transaction repairs no data`, {
+    details: [...done, ...differing],
+    next: `repair these tables and repeat the command, ${others}`,
+  });
+}
+
+/** Of both servers, because a table may exist on only one of them. */
+async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly TableName[]> {
+  const params = { names: report.tables, all: report.scope === "all" };
+  const call = { method: "errant.tables", params, schema: wire.tablesSchema, what: "list tables" };
+  const lists = await Promise.all(
+    [pair.primary, pair.replica].map(({ id }) => ask(pair.cluster, id, call)),
+  );
+  return [...new Map(lists.flat().map((table) => [JSON.stringify(table), table])).values()];
+}
+
+/** How the table differs; null if it does not. */
+async function compare(pair: Pair, table: TableName): Promise<string | null> {
+  const { cluster, primary, replica } = pair;
+  const once = async (lock: boolean) => {
+    const theirs = await checksum(pair, primary.id, { table, after: "", lock });
+    const ours = await checksum(pair, replica.id, { table, after: theirs.executed, lock: false });
+    // Another release prints the same definition in other words.
+    const comparable = primary.mysql.version === replica.mysql.version;
+    const difference = theirs.checksum !== ours.checksum
+      ? `checksum ${ours.checksum || "(no table)"} here, ${
+        theirs.checksum || "(no table)"
+      } on the primary`
+      : comparable && theirs.definition !== ours.definition
+      ? "its definition differs from the primary's"
+      : null;
+    return { difference, theirs };
+  };
+  const first = await once(false);
+  if (first.difference === null) return null;
+  const again = await checksum(pair, primary.id, { table, after: "", lock: false });
+  if (again.checksum === first.theirs.checksum) return first.difference;
+  if (first.theirs.tookMs > lockableMs) {
+    return "not comparable while it is written to, and too large to lock";
+  }
+  try {
+    return (await once(true)).difference;
+  } finally {
+    const unlock = { method: "errant.unlock", params: {}, schema: v.unknown(), what: "unlock" };
+    await ask(cluster, primary.id, unlock);
+  }
+}
+
+async function checksum(
+  { cluster, world }: Pair,
+  node: string,
+  request: Omit<v.InferOutput<typeof wire.checksumParams>, "id">,
+) {
+  const params = { ...request, id: JSON.stringify([request, world.date(), world.now()]) };
+  const what = `read the checksum of ${nameOf(request.table)}`;
+  const call = { method: "errant.checksum", params, schema: wire.checksumSchema, what };
+  for (let calls = 0;; calls++) {
+    const result = await ask(cluster, node, call);
+    if (result !== null) return result;
+    if (calls === 0) world.say(`Waiting for the checksum of ${nameOf(request.table)} on ${node}`);
+  }
+}
+
+function nameOf({ schema, name }: TableName): string {
+  return `${schema}.${name}`.replace(/\p{Cc}/gu, "?");
+}

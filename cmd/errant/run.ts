@@ -1,0 +1,99 @@
+/** Runs `xenon errant ...`, from any member. */
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { gather, type Gathered } from "../calls/gather.ts";
+import { factsDeadlineMs, openCluster } from "../calls/open.ts";
+import { CommandError, type Outcome } from "../exit.ts";
+import { submitJob } from "../jobs/run.ts";
+import { printFacts } from "../output/facts.ts";
+import type { Cluster, Surroundings } from "../ports.ts";
+import { accept } from "./accept.ts";
+import { askReport } from "./ask.ts";
+import { errantFacts, type NodeReport } from "./show.ts";
+import type { ErrantCommand } from "./words.ts";
+import { type Collected, collectObserved } from "./observed.ts";
+
+/** The runner of the group. */
+export async function runErrant(command: ErrantCommand, around: Surroundings): Promise<Outcome> {
+  const { world } = around;
+  const cluster = await openCluster(command.common, around);
+  const deadlineMs = factsDeadlineMs(command.common);
+  const seen = await gather(cluster, deadlineMs);
+  if (command.kind === "list" || command.kind === "show") {
+    const node = command.kind === "show" ? command.node : null;
+    const { reports, notes } = seen.view.cluster === null
+      ? await collectObserved(cluster, command.others, node)
+      : await collect(cluster, seen, node);
+    const facts = { ...errantFacts(reports, command.kind === "show"), notes };
+    return printFacts({ ...facts, complete: notes.length === 0 }, { form: command.form, world });
+  }
+  if (seen.view.cluster === null) {
+    throw new CommandError(`Cannot ${command.kind}: an agent outside a cluster changes nothing`, {
+      next: "run xenon cluster add first; a replica with errant transactions may join",
+    });
+  }
+  const replica = statusOf(seen, command.node ?? cluster.local);
+  const primary = seen.view.role === "LEADER" ? seen.view : null;
+  if (command.kind === "accept") {
+    return await accept({ cluster, world, replica, primary, force: command.force });
+  }
+  await demandRebuildable(cluster, seen, replica);
+  // Forced, because discarding these transactions is the purpose. The other checks that force lifts are made above.
+  const wish = { from: null, method: "auto", force: true, dryRun: command.dryRun } as const;
+  const there = { local: replica.id, call: cluster.call.bind(cluster) };
+  return await submitJob(there, { kind: "rebuild", wish }, { around, deadlineMs });
+}
+
+/** The reports of one node or of all, and a note for each node that gave none. */
+async function collect(cluster: Cluster, seen: Gathered, only: string | null): Promise<Collected> {
+  const ids = only === null ? seen.nodes.map(({ id }) => id) : [statusOf(seen, only).id];
+  const reports: NodeReport[] = [];
+  const notes: string[] = [];
+  for (const node of seen.nodes.filter(({ id }) => ids.includes(id))) {
+    if (node.kind === "missing") notes.push(`${node.id} does not answer: ${node.because}`);
+    else {
+      await askReport(cluster, node.id).then(
+        (report) => reports.push({ node: node.id, report, member: true }),
+        (error: Error) => notes.push(error.message),
+      );
+    }
+  }
+  return { reports, notes };
+}
+
+function statusOf({ nodes }: Gathered, id: string): NodeStatus {
+  const node = nodes.find((one) => one.id === id);
+  if (node?.kind === "answered") return node.status;
+  if (node !== undefined) {
+    throw new CommandError(`Cannot reach ${id}: ${node.because}`, { next: "start its agent" });
+  }
+  const next = `name one of ${nodes.map((one) => one.id).join(", ")}`;
+  throw new CommandError(`${id} is no member of this cluster`, { next });
+}
+
+/** Only a replica with errant transactions is rebuilt, and only while the others have everything and can elect. */
+async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: NodeStatus) {
+  const { id } = replica;
+  const refuse = (because: string, next: string) => {
+    throw new CommandError(`Cannot rebuild ${id}: ${because}`, { next });
+  };
+  if ((await askReport(cluster, id)).classes.length === 0) {
+    refuse("it has no errant transactions", "see which replica has some with xenon errant list");
+  }
+  const { view } = seen;
+  if (view.role !== "LEADER" || view.mysql.option !== "READWRITE" || view.id === id) {
+    refuse("no other node is a writable primary, so it may hold the last writes", "see xenon why");
+  }
+  if (replica.mysql.state !== "ALIVE") refuse("its MySQL does not answer", "see xenon why");
+  const others = seen.nodes.flatMap((node) =>
+    node.kind === "answered" && node.id !== id ? [node.status] : []
+  );
+  const busy = others.find(({ backup }) => backup.state !== "NONE");
+  if (busy !== undefined) refuse(`a rebuild or backup uses ${busy.id}`, "wait for its end");
+  const healthy = others.filter(({ id, role, mysql }) =>
+    view.voters.includes(id) &&
+    (role === "LEADER" || role === "WITNESS" || (role === "FOLLOWER" && mysql.receiverRunning))
+  );
+  if (view.quorum.k > 0 && view.voters.includes(id) && healthy.length < view.quorum.q) {
+    refuse("too few other voters are healthy to go on without it", "bring the others back first");
+  }
+}

@@ -1,0 +1,110 @@
+/** What `xenon errant list` and `show` print. Pure. */
+import { both, minus } from "../../agent/errant/record.ts";
+import type { Report } from "../../agent/errant/wire_errant.ts";
+import { counted } from "../../mysql/counted.ts";
+import { count, parse } from "../../mysql/gtid.ts";
+import { hasControl } from "../../mysql/text.ts";
+import type { Facts } from "../output/facts.ts";
+
+export interface NodeReport {
+  readonly node: string;
+  readonly report: Report;
+  /** False for a server that is in no cluster yet. */
+  readonly member: boolean;
+}
+
+/** One transaction, or a set of them without details. */
+interface Entry {
+  readonly node: string;
+  readonly gtid: string;
+  readonly class: Report["classes"][number]["kind"];
+  /** errant: the primary lacks it. unverified: the primary has the GTID, and the data has not been compared. */
+  readonly state: "errant" | "unverified";
+  readonly time: string | null;
+  readonly tables: readonly string[];
+  readonly statement: string;
+}
+
+const listedCharactersMax = 60;
+
+function entriesOf({ node, report }: NodeReport): readonly Entry[] {
+  const stateOf = (gtid: string) => both(gtid, report.errant) === "" ? "unverified" : "errant";
+  const detailed = report.details.map(({ gtid, kind, at, tables, statement }): Entry => {
+    return { node, gtid, class: kind, state: stateOf(gtid), time: at, tables, statement };
+  });
+  const others = report.classes.flatMap(({ kind, gtids }): Entry[] => {
+    const gtid = minus(gtids, ...detailed.map((one) => one.gtid));
+    if (gtid === "") return [];
+    const statement = `(${counted(count(parse(gtid)), "transaction")} without details)`;
+    return [{ node, gtid, class: kind, state: stateOf(gtid), time: null, tables: [], statement }];
+  });
+  return [...detailed, ...others];
+}
+
+/** A table of all transactions; with `full`, a block for each instead. */
+export function errantFacts(reports: readonly NodeReport[], full: boolean): Facts {
+  const transactions = reports.flatMap(entriesOf);
+  const affected = reports.filter(({ report }) => report.classes.length > 0);
+  const table = (width: number) => ({
+    header: ["Node", "GTID", "Class", "State", "Time", "Tables", "Statement"],
+    rows: transactions.map((one) => [
+      one.node,
+      one.gtid,
+      one.class,
+      one.state,
+      one.time ?? "",
+      tablesOf(one),
+      one.statement.length > width ? `${one.statement.slice(0, width)}...` : one.statement,
+    ]),
+  });
+  const nodes = affected.map(({ node, report: { errant, unverified, diverged } }) => {
+    return { node, errant, unverified, diverged };
+  });
+  const facts = {
+    table: table(listedCharactersMax),
+    wide: table(Infinity),
+    value: { nodes, transactions },
+  };
+  if (affected.length === 0) return { ...facts, text: "No errant transactions\n" };
+  if (full) return { ...facts, text: affected.map(nodeText).join("\n") };
+  return { ...facts, below: affected.map((one) => `${headline(one)}\n`).join("") };
+}
+
+function tablesOf({ tables }: Entry): string {
+  return tables.map((name) => hasControl(name) ? JSON.stringify(name) : name).join(", ");
+}
+
+function headline({ node, report, member }: NodeReport): string {
+  if (report.diverged && !member) return `${node} has diverged from its source`;
+  if (report.diverged) return `${node} has diverged: it is no switchover target and no donor`;
+  if (report.unverified !== "") {
+    return `${node} has an emptied MEMORY table: it is no switchover target`;
+  }
+  return `${node} has only harmless errant transactions${member ? ": it may become primary" : ""}`;
+}
+
+function nodeText(one: NodeReport): string {
+  const blocks = entriesOf(one).map((entry) =>
+    [
+      `  GTID       ${entry.gtid}`,
+      `  Class      ${entry.class}, ${entry.state}`,
+      `  Time       ${entry.time ?? "unknown"}`,
+      `  Tables     ${tablesOf(entry) || "-"}`,
+      `  Statement  ${entry.statement}`,
+    ].join("\n")
+  );
+  return `${[headline(one), ...blocks, remedies(one).join("\n")].join("\n\n")}\n`;
+}
+
+function remedies({ node, report, member }: NodeReport): readonly string[] {
+  if (!member) {
+    return ["Nothing is changed outside a cluster. Resolve them after xenon cluster add."];
+  }
+  const accept = `xenon errant accept ${node}`;
+  if (report.unverified === "") return [`To commit them as empty on the primary: ${accept}`];
+  return [
+    `To discard the changes:               xenon errant rebuild ${node}`,
+    `After repairing the data, to verify:  ${accept}`,
+    `To keep its data as it is:            ${accept} --force`,
+  ];
+}

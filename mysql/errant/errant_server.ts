@@ -1,0 +1,118 @@
+/** What an agent asks of its server about errant transactions. All of it runs beside the queue of changes. */
+import { magic } from "../binary_log/binary_log_events.ts";
+import type { Connection } from "../client/client.ts";
+import { DatabaseError } from "../client/client_error.ts";
+import type { Sessions } from "../client/sessions.ts";
+import { emptyTransaction } from "../empty_transaction.ts";
+import type { GtidSet } from "../gtid.ts";
+import { rowsOf, text } from "../rows.ts";
+import { StatementRunner } from "../statement_runner.ts";
+import {
+  type FoundTransaction,
+  type LogPosition,
+  type LogSearch,
+  searchLog,
+} from "./log_search.ts";
+import { TableChecksums } from "./table_checksums.ts";
+import { ownedOf } from "../facts.ts";
+
+export interface ErrantServerParts {
+  readonly sessions: Sessions;
+  readonly statementMs: () => number;
+  /** Aborted by the next fence. */
+  readonly unfenced: () => AbortSignal;
+}
+
+/** One page of the binary log, from a busy disk. */
+const readMs = 60_000;
+/** One commit with its acknowledgement. */
+const commitMs = 3_000;
+
+/** One server, as the source or the recipient of errant transactions. */
+export class ErrantServer {
+  readonly checksums: TableChecksums;
+  readonly #parts: ErrantServerParts;
+
+  constructor(parts: ErrantServerParts) {
+    this.#parts = parts;
+    this.checksums = new TableChecksums(parts.sessions);
+  }
+
+  /** Searches the binary log. Returns MySQL's error if it refuses, and rejects if it does not answer. */
+  search(request: Omit<LogSearch, "ask">): Promise<string | null> {
+    return this.#connected(async (connection) => {
+      const ask = async (sql: string) =>
+        rowsOf(await connection.query(sql, { deadlineMs: readMs }));
+      try {
+        await searchLog({ ...request, ask });
+        return null;
+      } catch (error) {
+        if (error instanceof DatabaseError && error.kind === "sql") return error.message;
+        throw error;
+      }
+    });
+  }
+
+  /** When each was written, as an ISO time. Only the file tells, so it is null if that is encrypted or not readable. */
+  async times(found: readonly FoundTransaction[]): Promise<readonly (string | null)[]> {
+    const base = text(await this.#row("SELECT @@GLOBAL.log_bin_basename AS base"), "base");
+    const directory = base.slice(0, base.lastIndexOf("/"));
+    return await Promise.all(found.map((one) => eventTime(directory, one).catch(() => null)));
+  }
+
+  /** `owned` is read first, so a commit that ends in between is in one of the two. */
+  async gtids(): Promise<{ readonly executed: string; readonly owned: string }> {
+    const row = await this.#row(
+      "SELECT @@GLOBAL.gtid_owned AS owned, @@GLOBAL.gtid_executed AS executed",
+    );
+    return { executed: text(row, "executed"), owned: ownedOf(text(row, "owned", "")) };
+  }
+
+  /** Commits an empty transaction for each GTID. MySQL allows that under super_read_only too. */
+  async commitEmpty(gtids: GtidSet): Promise<void> {
+    const { sessions, statementMs, unfenced } = this.#parts;
+    const statements = [...gtids.sources].flatMap(([source, intervals]) =>
+      intervals.flatMap(({ first, last }) =>
+        Array.from({ length: Number(last - first) + 1 }, (_, index) => first + BigInt(index))
+      ).flatMap((number) => emptyTransaction(source, number, `commit ${source}:${number} as empty`))
+    );
+    await using runner = new StatementRunner({
+      sessions,
+      statementMs: statementMs(),
+      signal: unfenced(),
+      patience: { kind: "bounded", deadlineMs: commitMs },
+      warn: () => {},
+    });
+    await runner.run(statements);
+  }
+
+  #row(sql: string) {
+    const deadlineMs = this.#parts.statementMs();
+    return this.#connected(async (connection) =>
+      rowsOf(await connection.query(sql, { deadlineMs }))[0] ?? {}
+    );
+  }
+
+  async #connected<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+    const connection = await this.#parts.sessions.fresh();
+    try {
+      return await work(connection);
+    } finally {
+      this.#parts.sessions.release(connection);
+    }
+  }
+}
+
+/** An event begins with its time in seconds. */
+async function eventTime(
+  directory: string,
+  { file, position }: LogPosition,
+): Promise<string | null> {
+  using log = await Deno.open(`${directory}/${file}`);
+  const bytes = new Uint8Array(magic.length);
+  await log.read(bytes);
+  if (bytes.some((byte, index) => byte !== magic[index])) return null;
+  await log.seek(position, Deno.SeekMode.Start);
+  if (await log.read(bytes) !== bytes.length) return null;
+  return new Date(new DataView(bytes.buffer).getUint32(0, true) * 1_000).toISOString();
+}

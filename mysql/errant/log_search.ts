@@ -1,0 +1,110 @@
+/**
+ * Finds transactions in the binary log of a running server. It reads through SHOW BINLOG EVENTS, which also works
+ * for encrypted and compressed logs and needs no access to the data directory.
+ */
+import { magic } from "../binary_log/binary_log_events.ts";
+import type { Row } from "../rows.ts";
+import { contains, type GtidSet, intersect, isEmpty, parse, subtract } from "../gtid.ts";
+import { integer, text } from "../rows.ts";
+import { quoteString } from "../text.ts";
+import { type Classified, TransactionSummary } from "./classify.ts";
+
+/** A position in the binary log. */
+export interface LogPosition {
+  readonly file: string;
+  readonly position: number;
+}
+
+export interface FoundTransaction extends Classified, LogPosition {
+  readonly gtid: string;
+}
+
+export interface LogSearch {
+  readonly ask: (sql: string) => Promise<readonly Row[]>;
+  readonly wanted: GtidSet;
+  /** Where the log ended before they were written, if that is known. */
+  readonly hint: LogPosition | null;
+  readonly found: (transaction: FoundTransaction) => void;
+}
+
+const pageEvents = 2_000;
+/** The end of a transaction, besides the next GTID. */
+const ends = /^(?:Rotate|Stop|Anonymous_Gtid)$/;
+
+/** Calls `found` for each wanted transaction that the log still has. */
+export async function searchLog({ ask, wanted, hint, found }: LogSearch): Promise<void> {
+  const files = (await ask("SHOW BINARY LOGS")).map((row) => text(row, "Log_name"));
+  const tables = await ask(
+    "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine " +
+      "FROM information_schema.TABLES",
+  );
+  const engines = new Map(tables.map((row) => [text(row, "name"), text(row, "engine", "")]));
+  const scan = new Scan({ ask, found, engines }, wanted);
+  if (hint !== null && files.includes(hint.file)) await scan.read(hint);
+  for (const file of files.toReversed()) {
+    if (isEmpty(scan.left)) return;
+    const head = await ask(`SHOW BINLOG EVENTS IN ${quoteString(file)} LIMIT 3`);
+    const previous = head.find((row) => text(row, "Event_type") === "Previous_gtids");
+    const before = parse(previous === undefined ? "" : text(previous, "Info", ""));
+    if (contains(before, scan.left)) continue;
+    await scan.read({ file, position: magic.length }, before);
+    scan.left = intersect(scan.left, before);
+  }
+}
+
+type ScanParts = Pick<LogSearch, "ask" | "found"> & {
+  readonly engines: ReadonlyMap<string, string>;
+};
+
+class Scan {
+  left: GtidSet;
+  readonly #parts: ScanParts;
+  #current: (LogPosition & { gtid: string; summary: TransactionSummary }) | null = null;
+
+  constructor(parts: ScanParts, wanted: GtidSet) {
+    this.#parts = parts;
+    this.left = wanted;
+  }
+
+  /** Reads one file to its end, or until only transactions of earlier files are left. */
+  async read({ file, position }: LogPosition, before = parse("")): Promise<void> {
+    while (!contains(before, this.left)) {
+      const rows = await this.#parts.ask(
+        `SHOW BINLOG EVENTS IN ${quoteString(file)} FROM ${position} LIMIT ${pageEvents}`,
+      );
+      for (const row of rows) this.#event(file, row);
+      const last = rows.at(-1);
+      const next = last === undefined ? 0 : integer(last, "End_log_pos");
+      if (last === undefined || rows.length < pageEvents || next <= position) break;
+      // The events of a compressed transaction share one position, so the next page skips the rest of them.
+      if (integer(last, "Pos") === next || text(last, "Event_type") === "Transaction_payload") {
+        this.#current?.summary.incomplete();
+      }
+      position = next;
+    }
+    this.#finish();
+  }
+
+  #event(file: string, row: Row): void {
+    const [type, info] = [text(row, "Event_type"), text(row, "Info", "")];
+    if (ends.test(type)) return this.#finish();
+    if (!type.startsWith("Gtid")) return this.#current?.summary.add({ type, info });
+    this.#finish();
+    const gtid = /'(.+)'/.exec(info)?.[1];
+    if (gtid === undefined || !contains(this.left, parse(gtid))) return;
+    this.#current = {
+      gtid,
+      file,
+      position: integer(row, "Pos"),
+      summary: new TransactionSummary(),
+    };
+  }
+
+  #finish(): void {
+    if (this.#current === null) return;
+    const { summary, ...place } = this.#current;
+    this.#current = null;
+    this.left = subtract(this.left, parse(place.gtid));
+    this.#parts.found({ ...place, ...summary.result(this.#parts.engines) });
+  }
+}
