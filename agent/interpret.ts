@@ -33,6 +33,7 @@ import { incarnationOf, takesWrites } from "./watch/view.ts";
 import type { Watch } from "./watch/watch.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { atMost, wait } from "./waiting.ts";
+import type { ErrantTracker } from "./errant/tracker.ts";
 
 export interface InterpreterOptions {
   readonly config: Config;
@@ -42,6 +43,7 @@ export interface InterpreterOptions {
   readonly database: Database;
   readonly server: Server;
   readonly watch: Watch;
+  readonly errants: Pick<ErrantTracker, "demandSeen" | "promoting" | "promoted">;
   readonly hooks: Hooks;
   readonly checks: Pick<LeaderChecks, "beforeOpening">;
   readonly vip: VirtualIp;
@@ -166,13 +168,14 @@ export class Interpreter {
     if (apart !== null) throw new Error(`Cannot freeze: ${apart}`);
     const incarnation = incarnationOf(watch.identity);
     const all = await database.freeze({ until, untilMs: config.electionMs });
+    this.#options.errants.demandSeen(all);
     const { errant } = store.current.memory;
     const held = config.positions.subtract(position(all), position(errant));
     return { kind: "frozen", at: clock.now(), op, held, incarnation };
   }
 
   async #promote(op: number, promotion: Promotion): Promise<OperationDone> {
-    const { database, clock, log, watch, config, vip, store } = this.#options;
+    const { database, clock, log, watch, config, vip, errants } = this.#options;
     const staysClosed = promotion.staysClosed === true;
     this.#leads(promotion.term, staysClosed);
     const scope = this.#scope();
@@ -183,9 +186,12 @@ export class Interpreter {
       log.write("info", sentence, { term: promotion.term });
       this.#options.chronicle?.promotes(sentence, clock.now());
     };
-    const allowed = staysClosed
+    const checked = staysClosed
       ? Promise.resolve()
       : this.#options.checks.beforeOpening(promotion.term, scope.signal);
+    const allowed = Promise.all([checked, errants.promoting()]).then(() => {});
+    // The promotion awaits it later, unless that fails first.
+    allowed.catch(() => {});
     const admitted = Promise.withResolvers<void>();
     const wish = {
       allowed,
@@ -217,9 +223,7 @@ export class Interpreter {
       }
       throw error;
     }
-    // What was born here before went to the others in front of the marker: it is ordinary now. Left
-    // out any longer, this node would seem to lack what its followers hold, and never win again.
-    if (store.current.memory.errant !== "") await store.remember({ errant: "" });
+    await errants.promoted(staysClosed);
     return { kind: "promoted", at: clock.now(), op };
   }
 

@@ -61,6 +61,7 @@ class Stage {
     },
     clock: this.clock,
     requestMs: () => 500,
+    errants: { demandSeen: () => {}, promoting: async () => {}, promoted: async () => {} },
     store: { current: { durable: { membership: null }, memory: { errant: "" } } },
     database: {
       fence: () => {

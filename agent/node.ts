@@ -37,6 +37,7 @@ import { confirmedAt } from "./vip/vip.ts";
 import { Watch } from "./watch/watch.ts";
 import type { NodeStatus } from "./status/wire_status.ts";
 import type { RpcMethods } from "./rpc/wire_rpc.ts";
+import { Errants } from "./errant/errants.ts";
 
 /** Looks at the server: as often as heartbeats, but at least four times a second. */
 const lookEveryMsMax = 250;
@@ -48,6 +49,7 @@ export class Node {
   readonly #watch: Watch;
   readonly #rewind: Rewind;
   readonly #upkeep: Upkeep;
+  readonly #errants: Errants;
   readonly #silence: SilenceProbe;
   readonly #health: Health;
   readonly #rounds: TroubleRounds;
@@ -69,28 +71,26 @@ export class Node {
     this.#startedAt = clock.now();
     this.#roleSince = this.#startedAt;
     this.#rewind = this.#createRewind();
+    const errants = this.#errants = this.#createErrants();
     this.#watch = this.#createWatch();
     const post = (event: Event) => this.#post(event);
     const state = () => this.#loop.state;
     const health = this.#health = new Health({ ...options, state });
     this.#rounds = this.#createRounds(state);
-    this.#exchanges = new Exchanges({ ...options, counters: this.#counters, health, state, post });
+    const counters = this.#counters;
+    this.#exchanges = new Exchanges({ ...options, counters, errants, health, state, post });
     const { replies, answers, checks } = this.#exchanges;
     this.#interpreter = new Interpreter({
       ...options,
       watch: this.#watch,
+      errants: errants.tracker,
       replies,
       answers,
       checks,
       apart: () => options.jobs().apart,
       post,
     });
-    this.#upkeep = new Upkeep({
-      ...options,
-      interpreter: this.#interpreter,
-      state,
-      repair: () => store.current.memory.semiSyncCheck,
-    });
+    this.#upkeep = this.#createUpkeep();
     this.#operations = new Operations({
       ...options,
       watch: this.#watch,
@@ -243,6 +243,7 @@ export class Node {
       ...this.#adoption.methods(),
       ...new FailoverCalls({ ...this.#options, exchanges: this.#exchanges }).methods(),
       ...this.#operations.methods(),
+      ...this.#errants.methods(),
     };
   }
 
@@ -284,14 +285,27 @@ export class Node {
     });
   }
 
+  #createUpkeep(): Upkeep {
+    return new Upkeep({
+      ...this.#options,
+      interpreter: this.#interpreter,
+      errants: this.#errants,
+      state: () => this.#loop.state,
+      repair: () => this.#options.store.current.memory.semiSyncCheck,
+    });
+  }
+
+  #createErrants(): Errants {
+    return new Errants({
+      ...this.#options,
+      state: () => this.#loop.state,
+      found: (finder, troubles) => this.#health.found(finder, troubles),
+      hurry: () => this.hurry(),
+    });
+  }
+
   #createWatch(): Watch {
-    const { config, store, log } = this.#options;
-    const setErrant = (errant: string) => {
-      log.write("warning", `Transactions of its own appeared on this server: ${errant}`, {});
-      store.remember({ errant }).catch((error) => {
-        log.write("error", `Cannot remember errant transactions: ${String(error)}`, {});
-      });
-    };
+    const { config, store } = this.#options;
     return new Watch({
       ...this.#options,
       hindrance: (wished) => this.#rewind.hindrance(wished),
@@ -303,7 +317,7 @@ export class Node {
       managed: () => isManaged(this.#loop.state.durable),
       unwanted: () => store.current.memory.stopped ? { name: "server_stopped" } : null,
       apart: () => this.#options.jobs().apart,
-      errant: { get: () => store.current.memory.errant, set: setErrant },
+      errant: (facts, following) => this.#errants.seen(facts, following),
       following: () => {
         const { role, durable } = this.#loop.state;
         return role === "follower" && isManaged(durable) && !this.#interpreter.busy;
@@ -354,7 +368,7 @@ export class Node {
     this.#post({
       kind: "server",
       at,
-      view: { ...known, trouble: this.#health.short, unappliedMs },
+      view: { ...known, ...this.#errants.tracker.view(), trouble: this.#health.short, unappliedMs },
     });
     if (facts === null) return;
     this.#upkeep.seen(view, facts);

@@ -60,6 +60,8 @@ export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly settings: () => NodeStatus["settings"];
   /** Opens the binary log of the dead server, to take back what nobody acknowledged. */
   readonly deadLog: (killed: boolean) => ReturnType<RewindOptions["open"]>;
+  /** Are harmless errant transactions committed as empty ones on the primary? */
+  readonly reconcilesErrant: () => boolean;
   /** Is anything taken back? */
   readonly rewinds: () => boolean;
   /** Left out, nobody writes the history down. */

@@ -7,6 +7,7 @@ import type { AccountWish } from "../mysql/accounts.ts";
 import type { ConnectedReader } from "../mysql/administration.ts";
 import type { Arrangement } from "../mysql/arranging.ts";
 import type { FenceResult, PromoteWish } from "../mysql/database_types.ts";
+import type { ErrantServer } from "../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../mysql/facts.ts";
 import type { ReplicaLogin } from "../mysql/client/logins.ts";
 import type { Statement } from "../mysql/plans/plan.ts";
@@ -248,6 +249,7 @@ export interface Server {
 
 /** What an operator asks of the server that has nothing to do with who leads. */
 export interface Administration {
+  readonly errant: ErrantServer;
   accounts(): Promise<
     readonly { readonly user: string; readonly host: string; readonly superior: boolean }[]
   >;

@@ -11,6 +11,7 @@ import type { Files } from "./ports.ts";
 import { type Durable, freshDurable } from "../raft/types.ts";
 import { type Reader, readerSchema } from "./status/readers.ts";
 import { durableSchema } from "./rpc/wire_raft.ts";
+import { emptyRecord, type ErrantRecord, recordSchema } from "./errant/record.ts";
 
 /** An operator's order to hand the leadership over later. */
 export interface OrderedSwitchover {
@@ -28,6 +29,7 @@ export interface OrderedSwitchover {
 export interface NodeMemory {
   /** GTIDs born on this server while it did not lead: left out of every comparison. */
   readonly errant: string;
+  readonly errantRecord: ErrantRecord;
   /** Is the server started again when it dies? Null: as the configuration says. */
   readonly monitor: boolean | null;
   /** An operator stopped the server: it stays down until "mysql start". */
@@ -54,6 +56,7 @@ export interface NodeMemory {
 /** What a new node remembers. */
 export const freshMemory: NodeMemory = {
   errant: "",
+  errantRecord: emptyRecord,
   monitor: null,
   stopped: false,
   disabledUntil: null,
@@ -83,6 +86,7 @@ const storedSchema = v.object({
   durable: durableSchema,
   memory: v.object({
     errant: v.string(),
+    errantRecord: v.optional(recordSchema, {}),
     monitor: v.nullable(v.boolean()),
     // A state file of the first version has no such switches.
     stopped: v.optional(v.boolean(), freshMemory.stopped),

@@ -22,6 +22,7 @@ import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
 import type { Interpreter } from "./interpret.ts";
 import type { Clock, Database, Log } from "./ports.ts";
 import { SilentSource, type SilentSourceOptions } from "./silent_source.ts";
+import type { Errants } from "./errant/errants.ts";
 
 /** Between two nudges, and the most that one may take. */
 const nudgeMs = 2_000;
@@ -38,6 +39,7 @@ export interface UpkeepOptions extends CommittedRecordOptions, SilentSourceOptio
   readonly database: Database;
   readonly log: Log;
   readonly interpreter: Interpreter;
+  readonly errants: Pick<Errants, "skip">;
   readonly state: () => State;
   /** Are the acknowledgement settings of an open leader repaired? */
   readonly repair: () => boolean;
@@ -128,6 +130,7 @@ export class Upkeep {
     // A replica that has diverged was told to follow no source since its receiver was stopped.
     const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;
     if (following === undefined) return null;
+    if (following?.skip && !await this.#options.errants.skip(following.skip, facts)) return null;
     const source = following === null
       ? null
       : { host: following.source.host, port: following.source.port };

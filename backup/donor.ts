@@ -16,6 +16,8 @@ export interface DonorCandidate {
     readonly delayed?: boolean;
     /** Its agent knows no leader. */
     readonly unled?: boolean;
+    /** It has errant transactions, or has diverged. */
+    readonly errant?: boolean;
     /** Null while unknown. */
     readonly secondsBehind: number | null;
     /** The original's word of its backup state; a donor sends to one joiner at a time. */
@@ -77,6 +79,7 @@ export function problemOf(
   if (!seen.alive) return say("its MySQL does not answer");
   if (seen.role === "WITNESS") return say("it is the witness, which has no data");
   if (seen.role === "INVALID") return say("it is INVALID: it holds transactions of its own");
+  if (seen.errant) return say('it has errant transactions: see "xenon errant list"');
   if (seen.backup !== "NONE" && !maySend) return say(`it is busy: backup state ${seen.backup}`);
   if (seen.role === "LEADER") return null;
   if (!seen.replicates) return say("it does not replicate now");

@@ -15,6 +15,7 @@ import { addCompletion } from "./completion/words.ts";
 import { addConfig } from "./config/words.ts";
 import { addDemo } from "./demo/words.ts";
 import { addDoctor } from "./doctor/words.ts";
+import { addErrant } from "./errant/words.ts";
 import { addHistory } from "./history/words.ts";
 import { addJobs } from "./jobs/words.ts";
 import { addInit } from "./init/words.ts";
@@ -81,6 +82,7 @@ const groups = new Map<string, (tree: Tree, found: Found<Command>) => void>([
   ["top", addTop],
   ["why", addWhy],
   ["history", addHistory],
+  ["errant", addErrant],
   ["mysql", addMysql],
   ["jobs", addJobs],
   ["raft", addRaft],

@@ -28,6 +28,7 @@ import type { Sessions } from "./client/sessions.ts";
 import { StatementRunner } from "./statement_runner.ts";
 import { quoteString } from "./text.ts";
 import { pause, within } from "./time_left.ts";
+import { ErrantServer } from "./errant/errant_server.ts";
 
 /** An account as `getuser` shows it. */
 export interface Account {
@@ -72,10 +73,12 @@ const firstEvents = 3;
 
 /** One server, as its operator changes it. */
 export class Administration {
+  readonly errant: ErrantServer;
   readonly #parts: AdministrationParts;
 
   constructor(parts: AdministrationParts) {
     this.#parts = parts;
+    this.errant = new ErrantServer(parts);
   }
 
   /** All accounts by name and host. */

@@ -7,6 +7,7 @@ import { isOnlyClosed, preferred } from "./priority.ts";
 import { ackers, otherVoters, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
+import { withErrant } from "./errant.ts";
 
 /** Has this node answered a heartbeat that was sent within the last lease? */
 export function hasAnswered(
@@ -38,15 +39,17 @@ export function outOfReach(
   { server, replies }: Leader,
   id: NodeId,
 ): Position {
-  const held = replies[id]?.held;
+  const { held, errantSet } = replies[id] ?? {};
   if (held === undefined || positions.contains(held, server.purged)) return EMPTY_POSITION;
-  return positions.subtract(server.purged, held);
+  const lacked = positions.subtract(server.purged, withErrant({ positions }, held, errantSet));
+  // The member commits these itself, as empty transactions.
+  return positions.subtract(lacked, server.errants?.skip ?? EMPTY_POSITION);
 }
 
 /** What this leader got besides its own writes and what it began with: nobody who has it too is apart. */
 export function loadedBy({ positions }: Config, { server, base, durable }: Leader): Position {
-  if (server.purged === EMPTY_POSITION) return EMPTY_POSITION;
-  const beyond = positions.subtract(server.purged, base.position);
+  // Loaded data is in `purged`; empty transactions that stand for errant ones are only in `held`.
+  const beyond = positions.subtract(positions.union(server.purged, server.held), base.position);
   return positions.withoutOrigin(beyond, base.origin, durable.membership?.cluster ?? "");
 }
 

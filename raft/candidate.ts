@@ -27,6 +27,7 @@ import { electionTimer, retryTimer } from "./timing.ts";
 import { dataRefusal } from "./vote.ts";
 import { isFrozen } from "./restart.ts";
 import { isNewer } from "./list_version.ts";
+import { errantField, withErrant } from "./errant.ts";
 
 export interface Campaign {
   readonly at: Millis;
@@ -77,6 +78,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     term: candidate.term,
     membership,
     held: state.server.held,
+    ...errantField(state.server),
     unapplied: candidate.unapplied,
     checked: state.durable.checked,
     ...policyWord(config),
@@ -131,7 +133,8 @@ function lacksRecord(
 ): Step | null {
   if (committed === undefined) return null;
   const held = config.positions.union(state.server.held, state.frozen?.held ?? EMPTY_POSITION);
-  const transactions = committedLacking(config, { ...state.durable, committed }, held);
+  const all = withErrant(config, held, state.server.errants?.set);
+  const transactions = committedLacking(config, { ...state.durable, committed }, all);
   if (transactions === EMPTY_POSITION) return null;
   const durable = withRecordOf(config, state.durable, committed);
   const why = { name: "committed_missing", self: config.id, transactions } as const;
@@ -178,7 +181,8 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
   const { durable } = state;
   const held = state.frozen?.held ?? EMPTY_POSITION;
   const membership = durable.membership;
-  if (membership === null || !config.positions.contains(held, durable.promised)) {
+  const all = withErrant(config, held, state.server.errants?.set);
+  if (membership === null || !config.positions.contains(all, durable.promised)) {
     const transactions = config.positions.subtract(durable.promised, held);
     return lose(config, state, { at, why: { name: "transactions_lost", transactions } });
   }
@@ -204,6 +208,7 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     membership,
     held,
     errant: state.server.errant,
+    ...errantField(state.server),
     lastLeader: durable.lastLeader,
     checked: durable.checked,
     consented: state.consented,

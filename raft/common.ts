@@ -101,7 +101,7 @@ export function freezeOwn<S extends State>(
 export function pointAt<S extends State>(
   config: Config,
   state: S,
-  to: { readonly source: Source; readonly term: number },
+  to: { readonly source: Source; readonly term: number } & Pick<Following, "skip">,
 ): readonly [S, readonly Effect[]] {
   const { membership, member, disabled } = state.durable;
   const mine = memberOf(membership, config.id);
@@ -133,7 +133,8 @@ export function stayApart<S extends State>(state: S): readonly [S, readonly Effe
 function same(left: Following | null, right: Following): boolean {
   return left !== null && left.acknowledge === right.acknowledge && left.term === right.term &&
     left.source.id === right.source.id && left.source.host === right.source.host &&
-    left.source.port === right.source.port && left.replica.since === right.replica.since;
+    left.source.port === right.source.port && left.replica.since === right.replica.since &&
+    left.skip === right.skip;
 }
 
 /** "No", with the reason, to a request for a vote. */

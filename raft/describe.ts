@@ -7,7 +7,7 @@ import type { Config, NodeId, Replica } from "./types.ts";
 import { outOfReach, replicates } from "./answers.ts";
 import { isManaged } from "./managed.ts";
 import { unfitNow } from "./may_lead.ts";
-import { closedBy } from "./priority.ts";
+import { readOnlyBy } from "./errant.ts";
 import type { Reason } from "./reason.ts";
 import { say } from "./reason_words.ts";
 import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
@@ -70,7 +70,7 @@ function describeLeader(config: Config, state: Leader): string {
   const { term, membership } = state.durable;
   if (membership === null) return `Leading term ${term}`;
   const { n, k } = quorum(membership);
-  const closed = state.stage !== "leading" && closedBy(config) !== null;
+  const closed = state.stage !== "leading" && readOnlyBy(config, state) !== null;
   const doing = closed
     ? "Closed for writes, leading"
     : state.stage === "leading"

@@ -18,6 +18,7 @@ import { toldRefusal, toldUnfit } from "./reason_words.ts";
 import { checkedBy } from "./stray.ts";
 import { electionTimer } from "./timing.ts";
 import { isNewer, isSame } from "./list_version.ts";
+import { errantField, skipField, withErrant } from "./errant.ts";
 
 export interface HeardHeartbeat {
   readonly heartbeat: Heartbeat;
@@ -131,7 +132,12 @@ function unfollowableBy(
   const { base, loaded, membership } = heartbeat;
   const extra = extraOver(config, held, { base, loaded, cluster: membership.cluster });
   if (extra !== EMPTY_POSITION) return { kind: "extra", set: extra };
-  const lost = lostOwn(config, { held, origin: state.server.origin }, heartbeat.base.position);
+  const { origin, errants } = state.server;
+  const lost = lostOwn(
+    config,
+    { held: withErrant(config, held, errants?.set), origin },
+    base.position,
+  );
   return lost === EMPTY_POSITION ? null : { kind: "lost", set: lost };
 }
 
@@ -160,7 +166,9 @@ function repointedAlready(config: Config, state: Follower, heartbeat: Heartbeat)
  */
 export function judge(config: Config, state: Follower, heard: HeardHeartbeat): Step {
   const { heartbeat, from } = heard;
-  const held = state.frozen?.held ?? state.server.held;
+  // An errant transaction may have been recognised since the receiver was stopped.
+  const errant = state.server.errants?.set ?? EMPTY_POSITION;
+  const held = config.positions.subtract(state.frozen?.held ?? state.server.held, errant);
   const invalid = unfollowableBy(config, state, { held, heartbeat });
   if (invalid?.kind === "extra") {
     const [apart, effects] = stayApart(state);
@@ -185,7 +193,7 @@ function followLeader(config: Config, state: Follower, heard: HeardHeartbeat): S
     const [next, effects] = pointAt(config, { ...state, durable }, to);
     return [next, [persisting(durable), ...effects]];
   }
-  const to = { source: heartbeat.source, term: heartbeat.term };
+  const to = { source: heartbeat.source, term: heartbeat.term, ...skipField(heartbeat.skip) };
   const [next, effects] = pointAt(config, state, to);
   const { lastLeader, checked } = state.durable;
   // The state of an earlier version has the one without the other.
@@ -232,6 +240,8 @@ export function heartbeatReply(
       ...toldRefusal(heard.refused),
       held: server.held,
       errant: server.errant,
+      ...errantField(server),
+      ...server.errants?.emptied ? { emptied: true } : {},
       ...toldUnfit(unfitNow(config, state)),
       receivingFrom: server.receivingFrom,
       inStep: server.inStep,

@@ -22,7 +22,6 @@ import { heldWord } from "./held.ts";
 import { handOn, interim } from "./interim.ts";
 import { invariant } from "./invariant.ts";
 import { pauseWord, sincePause } from "./pause.ts";
-import { closedBy } from "./priority.ts";
 import { memberOf, otherVoters, quorum } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { say } from "./reason_words.ts";
@@ -32,6 +31,7 @@ import { checkedBy } from "./stray.ts";
 import { leaseEnd, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
 import { watchDeafness } from "./deaf.ts";
+import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
 
 /** Elected: the others hear it at once, and the promotion begins. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
@@ -54,6 +54,8 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const granted = Object.entries(state.votes).filter(([, reply]) => reply.granted !== "no");
   const own = state.leaderHeardAt === null ? null : at - state.leaderHeardAt;
   const silences = [own, ...granted.map(([, reply]) => reply.leaderSilentMs)];
+  const diverged = divergedBy(config, state.server);
+  const position = withErrant(config, held, state.server.errants?.set);
   const leader: Leader = {
     ...commonOf(state),
     durable,
@@ -67,7 +69,8 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     stage: "promoting",
     votes: state.votes,
     promoteOp: op,
-    base: { position: held, origin: state.server.origin },
+    ...diverged === null ? {} : { diverged },
+    base: { position, origin: state.server.origin },
     acks: Object.fromEntries(granted.map(([id]) => [id, state.askedAt])),
   };
   const promotion = {
@@ -79,7 +82,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     oldLeaderSilentMs: shortest(silences),
     released: state.released,
     sincePauseMs: sincePause(config, state, at),
-    ...closedBy(config) === null ? {} : { staysClosed: true } as const,
+    ...readOnlyBy(config, leader) === null ? {} : { staysClosed: true } as const,
   };
   // Only this node's own standing after a crash needs the record, so it does not hold the opening up.
   return [leader, [
@@ -134,6 +137,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     sentAt: at,
     base: state.base,
     loaded: loadedBy(config, state),
+    ...skipField(state.server.errants?.skip),
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
     opened: takesWrites(state),
     ...state.stage === "interim" ? { interim: true } : {},
@@ -368,7 +372,7 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
 }
 
 function promoted(config: Config, state: Leader, at: Millis): Step {
-  const because = closedBy(config);
+  const because = readOnlyBy(config, state);
   return because === null ? opened(config, state, at) : interim(config, state, { at, because });
 }
 

@@ -10,6 +10,7 @@ import { closedBy } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { voterRefusal } from "./vote.ts";
+import { divergedBy, withErrant } from "./errant.ts";
 
 /** What people decided, whatever the server holds: a rule that some node never stands belongs here. */
 function barred({ witness }: Config, { disabled }: Durable): Reason | null {
@@ -31,11 +32,12 @@ export function standRefusal(config: Config, state: State): Reason | null {
   if (unfit !== null) return serverUnfit(server);
   // The view may be older than the freeze that raised the promise.
   const held = config.positions.union(server.held, state.frozen?.held ?? EMPTY_POSITION);
-  if (!config.positions.contains(held, durable.promised)) {
+  const all = withErrant(config, held, server.errants?.set);
+  if (!config.positions.contains(all, durable.promised)) {
     const transactions = config.positions.subtract(durable.promised, held);
     return { name: "transactions_lost", transactions };
   }
-  const transactions = committedLacking(config, durable, held);
+  const transactions = committedLacking(config, durable, all);
   if (transactions === EMPTY_POSITION) return null;
   return { name: "committed_missing", self: config.id, transactions };
 }
@@ -62,7 +64,7 @@ export function unfitNow(
   if (durable.uncertain !== null) {
     return { name: "transactions_uncertain", because: durable.uncertain };
   }
-  return serverUnfit(server) ?? closedBy(config);
+  return serverUnfit(server) ?? divergedBy(config, server) ?? closedBy(config);
 }
 
 /** Why this server could not lead, as the agent saw it; null when it could. */

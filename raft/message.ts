@@ -43,6 +43,8 @@ export interface Heartbeat {
   readonly base: { readonly position: Position; readonly origin: string };
   /** What it has besides, though its binary log has not: data that was loaded without it, or copied. */
   readonly loaded: Position;
+  /** Errant transactions in its binary log, which no replica may fetch; see errant.ts. */
+  readonly skip?: Position;
   /** End of the leader's binary log when it was last looked at; opaque to the protocol. */
   readonly logEnd: string | null;
   /** The promotion is complete: marker acknowledged, server writable. */
@@ -87,6 +89,9 @@ export interface HeartbeatReply {
   readonly held: Position;
   /** It has transactions that `held` leaves out: nobody is pointed at it before it leads. */
   readonly errant: boolean;
+  /** See `Errants`. Left out if there are none, and by earlier versions. */
+  readonly errantSet?: Position;
+  readonly emptied?: boolean;
   /** Null when this node could lead. */
   readonly unfit: string | null;
   readonly unfitName?: string;
@@ -119,6 +124,7 @@ export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly term: number;
   readonly membership: Membership;
   readonly held: Position;
+  readonly errantSet?: Position;
   /** See `HeartbeatReply`. Of rivals with equal data, the one that has less to apply goes on. */
   readonly unapplied: number;
   readonly priority?: number;
@@ -151,6 +157,7 @@ export interface Vote extends Partial<Pick<Durable, "checked">> {
   readonly held: Position;
   /** See `HeartbeatReply`. */
   readonly errant: boolean;
+  readonly errantSet?: Position;
   readonly lastLeader: Durable["lastLeader"];
   readonly source: Source;
 }

@@ -31,6 +31,7 @@ export const plainWords = {
   server_restarted: "my server was restarted",
   server_closed: "my server was closed by somebody else",
   server_open: "my server is open without a term",
+  divergence_cleared: "an operator accepted the data of this server, so it may take writes now",
   server_changed: "the server changed meanwhile",
   vote_interrupted: "my server changed during the vote",
   replicas_unconnected: "no quorum can replicate from my server",
@@ -89,6 +90,7 @@ export interface Facts {
   transactions_extra: Transactions;
   transactions_skipped: Transactions;
   transactions_uncertain: Because;
+  diverged: Node & Transactions;
   freeze_failed: Because;
   promotion_failed: Because;
   last_promotion_failed: Because;
@@ -169,6 +171,7 @@ export interface Facts {
   successor_login_failed: Node;
   successor_out_of_reach: Node & Transactions;
   successor_errant: Node & Transactions;
+  successor_emptied: Node;
   successor_unconnected: Node;
   successor_behind: Node & { readonly unapplied: number };
   successor_applying: Node & { readonly seconds: number };

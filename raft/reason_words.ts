@@ -68,6 +68,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   transactions_skipped: ({ transactions }) =>
     `it lacks ${transactions}, written under its own server_id`,
   transactions_uncertain: ({ because }) => say(because),
+  diverged: ({ node, transactions }) =>
+    `errant transactions may have changed data on ${node}: ${transactions}`,
   freeze_failed: ({ because }) => `I could not freeze my server: ${say(because)}`,
   promotion_failed: ({ because }) => `the promotion failed: ${say(because)}`,
   last_promotion_failed: ({ because }) => `its last promotion failed: ${say(because)}`,
@@ -163,6 +165,10 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
     `the handover-check-command of the leader said no: ${say(because)}`,
   successors_refused: ({ causes }) => [...new Set(causes.map(say))].join("; "),
   successor_awaited: ({ because, causes }) => {
+    if (typeof because === "object" && because.name === "diverged") {
+      return [`${say(because)}; it stays read-only until another node can take over`, ...causes]
+        .map(say).join("; ");
+    }
     if (causes.length === 0) {
       return `${
         say(because)
@@ -187,6 +193,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
     `${node} lacks ${transactions}, which my binary log does not have: it must be copied anew from here`,
   successor_errant: ({ node, transactions }) =>
     `${node} has transactions of its own: ${transactions}`,
+  successor_emptied: ({ node }) =>
+    `a restart emptied a MEMORY table on ${node}: compare it with "xenon errant accept ${node}"`,
   successor_unconnected: ({ node }) => `${node} does not replicate from me`,
   successor_behind: ({ node, unapplied }) =>
     `${node} has ${unapplied} transactions to apply, and nobody could write meanwhile`,

@@ -8,6 +8,7 @@ import type { State } from "./state.ts";
 import type { Config, Durable, Position, RelayLog, ServerView } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { sameRun } from "./restart.ts";
+import { withErrant } from "./errant.ts";
 
 /** The durable state once this view of a server that does not lead is taken in. */
 export function receiptSeen(
@@ -21,7 +22,8 @@ export function receiptSeen(
   const kept = sameLog(durable.relayLog, relayLog) ? durable : { ...durable, relayLog };
   // Another server holds other data, and is uncertain already.
   if (before.origin !== "" && before.origin !== view.origin) return kept;
-  const forgotten = config.positions.subtract(last.held, view.held);
+  const all = withErrant(config, view.held, view.errants?.set);
+  const forgotten = config.positions.subtract(last.held, all);
   const because = view.relayLogLost ??
     (sameRun(before.incarnation, view.incarnation)
       ? emptied(config, { before, last, view })

@@ -127,6 +127,8 @@ export interface Leader extends Common {
   readonly votes: Candidate["votes"];
   /** Number of the running promotion. */
   readonly promoteOp: number;
+  /** Its server had diverged at the election, so it stays read-only; see errant.ts. */
+  readonly diverged?: Reason;
   readonly base: Heartbeat["base"];
   readonly heartbeatAt: Millis;
   /** Sending time of the last round that each member answered. */

@@ -78,6 +78,7 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
   );
   const able = answered.filter((id) => {
     const reply = succession.replies[id];
+    if (reply?.unfitName === "diverged") return true;
     return reply?.unfit === null || (reply !== undefined && isOnlyClosed(reply));
   });
   const whole = able.filter((id) => {

@@ -3,6 +3,7 @@
  * opaque text, and the few questions about positions come in as functions.
  */
 
+import type { Errants } from "./errant.ts";
 import type { Cause } from "./reason.ts";
 
 /** `host:port` of an agent's RPC endpoint; the identity of a node inside a cluster. */
@@ -158,6 +159,8 @@ export interface ServerView {
   readonly acknowledged?: Position;
   /** There are errant transactions, which `held` leaves out; whoever replicates from here gets them. */
   readonly errant: boolean;
+  /** Left out if there never were any. */
+  readonly errants?: Errants;
   /** UUID of the server: its own transactions carry it. */
   readonly origin: string;
   /** What its binary log does not have, or not any more: nobody gets it by replicating from here. */

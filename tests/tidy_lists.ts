@@ -61,6 +61,8 @@ export const impureFiles: readonly string[] = [
   "mysql/server/data_folder.ts",
   "mysql/server/death_notice.ts",
   "mysql/database.ts",
+  "mysql/errant/errant_server.ts",
+  "mysql/errant/table_checksums.ts",
   "mysql/fence_runner.ts",
   "mysql/freezing.ts",
   "mysql/half_applied.ts",

@@ -25,6 +25,7 @@ const settable: Readonly<Partial<Record<SectionName, readonly string[]>>> = {
     "purge-binlog-retention",
     "purge-binlog-disabled",
     "rejoin",
+    "reconcile-errant",
     "max-lag",
     "cooldown",
   ],

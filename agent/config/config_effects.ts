@@ -38,6 +38,7 @@ export const effects: Readonly<Record<SectionName, Readonly<Record<string, Effec
     "purge-binlog-interval": "next_round",
     "purge-binlog-retention": "now",
     "purge-binlog-disabled": "now",
+    "reconcile-errant": "now",
     "rejoin": "now",
   },
   mysql: {

@@ -61,6 +61,7 @@ export const keys: Readonly<Record<SectionName, Readonly<Record<string, Key>>>> 
     "purge-binlog-interval": msKey(300_000, 1000),
     "purge-binlog-retention": msKey(3 * 86_400_000, 0, 3650 * 86_400_000),
     "purge-binlog-disabled": flagKey(false),
+    "reconcile-errant": flagKey(true),
     "rejoin": choiceKey("rewind", ["rewind", "manual", "rebuild"]),
   },
   mysql: {

@@ -61,6 +61,7 @@ export interface RaftConfig {
   readonly purgeBinlogIntervalMs: number;
   readonly purgeBinlogRetentionMs: number;
   readonly purgeBinlog: boolean;
+  readonly reconcileErrant: boolean;
   readonly rejoin: Rejoin;
 }
 
@@ -222,6 +223,7 @@ function shapeRaft(read: Reader): RaftConfig {
     cooldownMs: read.number("raft.cooldown"),
     purgeBinlogIntervalMs: read.number("raft.purge-binlog-interval"),
     purgeBinlogRetentionMs: read.number("raft.purge-binlog-retention"),
+    reconcileErrant: read.flag("raft.reconcile-errant"),
     purgeBinlog: !read.flag("raft.purge-binlog-disabled"),
     rejoin: read.text("raft.rejoin") as Rejoin,
   };

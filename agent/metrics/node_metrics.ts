@@ -2,6 +2,7 @@
 import type { State } from "../../raft/state.ts";
 import { type NodeStatus, roles } from "../status/wire_status.ts";
 import { counter, gauge, type Metric, oneOf, present } from "./exposition.ts";
+import { errantMetrics } from "./errant_metrics.ts";
 
 export interface NodeFacts {
   readonly status: NodeStatus;
@@ -19,7 +20,7 @@ export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
     ...roleMetrics(facts),
     ...status.role === "LEADER" ? leaderMetrics(facts) : [],
     ...fitnessMetrics(status),
-    ...status.role === "WITNESS" ? [] : serverMetrics(facts),
+    ...status.role === "WITNESS" ? [] : [...serverMetrics(facts), ...errantMetrics(facts.state)],
   ];
 }
 

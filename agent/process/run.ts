@@ -256,6 +256,7 @@ function changingSettings(config: FileConfig) {
     requestMs: () => config.rpc.requestMs,
     monitored: () => config.mysql.monitored,
     settings: () => shownSettings(config),
+    reconcilesErrant: () => config.raft.reconcileErrant,
     rewinds: () => config.raft.rejoin !== "manual",
     trace: () => config.log.level === "DEBUG",
   } satisfies Partial<NodeOptions>;

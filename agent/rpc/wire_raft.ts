@@ -89,6 +89,7 @@ const messageSchema = v.variant("kind", [
     base: v.object({ position: text, origin: text }),
     // Agents before this field do not say it.
     loaded: v.optional(text, ""),
+    skip: v.exactOptional(text),
     logEnd: reason,
     opened: v.boolean(),
     interim: v.exactOptional(v.boolean()),
@@ -109,6 +110,8 @@ const messageSchema = v.variant("kind", [
     held: text,
     // Agents of the first version do not say it, here and in a vote.
     errant: v.optional(v.boolean(), false),
+    errantSet: v.exactOptional(text),
+    emptied: v.exactOptional(v.boolean()),
     unfit: reason,
     unfitName: reasonName,
     receivingFrom: reason,
@@ -131,6 +134,7 @@ const messageSchema = v.variant("kind", [
     term: count,
     membership: membershipSchema,
     held: text,
+    errantSet: v.exactOptional(text),
     checked,
     unapplied,
     priority,
@@ -156,6 +160,7 @@ const messageSchema = v.variant("kind", [
     membership: membershipSchema,
     held: text,
     errant: v.optional(v.boolean(), false),
+    errantSet: v.exactOptional(text),
     lastLeader: lastLeaderSchema,
     checked,
     source: sourceSchema,

@@ -87,8 +87,7 @@ const uncheckedNote = "semi-sync is not checked here: an operator switched that 
 const leftDownNote = 'the monitor is off, so nothing starts MySQL: "xenon mysql start" does';
 
 function errantNote(errant: string): string {
-  return `only this server has ${errant}, written here while another node led: the others get it when ` +
-    "this node leads";
+  return `the primary lacks the errant transactions ${errant}: see "xenon errant list"`;
 }
 
 function stoppedNote(answers: boolean): string {

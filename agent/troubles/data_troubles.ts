@@ -47,8 +47,9 @@ function lacking(config: Config, state: Leader): readonly Trouble[] {
   const { membership } = state.durable;
   const bySet = new Map<Position, string[]>();
   for (const id of answering(config, state)) {
-    // What has errant transactions leaves them out of what it holds, though the leader may have them.
-    if (memberOf(membership, id)?.kind !== "voter" || state.replies[id]?.errant !== false) continue;
+    // An earlier version does not tell which errant transactions it leaves out, and the leader may have them.
+    const { errant = true, errantSet } = state.replies[id] ?? {};
+    if (memberOf(membership, id)?.kind !== "voter" || (errant && errantSet === undefined)) continue;
     const set = outOfReach(config, state, id);
     if (set !== EMPTY_POSITION) bySet.set(set, [...bySet.get(set) ?? [], id]);
   }

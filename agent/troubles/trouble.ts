@@ -51,6 +51,10 @@ export type TroubleName =
   | "older_than_leader"
   /** Its MySQL is of a later series than a server that would have to follow it. */
   | "newer_than_others"
+  /** Errant transactions changed data on this server, or may have. */
+  | "diverged"
+  /** A restart emptied a MEMORY table on this replica. */
+  | "memory_table_emptied"
   /** A setting that must be equal on all members is not. */
   | "settings_differ";
 
@@ -69,4 +73,5 @@ export interface Trouble {
 export const lastChoices: ReadonlySet<string> = new Set<TroubleName>([
   "older_than_leader",
   "newer_than_others",
+  "memory_table_emptied",
 ]);

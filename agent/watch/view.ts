@@ -1,14 +1,13 @@
 /** Facts about the server, reduced to what the protocol needs. Pure: one look in, one view out. */
 import { isLaterLog } from "../../mysql/binary_log/binary_log_name.ts";
 import { applierGaveUp, type ServerFacts, unapplied } from "../../mysql/facts.ts";
-import { count, type GtidSet, ofSource, parse } from "../../mysql/gtid.ts";
+import { count, type GtidSet } from "../../mysql/gtid.ts";
 import { relayLogFile, relayLogLost } from "../../mysql/binary_log/relay_log.ts";
 import type { Setting } from "../../mysql/sysvars.ts";
 import { unfit } from "../../mysql/unfit.ts";
 import type { Reason } from "../../raft/reason.ts";
 import { say } from "../../raft/reason_words.ts";
 import {
-  EMPTY_POSITION,
   type Incarnation,
   LOG_END_MS,
   type Position,
@@ -161,38 +160,6 @@ export function settingsForget(settings: readonly Setting[]): string | null {
 /** They are set at the start of replication, which acknowledges before the next look tells of them. */
 export function withSettings(view: ServerView, host: string | null): ServerView {
   return { ...view, hostRestartForgets: view.hostRestartForgets ?? host };
-}
-
-/** What the search for errant transactions remembers from look to look. */
-export interface ErrantMemory {
-  /** The server's own GTIDs at the last look; null while it leads or has not been read since. */
-  readonly baseline: Position | null;
-  readonly errant: string;
-}
-
-/**
- * A GTID of the server's own UUID that is born while this node does not lead, after the first look
- * since the last fence or restart, is errant. Nothing received ever is.
- */
-export function watchErrant(
-  memory: ErrantMemory,
-  facts: ServerFacts,
-  following: boolean,
-): ErrantMemory {
-  if (!following || !facts.superReadOnly) return { ...memory, baseline: null };
-  const own = position(formatOwn(facts));
-  if (memory.baseline === null) return { ...memory, baseline: own };
-  const born = gtidPositions.subtract(own, memory.baseline);
-  if (born === EMPTY_POSITION) return memory;
-  const errant = gtidPositions.union(position(memory.errant), born);
-  return { baseline: own, errant };
-}
-
-function formatOwn(facts: ServerFacts): string {
-  const own = ofSource(parse(facts.executed), facts.serverUuid.toLowerCase());
-  return [...own.sources].map(([source, intervals]) =>
-    [source, ...intervals.map(({ first, last }) => `${first}-${last}`)].join(":")
-  ).join(",");
 }
 
 /** What the question "do commits wait without progress?" remembers from look to look. */

@@ -14,7 +14,7 @@ import {
 } from "../../mysql/server/restart.ts";
 import type { Reason } from "../../raft/reason.ts";
 import { say } from "../../raft/reason_words.ts";
-import { type Position, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
+import { type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
 import { LogWatch } from "./log_watch.ts";
 import {
   type FailedLook,
@@ -35,7 +35,6 @@ import {
   type StepMemory,
   viewOf,
   type WaitMemory,
-  watchErrant,
   watchStep,
   watchWaiting,
 } from "./view.ts";
@@ -65,7 +64,6 @@ export class Watch {
   #step: StepMemory = { runningSince: null, source: "" };
   #log = new LogWatch();
   #waiting: WaitMemory = { since: null, executed: "" };
-  #baseline: Position | null = null;
   /** Looks that began before the last change of the server are not believed. */
   #generation = 0;
   #stoppedSince: number | null = null;
@@ -160,7 +158,6 @@ export class Watch {
   /** The server was changed on purpose: what was read before says nothing any more. */
   changed(): void {
     this.#generation++;
-    this.#baseline = null;
   }
 
   /** Something waits for the next look: it is taken at once. */
@@ -351,10 +348,6 @@ export class Watch {
     if (this.#identity !== null) this.run.answers();
     this.#starting = false;
     this.#restarts = noteAnswer(this.#restarts, this.#factsAt);
-    const before = errant.get();
-    const found = watchErrant({ baseline: this.#baseline, errant: before }, facts, following());
-    this.#baseline = found.baseline;
-    if (found.errant !== before) errant.set(found.errant);
     const seen = { at: this.#factsAt, end: leaderEnd() };
     const { memory, inStep } = watchStep(this.#step, facts, seen);
     this.#step = memory;
@@ -364,7 +357,7 @@ export class Watch {
     this.#view = viewOf(facts, {
       at,
       incarnation: incarnationOf(this.#identity),
-      errant: found.errant,
+      errant: errant(facts, following()),
       inStep,
       sourceLost: this.#reach.lost(facts, leaderEnd()),
       // Another leader would wait for the same logins.

@@ -22,8 +22,8 @@ export interface WatchOptions {
   readonly unwanted: () => Reason | null;
   /** Why the server is left to a job: it is neither started nor looked at meanwhile. Else null. */
   readonly apart: () => string | null;
-  /** Transactions known to be errant, and where new ones are written down. */
-  readonly errant: { readonly get: () => string; readonly set: (gtids: string) => void };
+  /** Takes in a poll, and returns the errant transactions. */
+  readonly errant: (facts: ServerFacts, following: boolean) => string;
   /** Why the dead server does not start yet; null when it may. See rewind.ts. */
   readonly hindrance: (wished: boolean) => Promise<string | null>;
   readonly takesConnections: TakesConnections;

@@ -74,7 +74,7 @@ class Stage {
     managed: () => true,
     unwanted: () => null,
     apart: () => this.apart,
-    errant: { get: () => "", set: () => {} },
+    errant: () => "",
     following: () => this.follows,
     leaderEnd: () => null,
     takesConnections: () => Promise.resolve(true),

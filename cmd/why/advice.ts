@@ -55,6 +55,8 @@ export function adviceFor(node: NodeAnswer): readonly Advice[] {
   // Who follows an open leader in a pause needs no help.
   const awaited = status.leader === "" && unfit?.reasons[0]?.name === "paused";
   const cures = named.flatMap((name) => {
+    // Its health warning names the remedy, which has nothing to do with priorities.
+    if (name === "successor_awaited" && named.includes("diverged")) return [];
     const sentence = ofReasons[name];
     return sentence === undefined ? [] : [{ node: id, name, sentence }];
   });

@@ -63,6 +63,12 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
   const { lab } = ward;
   const { joiner } = await ward.cast();
   const uuid = await uuidOf(joiner);
+  const kept = await lab.xenon(
+    joiner,
+    ["config", "set", "--yes", "raft.reconcile-errant", "false"],
+    long,
+  );
+  assert.ok(succeeded(kept), describeResult(kept));
   await using connection = await joiner.root(statementMs);
   // Under super_read_only this is a transaction of the server's own.
   await connection.query("FLUSH PRIVILEGES", { deadlineMs: statementMs });

@@ -39,6 +39,10 @@ export const everywhere: ReadonlySet<string> = new Set([
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
   ),
   ...list(`
+    base cascade checksum constraint_schema delete_rule engine lock_wait_timeout read
+    referenced_table_name referential_constraints table table_name table_schema table_type
+    unique_constraint_schema update_rule`),
+  ...list(`
     autocommit bind_address character_set_filesystem character_set_server collation_server completion_type
     datadir enforce_gtid_consistency gtid_executed gtid_mode gtid_next gtid_owned gtid_purged hostname
     init_connect innodb_data_file_path innodb_fast_shutdown innodb_flush_log_at_trx_commit innodb_page_size
