@@ -1,11 +1,19 @@
 /** Servers of the series before the newest one, for tests that show what those do. */
 import { run, succeeded } from "../../mysql/process.ts";
 import { skippable } from "../programs.ts";
+import { whyNotNow } from "./thorough.ts";
 
 export type Series = "5.7" | "8.0" | "8.4";
 
 const script = new URL("../../packaging/fetch_series.sh", import.meta.url).pathname;
 const fetchMs = 600_000;
+
+/** Of the older series the gate runs only 8.0. A file that is started with `deno test` runs them all. */
+function whyNotInGate(series: readonly Series[]): string | null {
+  return Deno.env.has("XENON_TEST_RUNNER") && series.some((one) => one !== "8.0")
+    ? whyNotNow
+    : null;
+}
 
 /**
  * Runs a test with the mysqld of each series; where one cannot be had, or `later` says why not now, its name
@@ -13,7 +21,10 @@ const fetchMs = 600_000;
  */
 export async function testWithSeries(
   name: string,
-  { series, later = null }: { readonly series: readonly Series[]; readonly later?: string | null },
+  { series, later = whyNotInGate(series) }: {
+    readonly series: readonly Series[];
+    readonly later?: string | null;
+  },
   fn: (test: Deno.TestContext, mysqlds: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const mysqlds: string[] = [];

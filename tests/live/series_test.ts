@@ -10,7 +10,6 @@ import { describeResult, type ProcessResult, succeeded } from "../../mysql/proce
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { type Series, testWithSeries } from "./series.ts";
-import { whyNotNow } from "./thorough.ts";
 
 const long = { deadlineMs: 240_000 };
 const commitMs = 10_000;
@@ -44,7 +43,7 @@ const habits: Readonly<Record<Series, readonly string[]>> = {
 for (const series of ["8.0", "8.4", "5.7"] as const) {
   await testWithSeries(
     `a cluster of MySQL ${series}`,
-    { series: [series], later: series === "8.0" ? null : whyNotNow },
+    { series: [series] },
     async (test, [mysqld = ""]) => {
       await using ward = await RebuildLab.open({ mysqld, serverLines: habits[series], everyMs });
       await test.step("survives its leader", () => survive(ward, series));

@@ -29,7 +29,7 @@ export async function execute(job: Job, logPath: string, stop: AbortSignal): Pro
     const { success } = await new Deno.Command("sh", {
       args: ["-c", 'exec "$@" >"$0" 2>&1', logPath, ...await commandOf(job, junitPath)],
       cwd: root,
-      env: { NO_COLOR: "1", TMPDIR: temporary },
+      env: { NO_COLOR: "1", TMPDIR: temporary, XENON_TEST_RUNNER: "1" },
       stdin: "null",
       signal: AbortSignal.any([stop, timeout]),
     }).spawn().status;

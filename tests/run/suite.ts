@@ -31,6 +31,7 @@ export const gate: readonly string[] = [
   "witness",
   "address",
   "database",
+  "single_file",
   "kept_out",
   "safety",
 ].map(livePath);
