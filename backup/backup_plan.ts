@@ -2,8 +2,9 @@
 import * as v from "valibot";
 import type { Retention } from "./backup_folders.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "./copy_method.ts";
-import type { Folders, Host, Task } from "./ports.ts";
-import type { StartOnce } from "./start_once.ts";
+import type { FixedSettings } from "./fixed_settings.ts";
+import type { Folders, Host, Owner, Task } from "./ports.ts";
+import type { Started, StartOnce } from "./start_once.ts";
 
 const pathLengthMax = 4_096;
 const nameLengthMax = 300;
@@ -24,14 +25,21 @@ export type BackupWish = Readonly<v.InferOutput<typeof wishSchema>>;
 
 /** What a backup has to do with. */
 export interface BackupOptions {
-  readonly host: Pick<Host, "self" | "survey" | "variables" | "dataBytes" | "fixedSettings">;
+  readonly host: Pick<
+    Host,
+    "self" | "survey" | "variables" | "dataBytes" | "fixedSettings" | "inventory"
+  >;
   readonly folders: Folders;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
-  /** Proves that a server starts on the copy; gives its GTID set. See start_once.ts. */
+  /** Proves that a server starts on the copy; gives what it holds. See start_once.ts. */
   readonly startOnce: (
-    copy: Pick<StartOnce, "dataFolder" | "workFolder" | "uid" | "signal">,
-  ) => Promise<string>;
+    copy: Pick<StartOnce, "dataFolder" | "workFolder" | "signal"> & {
+      readonly owner: Owner;
+      /** Of the donor; null if its agent does not report them. */
+      readonly settings: FixedSettings | null;
+    },
+  ) => Promise<Started>;
   /** The version of the server program of this host, which starts on the copy. */
   readonly serverVersion: () => Promise<string>;
   readonly limits: CopyLimits;
@@ -52,8 +60,11 @@ export function decodePart(memo: unknown): string | null {
 }
 
 /** The folder that an operator names for a restore. */
-export function decodeRestoreWish(value: unknown): { readonly from: string } {
-  return decode(v.object({ from: path }), value, "Cannot restore");
+export function decodeRestoreWish(
+  value: unknown,
+): { readonly from: string; readonly force: boolean } {
+  const schema = v.object({ from: path, force: v.optional(v.boolean(), false) });
+  return decode(schema, value, "Cannot restore");
 }
 
 /** Absolute, not the root, and without parts that lead elsewhere. */

@@ -15,6 +15,7 @@ import { type CloneOffer, versionProblem } from "./clone_offer.ts";
 import { cloneStatements } from "./clone_statement.ts";
 import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyWish } from "./copy_method.ts";
 import { EarlyCopy, untilReady } from "./early_copy.ts";
+import type { Isolate, Isolation } from "./isolation.ts";
 import type { Folders } from "./ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
@@ -34,6 +35,16 @@ export interface CloneOptions {
   readonly offer: (donor: string) => Promise<CloneOffer>;
   /** Asks a member's agent to have the account created by its leader. */
   readonly admit: (member: string) => Promise<void>;
+  readonly isolate: Isolate;
+  /** Makes a server reachable at an IPv4 loopback address. */
+  readonly forward: (to: Address) => Promise<Forwarded>;
+}
+
+type Address = CopyWish["donor"]["mysql"];
+
+/** Another address of a server, valid until it is disposed of. */
+export interface Forwarded extends Disposable {
+  readonly address: Address;
 }
 
 const connectMs = 5_000;
@@ -52,12 +63,23 @@ const shownMax = 300;
 
 /** The method over real servers, for one job. */
 export function createClone(options: CloneOptions): CopyMethod {
-  const early = new EarlyCopy((asked, control) => copy(options, asked, control));
+  let isolation: Isolation | null = null;
+  const early = new EarlyCopy(async (asked, control) => {
+    const { workFolder, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
+      asked.wish;
+    isolation = await options.isolate({ workFolder, owner, sharesKeys, externalTablespaces });
+    return await copy(options, { ...asked, isolation }, control);
+  });
   return {
     name: "clone",
     check: (wish) => check(options, wish),
     begin: (wish, start) => void early.begin(wish, start),
-    copy: (wish, control) => early.follow(wish, control),
+    copy: async (wish, control) => {
+      const copied = await early.follow(wish, control);
+      // Not earlier: a running server would overwrite the new key with the keys in its memory.
+      await isolation?.storeKeys();
+      return copied;
+    },
     abandon: async ({ workFolder }) => {
       await early.end();
       await endScratch(workFolder, options.mysqld);
@@ -69,7 +91,11 @@ export function createClone(options: CloneOptions): CopyMethod {
 async function startScratch(
   options: CloneOptions,
   { donor, workFolder, owner }: CopyWish,
-  signal: AbortSignal,
+  { signal, isolation, from }: {
+    readonly signal: AbortSignal;
+    readonly isolation: Isolation;
+    readonly from: Address;
+  },
 ): Promise<ScratchServer> {
   const { mysqld, folders, ownFolder: parent } = options;
   const { text: version } = await versionOf(mysqld);
@@ -81,13 +107,14 @@ async function startScratch(
     owner,
     offer,
     template: new ScratchTemplate({ parent, folders, version, owner, offer }),
-    donor: addressOf(donor),
+    donor: addressOf(from),
+    isolation,
     signal,
   });
 }
 
-function addressOf({ mysql }: CopyWish["donor"]): string {
-  return `${mysql.host}:${mysql.port}`;
+function addressOf({ host, port }: Address): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 async function check(options: CloneOptions, wish: CopyWish): Promise<readonly string[]> {
@@ -144,20 +171,27 @@ async function mayClone({ account }: CloneOptions, { donor }: CopyWish): Promise
 
 async function copy(
   options: CloneOptions,
-  { wish, donorReady }: { readonly wish: CopyWish; readonly donorReady: Promise<void> },
+  { wish, donorReady, isolation }: {
+    readonly wish: CopyWish;
+    readonly donorReady: Promise<void>;
+    readonly isolation: Isolation;
+  },
   control: CopyControl,
 ): Promise<Copied> {
   const { donor, target } = wish;
   const { signal } = control;
   control.say("Waiting for the scratch server that receives the copy");
-  await using scratch = await startScratch(options, wish, signal);
+  // CLONE accepts no IPv6 address, with or without brackets.
+  using forwarded = donor.mysql.host.includes(":") ? await options.forward(donor.mysql) : null;
+  const from = forwarded?.address ?? donor.mysql;
+  await using scratch = await startScratch(options, wish, { signal, isolation, from });
   await untilReady(donorReady, signal);
   await using receiver = await scratch.connect();
   await using watcher = await scratch.connect();
-  control.say(`The scratch server receives from ${addressOf(donor)}`);
+  control.say(`The scratch server receives from ${addressOf(donor.mysql)}`);
   const { settings, clone } = cloneStatements({
     account: options.account,
-    donor: donor.mysql,
+    donor: from,
     target,
     transport: options.transport,
   });

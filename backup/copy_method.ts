@@ -2,7 +2,8 @@
  * The port of a copy method: how the files of a running server, the donor, come into an empty folder
  * of this host, the joiner. A rebuild and a backup are the same plan over either method.
  *
- * A method only ever writes below the folders that its wish names. It starts no server on the copy,
+ * A method writes below the folders that its wish names. Only a clone for a rebuild writes elsewhere:
+ * external tablespaces, and the key of encrypted data. A method starts no server on the copy,
  * and moves or removes nothing of the joiner's own data: that is the rebuild's business.
  */
 
@@ -38,6 +39,10 @@ export interface CopyWish {
   /** Whom the files belong to: the user of the server that will run on them. */
   readonly owner: { readonly uid: number; readonly gid: number };
   readonly limits: CopyLimits;
+  /** True for a rebuild: the server of this host is stopped before `copy` and will run on the copy. */
+  readonly inPlace?: boolean;
+  /** True if the old external tablespaces are aside, so that the copy may write to their directories. */
+  readonly externalTablespaces?: boolean;
 }
 
 /** How hard a copy may work. Methods use what they have a word for. */

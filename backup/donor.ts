@@ -82,7 +82,10 @@ export function problemOf(
   if (seen.errant) return say('it has errant transactions: see "xenon errant list"');
   if (seen.backup !== "NONE" && !maySend) return say(`it is busy: backup state ${seen.backup}`);
   if (seen.role === "LEADER") return null;
-  if (!seen.replicates) return say("it does not replicate now");
+  // xtrabackup may have stopped the applier for our own copy.
+  if (!seen.replicates && !(maySend && seen.backup !== "NONE")) {
+    return say("it does not replicate now");
+  }
   const behind = seen.secondsBehind ?? 0;
   return behind > secondsBehindMax ? say(`it is ${behind} s behind the leader`) : null;
 }

@@ -22,6 +22,10 @@ export function memoryFolders(files: Readonly<Record<string, string>>): MemoryFo
   const below = (folder: string) =>
     [...known.keys(), ...made].filter((path) => path.startsWith(`${folder}/`));
   const exists = (path: string) => known.has(path) || made.has(path) || below(path).length > 0;
+  const deviceOf = (path: string) =>
+    1 + [...disk.mounts].findIndex((one) => `${path}/`.startsWith(`${one}/`));
+  const remove = (path: string) =>
+    [path, ...below(path)].forEach((one) => [known.delete(one), made.delete(one)]);
   let moves = 0;
   const disk: MemoryFolders = {
     files: known,
@@ -39,17 +43,21 @@ export function memoryFolders(files: Readonly<Record<string, string>>): MemoryFo
       if (moves === disk.failMove) return Promise.reject(new Error("Cannot move: disk trouble"));
       const [source, target] = [`${from}/${name}`, `${to}/${name}`];
       if (exists(target)) return Promise.reject(new Error(`Cannot move: ${target} exists`));
-      for (const path of [source, ...below(source)]) {
-        const text = known.get(path);
-        if (text !== undefined) known.set(target + path.slice(source.length), text);
-        if (made.has(path)) made.add(target + path.slice(source.length));
-        known.delete(path);
-        made.delete(path);
-      }
+      if (deviceOf(from) !== deviceOf(to)) return Promise.reject(new Error("Cross-device link"));
+      copyEntries(disk, made, { source, target });
+      remove(source);
       made.add(from);
       disk.unsynced.add(from).add(to);
       return Promise.resolve();
     },
+    rename: (source, target) => {
+      copyEntries(disk, made, { source, target });
+      return Promise.resolve(remove(source));
+    },
+    copy: (name, from, to) =>
+      Promise.resolve(
+        copyEntries(disk, made, { source: `${from}/${name}`, target: `${to}/${name}` }),
+      ),
     sync: (folder) => Promise.resolve(void disk.unsynced.delete(folder)),
     make: (folder) => Promise.resolve(void made.add(folder)),
     makeNew: (folder) => {
@@ -65,19 +73,26 @@ export function memoryFolders(files: Readonly<Record<string, string>>): MemoryFo
     removeFile: (path) => Promise.resolve(void known.delete(path)),
     removeTree: (path) => {
       if (!path.includes(`/${ownPrefix}`)) throw new Error(`Cannot remove ${path}`);
-      for (const one of [path, ...below(path)]) {
-        known.delete(one);
-        made.delete(one);
-        disk.unsynced.delete(one);
-      }
+      for (const one of [path, ...below(path)]) disk.unsynced.delete(one);
+      remove(path);
       return Promise.resolve();
     },
-    device: (path) => {
-      if (!made.has(path) && below(path).length === 0) return Promise.resolve(null);
-      const mounts = [...disk.mounts];
-      return Promise.resolve(1 + mounts.findIndex((one) => `${path}/`.startsWith(`${one}/`)));
-    },
+    device: (path) =>
+      Promise.resolve(made.has(path) || below(path).length > 0 ? deviceOf(path) : null),
     freeBytes: () => Promise.resolve(1e12),
   };
   return disk;
+}
+
+function copyEntries(
+  { files }: MemoryFolders,
+  made: Set<string>,
+  { source, target }: { readonly source: string; readonly target: string },
+): void {
+  for (const path of [...files.keys(), ...made]) {
+    if (!`${path}/`.startsWith(`${source}/`)) continue;
+    const text = files.get(path);
+    if (text !== undefined) files.set(target + path.slice(source.length), text);
+    if (made.has(path)) made.add(target + path.slice(source.length));
+  }
 }

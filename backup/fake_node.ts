@@ -1,7 +1,8 @@
 /** A node of three whose server is what its data folder holds, for the tests of rebuilds. */
 import type { CopyMethod } from "./copy_method.ts";
 import { type MemoryFolders, memoryFolders } from "./fake_folders.ts";
-import type { Host, LocalNode, Memo, Survey, Task } from "./ports.ts";
+import { type Inventory, plainInventory } from "./inventory.ts";
+import type { Host, Inspection, LocalNode, Memo, Survey, Task } from "./ports.ts";
 import type { RebuildOptions } from "./rebuild.ts";
 import type { RebuildWish } from "./rebuild_checks.ts";
 
@@ -30,6 +31,9 @@ export class FakeNode {
   /** The new server comes up; false for one that dies. */
   bootable = true;
   donorSettings: Readonly<Record<string, string>> | null = null;
+  donorInventory: Inventory | null = plainInventory;
+  /** What the server finds in the copy. */
+  inspection: Inspection = { inventory: plainInventory, unreadable: [] };
 
   constructor(files: Readonly<Record<string, string>> = oldFiles) {
     this.disk = memoryFolders(files);
@@ -52,6 +56,8 @@ export class FakeNode {
       survey: () => call("survey", () => this.survey),
       dataBytes: () => Promise.resolve(1_000),
       fixedSettings: () => Promise.resolve(this.donorSettings),
+      inventory: () => Promise.resolve(this.donorInventory),
+      inspect: () => Promise.resolve(this.inspection),
       variables: () => Promise.resolve(new Map([["datadir", "/db/data/"], ["log_bin", "binlog"]])),
       stopServer: () => call("stopServer", () => void (this.running = false)),
       startServer: () =>

@@ -1,7 +1,8 @@
 /** A backup and a host without data in temporary folders, for the tests of restores: real files and checksums. */
 import { contentsOf } from "./checksums.ts";
+import { plainInventory } from "./inventory.ts";
 import { encodeManifest, type Manifest } from "./manifest.ts";
-import type { Host, LocalNode, Survey } from "./ports.ts";
+import type { Host, Inspection, LocalNode, Survey } from "./ports.ts";
 import { realFolders } from "./real_folders.ts";
 import type { RestoreOptions, RestoreTask } from "./restore.ts";
 
@@ -16,6 +17,7 @@ export class Place implements Disposable {
   readonly done: string[] = [];
   local: Partial<LocalNode> = {};
   survey: Partial<Survey> = {};
+  inspection: Inspection = { inventory: plainInventory, unreadable: [] };
   startServer = () => Promise.resolve();
 
   constructor() {
@@ -95,6 +97,8 @@ export class Place implements Disposable {
         }),
       dataBytes: () => Promise.resolve(null),
       fixedSettings: () => Promise.resolve(null),
+      inventory: () => Promise.resolve(null),
+      inspect: () => Promise.resolve(this.inspection),
       variables: () => Promise.resolve(new Map([["datadir", this.data]])),
       stopServer: note("stop"),
       startServer: async () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { CopyMethodName } from "./copy_method.ts";
+import type { CopyMethod, CopyMethodName } from "./copy_method.ts";
 import { memoryFolders } from "./fake_folders.ts";
 import { FakeNode, methodOf, optionsOf, taskOf, wish } from "./fake_node.ts";
-import { filledWith, whyNotAside } from "./file_systems.ts";
+import { whyNotAside } from "./file_systems.ts";
 import { rebuild } from "./rebuild.ts";
 
 const files = {
@@ -23,31 +23,40 @@ const variables = new Map([
 async function endWith(mounts: readonly string[], name: CopyMethodName) {
   const node = new FakeNode(files);
   for (const mount of mounts) node.disk.mounts.add(mount);
-  const options = optionsOf(node, { ...methodOf(node), name });
+  const method = methodOf(node);
+  const copy: CopyMethod["copy"] = (asked, control) => {
+    const copied = {
+      "undo_001": "new",
+      "donor-bin.000007": "new",
+      "donor-bin.index": "/var/log/donor/donor-bin.000007\n",
+      "xtrabackup_binlog_info": "donor-bin.000007\t157\t\n",
+    };
+    for (const [file, text] of Object.entries(copied)) {
+      node.disk.files.set(`${asked.target}/${file}`, text);
+    }
+    return method.copy(asked, control);
+  };
+  const options = optionsOf(node, { ...method, name, copy });
   const host = { ...options.host, variables: () => Promise.resolve(variables) };
   const end = await rebuild({ ...options, host }, taskOf().task, wish).catch(String);
-  return { end, calls: node.calls };
+  return { end, calls: node.calls, files: node.disk.files };
 }
 
-Deno.test("a copy that could not be moved into place is refused before anything is touched", async () => {
-  for (const [mount, name] of [["/fast/undo", "clone"], ["/fast/logs", "xtrabackup"]] as const) {
-    const { end, calls } = await endWith([mount], name);
-    assert.match(end, /nothing was touched: .*is on another file system than "\/db\/data"/, mount);
-    assert.ok(!calls.includes("stopServer"));
-  }
-  assert.match((await endWith(["/db/data/shop"], "clone")).end, /mounted in it.*shop/);
+Deno.test("a file system that is mounted in the data directory is refused", async () => {
+  const { end, calls } = await endWith(["/db/data/shop"], "clone");
+  assert.match(end, /nothing was touched: .*mounted in it.*shop/);
+  assert.ok(!calls.includes("stopServer"));
 });
 
-Deno.test("logs on another file system do not stop a copy that brings none", async () => {
-  assert.equal((await endWith(["/fast/logs"], "clone")).end, "completed OK!");
-  assert.equal((await endWith([], "xtrabackup")).end, "completed OK!");
-});
-
-Deno.test("filledWith() names the places of what a backup holds", () => {
-  const data = { role: "data", folder: "/d", names: null } as const;
-  const undo = { role: "undo", folder: "/u", names: ["undo_\\d+"] } as const;
-  assert.deepEqual(filledWith([data, undo], ["ibdata1", "mysql"]), [data]);
-  assert.deepEqual(filledWith([data, undo], ["ibdata1", "undo_001"]), [data, undo]);
+Deno.test("undo and binary logs of a copy reach their directories on other file systems", async () => {
+  const { end, files } = await endWith(["/fast/undo", "/fast/logs"], "xtrabackup");
+  assert.equal(end, "completed OK!");
+  assert.equal(files.get("/fast/undo/undo_001"), "new");
+  assert.deepEqual([...files.keys()].filter((path) => path.startsWith("/fast/logs/")).sort(), [
+    "/fast/logs/binlog.000007",
+    "/fast/logs/binlog.index",
+  ]);
+  assert.equal(files.get("/fast/logs/binlog.index"), "/fast/logs/binlog.000007\n");
 });
 
 Deno.test("an entry that a running server removes meanwhile is no other file system", async () => {

@@ -55,3 +55,19 @@ export function fixedProblems(
     ];
   });
 }
+
+/** Options with which a temporary server can read the data. The donor's settings win over this host's. */
+export function fixedOptions(
+  donor: FixedSettings | null,
+  here: ServerVariables,
+): readonly string[] {
+  return fixedNames.map((name) => {
+    const value = donor?.[name] ?? meantBy(name, here.get(name)) ?? defaults[name] ?? "";
+    return `--${name.replaceAll("_", "-")}=${withoutDirectories(value)}`;
+  });
+}
+
+/** An absolute path in innodb_data_file_path would lead a temporary server to the real server's file. */
+export function withoutDirectories(dataFilePath: string): string {
+  return dataFilePath.replaceAll(/[^;]*\//g, "");
+}

@@ -25,9 +25,10 @@ const ownerSchema = v.object({ uid: v.number(), gid: v.number() });
 
 /** A place of a server's files, as places.ts has it. */
 export const placeSchema = v.object({
-  role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog"]),
+  role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
   folder: v.string(),
-  names: v.nullable(v.array(v.string())),
+  names: v.nullable(v.pipe(v.array(v.string()), v.readonly())),
+  kept: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
 });
 
 const memoSchema = v.object({
@@ -44,7 +45,12 @@ const memoSchema = v.object({
    * events that carry its own number, so what it wrote itself once must not come by replication.
    */
   wanted: v.string(),
-  places: v.array(placeSchema),
+  places: v.pipe(v.array(placeSchema), v.readonly()),
+  /** Where this host's server keeps its binary log. */
+  binaryLog: v.optional(
+    v.nullable(v.object({ folder: v.string(), base: v.string(), index: v.string() })),
+    null,
+  ),
   owner: ownerSchema,
   /** Names of the folders of this job, the same in every place. */
   aside: v.string(),

@@ -2,6 +2,7 @@
  * Moving a server's files: aside, from the copy into place, and back. Every function may be interrupted
  * anywhere and be called again: it moves what is still to be moved.
  */
+import { deviceFor } from "./file_systems.ts";
 import type { RebuildMemo } from "./memo.ts";
 import { belongs, type Place, placeFor, placesApart } from "./places.ts";
 import type { Folders, Owner } from "./ports.ts";
@@ -48,6 +49,40 @@ export async function moveAside(folders: Folders, memo: RebuildMemo): Promise<re
   return moved;
 }
 
+/**
+ * The last step before `putInPlace`, which only renames: files for a place on another file system are copied
+ * into the job's folder there.
+ */
+export async function stageCopy(folders: Folders, memo: Moved): Promise<void> {
+  const target = targetOf(memo);
+  const data = dataOf(memo);
+  const device = await folders.device(target);
+  for (const name of await folders.list(target) ?? []) {
+    const place = placeFor(memo.places, name);
+    if (place === data && data.kept?.includes(name)) {
+      if (await folders.device(`${target}/${name}`) !== null) {
+        throw new Error(
+          `The copy has a schema "${name}", and "${data.folder}/${name}" holds other files: ` +
+            "move them out of the data directory",
+        );
+      }
+      await folders.removeFile(`${target}/${name}`);
+    } else if (await deviceFor(folders, place.folder) !== device) {
+      const staged = stagedOf(memo, place);
+      for (const folder of [place.folder, `${place.folder}/${memo.work}`, staged]) {
+        await folders.make(folder, memo.owner);
+      }
+      await folders.copy(name, target, staged);
+      await folders.removeTree(`${target}/${name}`);
+    }
+  }
+  await folders.sync(target);
+}
+
+function stagedOf({ work }: Moved, { folder }: Place): string {
+  return `${folder}/${work}/staged`;
+}
+
 /** Moves the finished copy to where the server reads it. */
 export async function putInPlace(folders: Folders, memo: Moved): Promise<void> {
   const target = targetOf(memo);
@@ -57,9 +92,11 @@ export async function putInPlace(folders: Folders, memo: Moved): Promise<void> {
     await folders.move(name, target, place.folder);
   }
   // A folder for logs inside the data folder went aside with it, and the server wants it there.
-  for (const { folder } of memo.places) {
-    await folders.make(folder, memo.owner);
-    await folders.sync(folder);
+  for (const place of memo.places.filter(({ role }) => role !== "tablespace")) {
+    const staged = stagedOf(memo, place);
+    await folders.make(place.folder, memo.owner);
+    const names = await folders.list(staged) ?? [];
+    await moveAll(folders, { names, from: staged, to: place.folder });
   }
   await folders.sync(target);
 }

@@ -19,6 +19,7 @@ const memo: RebuildMemo = {
   ran: true,
   keepOld: false,
   member: true,
+  binaryLog: null,
   gtids: null,
 };
 

@@ -9,10 +9,12 @@ import type { LogPlace, ServerFolders } from "../mysql/server/server_variables.t
 
 /** A folder and those of its entries that belong to the server. */
 export interface Place {
-  readonly role: "data" | "system" | "redo" | "undo" | "binaryLog" | "relayLog";
+  readonly role: "data" | "system" | "redo" | "undo" | "binaryLog" | "relayLog" | "tablespace";
   readonly folder: string;
   /** Patterns of whole names; null means everything. */
   readonly names: readonly string[] | null;
+  /** Entries that belong to the host and are never moved; see host_files.ts. */
+  readonly kept?: readonly string[];
 }
 
 /** Begins the name of every folder that a job makes beside the data; servers skip hidden folders. */
@@ -53,6 +55,7 @@ function logPlaces(role: "binaryLog" | "relayLog", log: LogPlace | null): readon
 /** Does an entry of the place's folder belong to the server? Folders of our own never do. */
 export function belongs(place: Place, name: string): boolean {
   if (name.startsWith(ownPrefix) || name === "lost+found") return false;
+  if (place.kept?.includes(name)) return false;
   return place.names === null || matches(place.names, name);
 }
 
@@ -66,7 +69,10 @@ export function mayHoldData(place: Place, name: string): boolean {
 
 /** Where an entry of a copy goes: to the first place that knows its name, else to the data folder. */
 export function placeFor(places: readonly Place[], name: string): Place {
-  const found = places.find(({ names }) => names !== null && matches(names, name)) ?? places[0];
+  const found =
+    places.find(({ role, names }) =>
+      role !== "tablespace" && names !== null && matches(names, name)
+    ) ?? places[0];
   if (found === undefined) throw new Error("Cannot place a copy as no folder is known");
   return found;
 }
@@ -80,10 +86,11 @@ export function placesApart(places: readonly Place[]): readonly Place[] {
 }
 
 /** Folders that no rebuild may touch, whatever a configuration says. */
-const untouchable = /^\/(bin|boot|dev|etc|lib|lib64|proc|root|run|sbin|sys|usr)(\/|$)/;
+const untouchable =
+  /^\/(bin|boot|dev(?!\/shm\/)|etc|lib|lib64|proc|root|run|sbin|sys|usr(?!\/local\/[^/]*mysql))(\/|$)/;
 
 /** Why a folder of a server cannot be moved; null when nothing speaks against it. */
-export function pathProblem(path: string): string | null {
+export function pathProblem(path: string, role: Place["role"] = "data"): string | null {
   const say = (why: string) =>
     `The folder ${JSON.stringify(path)} of the server is not touched as ${why}`;
   if (!path.startsWith("/")) return say("it is not an absolute path");
@@ -91,7 +98,8 @@ export function pathProblem(path: string): string | null {
   if (parts.some((part) => part === "" || part === "." || part === "..")) {
     return say("its path is not plain");
   }
-  if (parts.length < 2) return say("it stands directly below the root");
+  // Of the other places only files with the server's own names are moved.
+  if (parts.length < 2 && role === "data") return say("it stands directly below the root");
   if (/\p{Cc}/u.test(path)) return say("its path holds control characters");
   return untouchable.test(path) ? say("it belongs to the system") : null;
 }

@@ -61,9 +61,12 @@ Deno.test("pathProblem() refuses every path that could be somebody else's", () =
   ) {
     assert.notEqual(pathProblem(path), null, path);
   }
-  for (const path of [data, "/srv/mysql/data", "/tmp/xenon-1/mysql1/data"]) {
+  for (
+    const path of [data, "/usr/local/mysql/data", "/srv/mysql/data", "/tmp/xenon-1/mysql1/data"]
+  ) {
     assert.equal(pathProblem(path), null, path);
   }
+  assert.equal(pathProblem("/binlogs", "binaryLog"), null);
 });
 
 Deno.test("contentProblem() takes a server's folder and an empty one, and nothing else", () => {

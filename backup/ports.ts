@@ -3,6 +3,7 @@ import type { ServerVariables } from "../mysql/server/server_variables.ts";
 import type { CopyProgress } from "./copy_method.ts";
 import type { DonorCandidate } from "./donor.ts";
 import type { FixedSettings } from "./fixed_settings.ts";
+import type { Inventory } from "./inventory.ts";
 
 /** The job that a rebuild is, as its agent hands it over. */
 export interface Task {
@@ -75,6 +76,10 @@ export interface Host {
   dataBytes(donor: string): Promise<number | null>;
   /** What a copy of a donor's data depends on; null where it does not say. */
   fixedSettings(donor: string): Promise<FixedSettings | null>;
+  /** Null if the donor's agent is too old to report it. */
+  inventory(donor: string): Promise<Inventory | null>;
+  /** Asks the server of this host, after it has started on a copy. */
+  inspect(): Promise<Inspection>;
   /**
    * Of the running server, else as its program reads the option files. What a start on other data depends on
    * is as the next start finds it.
@@ -101,6 +106,12 @@ export interface Host {
   saveTransactions(gtids: string, job: number): Promise<SavedTransactions>;
 }
 
+export interface Inspection {
+  readonly inventory: Inventory;
+  /** Encrypted tables that the server cannot open. */
+  readonly unreadable: readonly string[];
+}
+
 export interface SavedTransactions {
   readonly folder: string;
   /** What is in it, as a sentence. */
@@ -122,6 +133,10 @@ export interface Folders {
   realPath(path: string): Promise<string | null>;
   /** Renames one entry of a folder into another folder of the same file system. */
   move(name: string, from: string, to: string): Promise<void>;
+  /** Gives a file of a job another name. */
+  rename(from: string, to: string): Promise<void>;
+  /** Copies one entry of a folder, with everything below it, to another file system, and syncs it. */
+  copy(name: string, from: string, to: string): Promise<void>;
   /** Puts the names in a folder on disk, as after moves; one that is not there is no error. */
   sync(folder: string): Promise<void>;
   /** Makes a folder that only its owner may enter, unless it is there. */

@@ -1,8 +1,9 @@
 /**
- * The folders of a server on the real file system. Entries are renamed, never copied; nothing is
+ * The folders of a server on the real file system. Old data is renamed, never copied; nothing is
  * removed whose path names no folder of a job; no shell and no patterns are involved.
  */
 import { lchown } from "node:fs/promises";
+import { describeResult, run, succeeded } from "../mysql/process.ts";
 import { freeBytes } from "../mysql/server/data_folder.ts";
 import { syncFolder } from "./folder.ts";
 import { ownPrefix } from "./places.ts";
@@ -11,6 +12,7 @@ import { messageOf } from "../mysql/message_of.ts";
 
 const folderMode = 0o750;
 const fileMode = 0o640;
+const copyMs = 6 * 3_600_000;
 
 /** The real folders of this host. */
 export const realFolders: Folders = {
@@ -34,6 +36,16 @@ export const realFolders: Folders = {
     } catch (error) {
       throw failure(`move ${JSON.stringify(`${from}/${name}`)} to ${JSON.stringify(to)}`, error);
     }
+  },
+  rename: (from, to) => Deno.rename(from, to),
+  async copy(name, from, to) {
+    const result = await run(["cp", "-a", "-t", to, "--", `${from}/${name}`], {
+      deadlineMs: copyMs,
+    });
+    if (!succeeded(result)) {
+      throw new Error(`Cannot copy "${name}" to "${to}": ${describeResult(result)}`);
+    }
+    await syncFolder(to, { deep: true });
   },
   async sync(folder) {
     try {

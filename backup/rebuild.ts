@@ -16,6 +16,7 @@ import type { Task } from "./ports.ts";
 import { type Checked, checkRebuild, copyWishOf, type RebuildWish } from "./rebuild_checks.ts";
 import { RebuildRecord, wordOf } from "./rebuild_record.ts";
 import { controlOf, goOn, type RebuildOptions, replace, type Run } from "./rebuild_steps.ts";
+import { hasTablespaces } from "./tablespaces.ts";
 
 export type { RebuildOptions } from "./rebuild_steps.ts";
 
@@ -151,7 +152,9 @@ async function undo(run: Run, memo: RebuildMemo, because: string): Promise<void>
 async function turnBack({ record }: Run, memo: RebuildMemo): Promise<RebuildMemo> {
   const { phase } = memo;
   const complete = phase === "placing" || phase === "starting";
-  return complete ? await record.write({ ...memo, phase: "undoing" }, "undo") : memo;
+  // External tablespaces of the copy are in place from its beginning on.
+  const inPlace = complete || (phase === "copying" && hasTablespaces(memo));
+  return inPlace ? await record.write({ ...memo, phase: "undoing" }, "undo") : memo;
 }
 
 /** The old data is in place when this ends, and the server is the agent's again. */
@@ -166,7 +169,7 @@ async function rollBack(run: Run, memo: RebuildMemo): Promise<void> {
   if (phase === "undoing") {
     await host.stopServer();
     await takeOut(folders, memo);
-    at = await record.write({ ...memo, phase: "copying" }, "undo");
+    at = await record.write({ ...memo, phase: "movingAside" }, "undo");
   }
   if (phase === "stopping") await removeWork(folders, at);
   else await putBack(folders, at);

@@ -12,24 +12,19 @@ import {
   subtract,
   union,
 } from "../mysql/gtid.ts";
-import { foldersOf, type ServerVariables } from "../mysql/server/server_variables.ts";
+import { foldersOf } from "../mysql/server/server_variables.ts";
 import type { CopyChoice, CopyControl, CopyLimits, CopyMethod, CopyWish } from "./copy_method.ts";
 import { chooseDonor, type DonorCandidate, type DonorChoice } from "./donor.ts";
 import { fixedProblems } from "./fixed_settings.ts";
-import { filledBy, whyNotAside, whyNotPlaced } from "./file_systems.ts";
+import type { Inventory } from "./inventory.ts";
+import { inventoryProblems } from "./inventory_checks.ts";
 import { type JobFolders, jobFolders } from "./job_folders.ts";
 import type { RebuildMemo } from "./memo.ts";
-import { dataOf, targetOf, workOf } from "./moves.ts";
+import { targetOf, workOf } from "./moves.ts";
 import { whyOpen } from "./persisted.ts";
-import {
-  belongs,
-  contentProblem,
-  mayHoldData,
-  pathProblem,
-  type Place,
-  placesOf,
-} from "./places.ts";
-import type { Folders, Host, LocalNode, Owner, Survey } from "./ports.ts";
+import type { Folders, Host, LocalNode, Survey } from "./ports.ts";
+import { findPlaces, type FoundPlaces } from "./rebuild_places.ts";
+import { hasTablespaces, tablespacePlaces } from "./tablespaces.ts";
 import { counted } from "../mysql/counted.ts";
 
 /** What the operator asked for. */
@@ -91,16 +86,33 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   ];
   if (choice.kind === "none" || found.places.length === 0) return { kind: "problems", problems };
   const { id } = choice.donor;
-  const [dataBytes, settings] = await Promise.all([host.dataBytes(id), host.fixedSettings(id)]);
+  const [dataBytes, settings, inventory] = await Promise.all([
+    host.dataBytes(id),
+    host.fixedSettings(id),
+    host.inventory(id),
+  ]);
   problems.push(...fixedProblems({ of: id, settings }, found.variables));
   const open = whyOpen(choice.donor.seen?.version ?? "", found.variables);
   if (open !== null) problems.push(open);
-  const named = await jobFolders(options.folders, found.places, options.job);
-  const draft = memoOf(options, { choice, survey, found, local, extra, dataBytes, named });
-  const copying = await copyProblems(options, draft);
+  const external = await tablespacePlaces(options.folders, {
+    variables: found.variables,
+    data: found.places[0]?.folder ?? "",
+    donorFiles: inventory?.externalFiles ?? [],
+  });
+  problems.push(...external.problems);
+  const places = [...found.places, ...external.places];
+  const named = await jobFolders(options.folders, places, options.job);
+  const seen = { choice, survey, found: { ...found, places }, local, extra, dataBytes, named };
+  const draft = memoOf(options, seen);
+  const copying = await copyProblems(options, draft, inventory);
   if (copying.kind === "problems" || problems.length > 0) {
     const more = copying.kind === "problems" ? copying.problems : [];
     return { kind: "problems", problems: [...problems, ...more] };
+  }
+  for (const link of found.links) {
+    control.say(
+      `warning: the copy replaces the symbolic link ${link}, whose target is not removed`,
+    );
   }
   const { method } = copying;
   const memo = { ...draft, method: method.name };
@@ -131,7 +143,8 @@ async function freshLocal(host: Host): Promise<LocalNode> {
 /** The wish that goes to the copy method. */
 export function copyWishOf(memo: RebuildMemo, limits: CopyLimits): CopyWish {
   const { donor, owner } = memo;
-  return { donor, target: targetOf(memo), workFolder: workOf(memo), owner, limits };
+  const rebuild = { inPlace: true, externalTablespaces: hasTablespaces(memo) };
+  return { donor, target: targetOf(memo), workFolder: workOf(memo), owner, limits, ...rebuild };
 }
 
 /** What only this node has, by what the leader has. The node is read first, so growth is no alarm. */
@@ -183,62 +196,6 @@ function isHealthy(seen: DonorCandidate["seen"], { follows }: LocalNode): boolea
 
 function busy(seen: DonorCandidate["seen"]): boolean {
   return seen !== null && seen.backup !== "NONE";
-}
-
-interface FoundPlaces {
-  readonly places: readonly Place[];
-  /** Folders that hold something of the server. */
-  readonly oldData: readonly string[];
-  /** False when no transaction can be in any of them. */
-  readonly holdsData: boolean;
-  readonly owner: Owner;
-  readonly variables: ServerVariables;
-  readonly problems: readonly string[];
-}
-
-/** Where the server's files are; every path is what it says, after all links. */
-async function findPlaces(options: CheckOptions): Promise<FoundPlaces> {
-  const { host, folders, configuredFolder } = options;
-  const variables = await host.variables().catch((error) => error as Error);
-  if (variables instanceof Error) return noPlaces(variables.message);
-  const owner = await folders.ownerNamed(variables.get("user"));
-  const named = foldersOf(variables);
-  if (named === null) {
-    return noPlaces("The data folder is not known: write datadir into the server's option file");
-  }
-  const problems: string[] = [];
-  if (configuredFolder !== null && configuredFolder !== named.data) {
-    problems.push(
-      `backup.backupdir is "${configuredFolder}" but the server's data folder is "${named.data}": ` +
-        "correct the one that is wrong",
-    );
-  }
-  const places: Place[] = [];
-  const oldData: string[] = [];
-  let holdsData = false;
-  for (const place of placesOf(named)) {
-    const folder = await folders.realPath(place.folder) ?? place.folder;
-    const real = { ...place, folder };
-    const problem = pathProblem(folder);
-    if (problem !== null) problems.push(problem);
-    const names = await folders.list(folder) ?? [];
-    const wrong = place.role === "data" ? contentProblem(folder, names) : null;
-    if (wrong !== null) problems.push(wrong);
-    const mounted = await whyNotAside(folders, real);
-    if (mounted !== null) problems.push(mounted);
-    if (names.some((name) => belongs(real, name))) oldData.push(folder);
-    holdsData ||= names.some((name) => mayHoldData(real, name));
-    places.push(real);
-  }
-  const data = places[0]?.folder ?? named.data;
-  const found = { places, oldData, holdsData, variables, problems };
-  return { ...found, owner: await folders.owner(data) ?? owner };
-}
-
-function noPlaces(problem: string): FoundPlaces {
-  const owner = { uid: 0, gid: 0 };
-  const variables = new Map<string, string>();
-  return { places: [], oldData: [], holdsData: false, owner, variables, problems: [problem] };
 }
 
 async function extraProblems(
@@ -296,11 +253,10 @@ function memoOf(
     phase: "checking",
     method: "clone",
     donor: { id, mysql, version, dataBytes },
-    wanted: survey.leader?.executed ?? executed,
-    places: found.places.map((place) => ({
-      ...place,
-      names: place.names === null ? null : [...place.names],
-    })),
+    // A commit that waits for an acknowledgement is in no copy of the leader; it follows by replication.
+    wanted: survey.leader === null || survey.leader.id === id ? executed : survey.leader.executed,
+    places: found.places,
+    binaryLog: foldersOf(found.variables)?.binaryLog ?? null,
     owner: found.owner,
     ...named,
     ran: local.running,
@@ -316,15 +272,20 @@ type Copying =
   | { readonly kind: "problems"; readonly problems: readonly string[] };
 
 /** The first method that nothing speaks against; else what speaks against each of them. */
-async function copyProblems(options: CheckOptions, memo: RebuildMemo): Promise<Copying> {
-  const { methods, wish, control, limits, folders } = options;
+async function copyProblems(
+  options: CheckOptions,
+  memo: RebuildMemo,
+  inventory: Inventory | null,
+): Promise<Copying> {
+  const { methods, wish, control, limits } = options;
   const wanted = methods.filter(({ name }) => wish.method === "auto" || name === wish.method);
   const space = await spaceProblems(options, memo);
   const problems: string[] = [];
   for (const method of wanted) {
+    const kind = { method: method.name, purpose: "rebuild" } as const;
     const found = [
+      ...inventory === null ? [] : inventoryProblems(inventory, kind),
       ...await method.check(copyWishOf(memo, limits), control),
-      ...await whyNotPlaced(folders, dataOf(memo).folder, filledBy(memo.places, method.name)),
     ];
     if (found.length === 0) {
       return space.length === 0

@@ -2,10 +2,12 @@
  * The steps of a rebuild that change something, S4 to the end, through ports. `rebuild.ts` decides when
  * they run, and what happens when one of them fails.
  */
-import { formatLine, parse } from "../mysql/gtid.ts";
 import { parseVersion } from "../mysql/version.ts";
+import { gtidsOfCopy } from "./copied_gtids.ts";
+import { adoptBinaryLog } from "./copied_log.ts";
 import type { CopyControl, CopyLimits, CopyMethod } from "./copy_method.ts";
 import { problemOf } from "./donor.ts";
+import { inventoryProblems, listed } from "./inventory_checks.ts";
 import type { RebuildMemo } from "./memo.ts";
 import {
   dataOf,
@@ -14,6 +16,7 @@ import {
   putInPlace,
   removeOld,
   removeWork,
+  stageCopy,
   targetOf,
   workOf,
 } from "./moves.ts";
@@ -21,6 +24,7 @@ import { persistedSettings } from "./persisted.ts";
 import type { Folders, Host, LocalNode, Task, Ticker } from "./ports.ts";
 import { copyWishOf, missingFrom } from "./rebuild_checks.ts";
 import type { RebuildRecord } from "./rebuild_record.ts";
+import { hasTablespaces } from "./tablespaces.ts";
 import { untilAnswers } from "./wait_for_server.ts";
 
 export interface RebuildOptions {
@@ -69,7 +73,7 @@ export async function replace(run: Run, memo: RebuildMemo, method: CopyMethod): 
   } else {
     task.say("S6 not needed: the server does not run");
   }
-  await checkDonorAgain(run, at, { maySend: method.begin !== undefined });
+  await checkDonorAgain(run, at, { maySend: early.begunAt !== null });
   early.donorReady();
   await stopAgain(run);
   at = await run.record.enter(at, "movingAside", "S8");
@@ -110,15 +114,17 @@ function beginCopy(run: Run, memo: RebuildMemo, method: CopyMethod): Early {
   const over = new AbortController();
   const later = Promise.withResolvers<void>();
   const { signal } = run.task;
-  if (method.begin !== undefined) {
+  // A clone writes external tablespaces to their final paths, which are free only after S8.
+  const begin = hasTablespaces(memo) ? undefined : method.begin;
+  if (begin !== undefined) {
     // What speaks against it now may have passed at S7, and is told there where it has not.
     const until = { maySend: false, signal: AbortSignal.any([signal, over.signal]) };
     const donorReady = untilDonorReady(run, memo, until)
       .catch(() => later.promise);
-    method.begin(copyWishOf(memo, run.options.limits), { donorReady, signal });
+    begin(copyWishOf(memo, run.options.limits), { donorReady, signal });
   }
   return {
-    begunAt: method.begin === undefined ? null : run.options.ticker.now(),
+    begunAt: begin === undefined ? null : run.options.ticker.now(),
     donorReady: later.resolve,
     [Symbol.dispose]: () => over.abort(),
   };
@@ -178,7 +184,9 @@ async function copy(
     task.say("S10 the copy is prepared");
   }
   await closeFirstStart(run, at);
+  await adoptBinaryLog(folders, { target: targetOf(at), log: at.binaryLog, owner: at.owner });
   await folders.give(targetOf(at), at.owner);
+  await stageCopy(folders, at);
   return await run.record.enter(at, "placing", "S10");
 }
 
@@ -226,20 +234,33 @@ async function start(run: Run, memo: RebuildMemo): Promise<void> {
   task.say("S11 the server is started");
   const executed = await untilAnswers(run.options, task.signal);
   task.say("S12 the server runs");
-  const set = memo.gtids ?? executed;
+  const { set, serverLacksSome } = gtidsOfCopy(executed, memo.gtids);
   const missing = missingFrom(set, memo.wanted);
   if (missing !== null) {
     throw new Error(`The copy lacks transactions that the leader had: ${missing.slice(0, 500)}`);
   }
+  await refuseIncomplete(host, memo);
   task.say("S13 the server answers and has everything that the leader had when this began");
   await host.forgetSource();
   task.say("S14 it has forgotten whom the donor replicated from");
-  if (memo.gtids === null || formatLine(parse(memo.gtids)) === formatLine(parse(executed))) {
-    task.say("S15 not needed: the copy knows its transactions itself");
-  } else {
-    await host.setPurged(memo.gtids);
+  if (serverLacksSome) {
+    await host.setPurged(set);
     task.say("S15 the purged transactions are set");
+  } else {
+    task.say("S15 not needed: the copy knows its transactions itself");
   }
+}
+
+/** The donor may have changed since S3, and an older donor was not asked at all. */
+async function refuseIncomplete(host: Host, { method }: RebuildMemo): Promise<void> {
+  const { inventory, unreadable } = await host.inspect();
+  const problems = [
+    ...inventoryProblems(inventory, { method, purpose: "rebuild" }),
+    ...unreadable.length === 0 ? [] : [
+      `the encrypted tables ${listed(unreadable)} cannot be read: check the keyring of this host`,
+    ],
+  ];
+  if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
 }
 
 /** S17 and S18: the agent itself points the server at the leader. */

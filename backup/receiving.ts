@@ -7,6 +7,7 @@ import { endLeft } from "./left_processes.ts";
 import { toolVersionIn } from "./sending.ts";
 import {
   infoFileNames,
+  keyringConfigName,
   positionFileName,
   prepareCommand,
   readInfo,
@@ -60,6 +61,9 @@ export class Receiving {
   }
 
   async prepare({ target, limits, owner }: CopyWish, signal: AbortSignal): Promise<void> {
+    for await (const { name } of Deno.readDir(target)) {
+      if (keyringConfigName.test(name)) await Deno.remove(`${target}/${name}`);
+    }
     const wish = { toolFolder: this.#toolFolder, folder: target, useMemory: limits.useMemory };
     const result = await run(prepareCommand(wish), {
       deadlineMs: prepareMs,

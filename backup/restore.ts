@@ -4,17 +4,21 @@
  * the host as empty as it was. The backup itself is only read.
  */
 import * as v from "valibot";
-import { formatLine, parse } from "../mysql/gtid.ts";
+import { describeTable } from "../mysql/engines.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { foldersOf } from "../mysql/server/server_variables.ts";
 import { parseVersion } from "../mysql/version.ts";
 import { backupsIn } from "./backup_folders.ts";
 import { decodeRestoreWish } from "./backup_plan.ts";
 import { contentsOf } from "./checksums.ts";
+import { gtidsOfCopy } from "./copied_gtids.ts";
+import { adoptBinaryLog } from "./copied_log.ts";
+import { copyMethodNames } from "./copy_method.ts";
 import { copyFiles } from "./copy_files.ts";
 import { fixedProblems } from "./fixed_settings.ts";
-import { filledWith, whyNotPlaced } from "./file_systems.ts";
 import { syncFolder } from "./folder.ts";
+import { findHostFiles, keeping } from "./host_files.ts";
+import { listed, uncopiedTables } from "./inventory_checks.ts";
 import { jobFolders } from "./job_folders.ts";
 import {
   dataName,
@@ -26,10 +30,11 @@ import {
   whyNotRestorable,
 } from "./manifest.ts";
 import { placeSchema } from "./memo.ts";
-import { dataOf, putInPlace, removeWork, targetOf, workOf } from "./moves.ts";
+import { dataOf, putInPlace, removeWork, stageCopy, targetOf, workOf } from "./moves.ts";
 import { persistedSettings, whyOpen } from "./persisted.ts";
 import { belongs, pathProblem, type Place, placesApart, placesOf } from "./places.ts";
 import type { Folders, Host, Task, Ticker } from "./ports.ts";
+import { realPlaces } from "./rebuild_places.ts";
 import { untilAnswers } from "./wait_for_server.ts";
 import { counted } from "../mysql/counted.ts";
 
@@ -53,7 +58,8 @@ const memoSchema = v.object({
   phase: v.picklist(["stopping", "copying", "placing", "starting", "undoing", "done"]),
   backup: v.string(),
   gtids: v.string(),
-  places: v.array(placeSchema),
+  method: v.optional(v.picklist(copyMethodNames), "clone"),
+  places: v.pipe(v.array(placeSchema), v.readonly()),
   owner: v.object({ uid: v.number(), gid: v.number() }),
   work: v.string(),
 });
@@ -131,7 +137,8 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
   if (!sealed) task.say("R1 its manifest is of an earlier version, without a checksum of its own");
   const variables = await host.variables();
   const named = foldersOf(variables);
-  const places = named === null ? [] : await realPlaces(folders, placesOf(named));
+  const real = named === null ? [] : await realPlaces(folders, placesOf(named));
+  const places = keeping(real, (await findHostFiles(folders, real, variables)).expected);
   const problems = [
     whyNotRestorable(manifest, await options.serverVersion()),
     ...fixedProblems({ of: "the backup", settings: manifest.settings ?? null }, variables),
@@ -146,13 +153,9 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
   const data = places[0]?.folder ?? "";
   const owner = await folders.owner(data) ?? await folders.ownerNamed(variables.get("user"));
   const { work } = await jobFolders(folders, places, task.number);
-  const mutable = places.map((place) => ({
-    ...place,
-    names: place.names === null ? null : [...place.names],
-  }));
-  const { gtids } = manifest;
+  const { gtids, method } = manifest;
   task.say(`R2 nothing speaks against a restore into ${data}`);
-  return { memo: { phase: "copying", backup, gtids, places: mutable, owner, work }, manifest };
+  return { memo: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
 }
 
 /** The folder of a backup, or one of several, of which the newest counts. */
@@ -185,23 +188,15 @@ async function nodeProblems(host: Host): Promise<readonly string[]> {
   return problems;
 }
 
-async function realPlaces(folders: Folders, places: readonly Place[]): Promise<readonly Place[]> {
-  const real: Place[] = [];
-  for (const place of places) {
-    real.push({ ...place, folder: await folders.realPath(place.folder) ?? place.folder });
-  }
-  return real;
-}
-
 /** Every folder of the server must be there for the taking: empty, allowed and large enough. */
 async function placeProblems(
   folders: Folders,
   places: readonly Place[],
-  { bytes, files }: Manifest,
+  { bytes }: Manifest,
 ): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const place of places) {
-    const wrong = pathProblem(place.folder);
+    const wrong = pathProblem(place.folder, place.role);
     if (wrong !== null) problems.push(wrong);
     const names = (await entriesOf(folders, place)).filter((name) => !leftover.test(name));
     if (names.length === 0) continue;
@@ -215,10 +210,6 @@ async function placeProblems(
   const free = data === undefined ? Infinity : await folders.freeBytes(data);
   if (free < bytes * roomFactor) {
     problems.push(`"${data}" has room for ${free} bytes and the backup has ${bytes}: make room`);
-  }
-  if (data !== undefined) {
-    const names = files.map(({ path }) => path.split("/")[0] ?? "");
-    problems.push(...await whyNotPlaced(folders, data, filledWith(places, names)));
   }
   return problems;
 }
@@ -242,7 +233,7 @@ async function closeDoor(
 
 /** R3 to R5: the copy, its comparison with the manifest, and what a first start needs. */
 async function bringOver(
-  { folders, date }: RestoreOptions,
+  { host, folders, date }: RestoreOptions,
   task: RestoreTask,
   { memo, manifest }: { readonly memo: RestoreMemo; readonly manifest: Manifest },
 ): Promise<void> {
@@ -266,8 +257,11 @@ async function bringOver(
     ? persistedSettings(null, { version: version.version, timestampMs: date() })
     : null;
   if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, owner);
+  const log = foldersOf(await host.variables())?.binaryLog ?? null;
+  await adoptBinaryLog(folders, { target, log, owner });
   await folders.give(target, owner);
   await syncFolder(target, { deep: true });
+  await stageCopy(folders, memo);
   task.say("R5 the files belong to the server, which will start closed");
 }
 
@@ -287,14 +281,33 @@ async function goOn(
   await host.startServer();
   const executed = await untilAnswers(options, task.signal);
   await host.forgetSource();
-  const set = formatLine(parse(executed));
-  if (set !== memo.gtids) await host.setPurged(memo.gtids);
+  await refuseIncomplete(host, task, memo);
+  const { set, serverLacksSome } = gtidsOfCopy(executed, memo.gtids);
+  if (serverLacksSome) await host.setPurged(set);
   task.say("R7 the server answers and has all transactions of the backup");
   await removeWork(folders, memo);
   await task.remember({ step: "R8", memo: { ...memo, phase: "done" }, apart: null });
   host.hurry();
   task.say(`R8 run "xenon cluster add ${host.self}" on a member next`);
   return completed;
+}
+
+/** Backups of xenon 0.2.0 and earlier were not checked for tables that their method does not copy. */
+async function refuseIncomplete(host: Host, task: RestoreTask, memo: RestoreMemo): Promise<void> {
+  const { inventory, unreadable } = await host.inspect();
+  const empty = uncopiedTables(inventory, memo.method).map(describeTable);
+  const problems = [
+    empty.length > 0 && `it has no rows of ${listed(empty)}`,
+    unreadable.length > 0 && `this host's keyring has no key for ${listed(unreadable)}`,
+    inventory.missingGrant !== null && "the agent's account cannot see all of its tables",
+  ].filter((problem) => problem !== false).join("; ");
+  if (problems === "") return;
+  if (decodeRestoreWish(task.wish).force) {
+    return task.say(`warning: incomplete backup: ${problems}`);
+  }
+  throw new Error(
+    `The backup "${memo.backup}" is incomplete: ${problems}. Use --force to restore the rest`,
+  );
 }
 
 /** Until the server is the agent's again, a failure and a cancel leave nothing behind. */

@@ -1,5 +1,6 @@
 /** The option file of the server that receives a clone: what the donor's data and CLONE ask for. */
 import type { CloneOffer } from "./clone_offer.ts";
+import { withoutDirectories } from "./fixed_settings.ts";
 
 export interface ScratchOptionFile {
   readonly folder: string;
@@ -11,6 +12,9 @@ export interface ScratchOptionFile {
   /** `host:port` of the donor's MySQL. */
   readonly donor: string;
 }
+
+/** Keyring plugins must be there before InnoDB starts. */
+const earlyLibrary = /^keyring_(encrypted_)?file\.so$/;
 
 /** Its data is thrown away, so nothing of it is written with care. */
 export function scratchOptionFile(
@@ -35,7 +39,7 @@ export function scratchOptionFile(
     "performance_schema=ON",
     // CLONE refuses a receiver in which one of the next five differs.
     `innodb_page_size=${offer.pageSize}`,
-    `innodb_data_file_path=${offer.dataFilePath}`,
+    `innodb_data_file_path=${withoutDirectories(offer.dataFilePath)}`,
     `character_set_server=${offer.characterSet}`,
     ...(fileNameCharacterSet === null ? [] : [`character_set_filesystem=${fileNameCharacterSet}`]),
     `collation_server=${offer.collation}`,
@@ -43,7 +47,9 @@ export function scratchOptionFile(
     "innodb_doublewrite=OFF",
     "innodb_flush_log_at_trx_commit=0",
     "loose_innodb_redo_log_capacity=64M",
-    ...libraries(offer).map((library) => `plugin_load_add=${library}`),
+    ...libraries(offer).map((library) =>
+      `${earlyLibrary.test(library) ? "early_plugin_load" : "plugin_load_add"}=${library}`
+    ),
     `loose_clone_valid_donor_list=${donor}`,
     "",
   ].join("\n");

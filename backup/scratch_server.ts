@@ -7,6 +7,7 @@ import { Connection } from "../mysql/client/client.ts";
 import { describeResult, run, succeeded } from "../mysql/process.ts";
 import { look, MysqlServer } from "../mysql/server/server.ts";
 import type { CloneOffer } from "./clone_offer.ts";
+import type { Isolation } from "./isolation.ts";
 import { endLeft } from "./left_processes.ts";
 import type { Folders, Owner } from "./ports.ts";
 import { scratchOptionFile } from "./scratch_options.ts";
@@ -20,6 +21,7 @@ export interface ScratchOptions {
   readonly owner: Owner;
   readonly folders: Folders;
   readonly offer: CloneOffer;
+  readonly isolation: Pick<Isolation, "options" | "manifest">;
   /** Spares the initialisation where an earlier copy left one. */
   readonly template: ScratchTemplate;
   /** `host:port` of the donor's MySQL. */
@@ -71,10 +73,12 @@ export class ScratchServer implements AsyncDisposable {
   }
 
   static async #run(
-    { folder, mysqld, signal }: ScratchOptions,
+    { folder, folders, owner, mysqld, isolation, signal }: ScratchOptions,
     socket: string,
   ): Promise<ScratchServer> {
-    const scratch = new ScratchServer(serverIn(folder, mysqld), socket);
+    const { manifest, options } = isolation;
+    if (manifest !== null) await folders.write(`${dataOf(folder)}/mysqld.my`, manifest, owner);
+    const scratch = new ScratchServer(serverIn(folder, mysqld, options), socket);
     try {
       await scratch.#untilItAnswers(signal);
       return scratch;
@@ -140,8 +144,9 @@ async function end(server: MysqlServer): Promise<void> {
   await server.waitGone(process, goneMs);
 }
 
-function serverIn(folder: string, mysqld: string): MysqlServer {
+function serverIn(folder: string, mysqld: string, options: readonly string[] = []): MysqlServer {
   return new MysqlServer({
+    options,
     kind: "direct",
     mysqld,
     defaultsFile: `${folder}/scratch.cnf`,
@@ -150,10 +155,11 @@ function serverIn(folder: string, mysqld: string): MysqlServer {
   });
 }
 
-async function initialise({ mysqld, folder, signal }: ScratchOptions): Promise<void> {
+async function initialise({ mysqld, folder, isolation, signal }: ScratchOptions): Promise<void> {
   const command = [
     mysqld,
     `--defaults-file=${folder}/scratch.cnf`,
+    ...isolation.options,
     "--initialize-insecure",
     // Half its time would pass in syncs behind what the old server writes while it stops. The server
     // that receives the copy then has the usual method: the copy must be on the disk.

@@ -54,6 +54,7 @@ Deno.test("one that no server starts on is forgotten, and another one is made", 
   const mysqld = `${path}/mysqld`;
   Deno.writeTextFileSync(mysqld, program(folder), { mode: 0o755 });
   const starting = ScratchServer.start({
+    isolation: { options: [], manifest: null },
     mysqld,
     folder,
     owner,

@@ -1,9 +1,10 @@
 /** The donor's tools: its xtrabackup, its login at another host, and one private folder a copy. */
 import { removeSoon } from "./folder.ts";
 import { Connection } from "../mysql/client/client.ts";
+import { dialectOf } from "../mysql/dialect.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { run, succeeded } from "../mysql/process.ts";
-import { rowsOf, text } from "../mysql/rows.ts";
+import { flag, rowsOf, text } from "../mysql/rows.ts";
 import type { SourceTransport } from "../mysql/source_tls.ts";
 import { parseVersion } from "../mysql/version.ts";
 import { sendPrefix } from "./old_sends.ts";
@@ -12,6 +13,7 @@ import { sendCopy } from "./stream.ts";
 import { missingGrants } from "./tool_grants.ts";
 import {
   backupCommand,
+  locksGlobally,
   optionFile,
   readToolVersion,
   receiveCommand,
@@ -46,6 +48,7 @@ export interface SendOrder {
 }
 
 const versionMs = 15_000;
+const helpBytesMax = 1024 ** 2;
 const loginMs = 20_000;
 const askMs = 5_000;
 /** A copy of many terabytes. */
@@ -92,10 +95,15 @@ export class Sending {
     if (wrong !== null) return { because: wrong, bytes: 0 };
     const workFolder = Deno.makeTempDirSync({ dir: parentFolder, prefix: sendPrefix });
     try {
+      await using applier = await this.#applierAtRisk();
       const options = `${workFolder}/options.cnf`;
       const text = optionFile(defaultsFile, password(), transport);
       Deno.writeTextFileSync(options, text, { mode: 0o600, createNew: true });
-      const wish = { toolFolder, optionFile: options, server, workFolder, parallel, throttle };
+      const wish = {
+        ...{ toolFolder, optionFile: options, server, workFolder, parallel, throttle },
+        hasVersionCheck: await hasVersionCheck(toolFolder),
+        stopsApplier: applier !== null,
+      };
       const receive = receiveCommand({
         toolFolder: destination.toolFolder,
         folder: target,
@@ -117,18 +125,49 @@ export class Sending {
     }
   }
 
+  /**
+   * Null unless the tool's global read lock could deadlock with a running applier. Disposing of the result starts
+   * that applier again, because a tool that fails or is canceled leaves it stopped.
+   */
+  async #applierAtRisk(): Promise<AsyncDisposable | null> {
+    await using connection = await this.#connect();
+    const first = async (sql: string) =>
+      rowsOf(await connection.query(sql, { deadlineMs: askMs }))[0] ?? {};
+    const read = parseVersion(text(await first("SELECT VERSION() AS version"), "version"));
+    if (!read.ok || !locksGlobally(read.version)) return null;
+    const dialect = dialectOf(read.version);
+    const running = text(await first(dialect.showReplicaStatus), "Slave_SQL_Running", "") === "Yes";
+    const ordered = "SELECT @@slave_parallel_workers > 0 AND @@slave_preserve_commit_order AS yes";
+    if (!running || !flag(await first(ordered), "yes")) return null;
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await using again = await this.#connect();
+        const [status] = rowsOf(
+          await again.query(dialect.showReplicaStatus, { deadlineMs: askMs }),
+        );
+        // A donor that was promoted meanwhile has no applier, and one that failed is left to the agent.
+        if (status === undefined || text(status, "Last_SQL_Errno") !== "0") return;
+        await again.query(dialect.startApplier, { deadlineMs: loginMs });
+      },
+    };
+  }
+
+  #connect(): Promise<Connection> {
+    const { user, host, port, socket } = this.#settings.server;
+    return Connection.connect({
+      user,
+      password: this.#settings.password(),
+      ...socket === null ? { host, port } : { socketPath: socket },
+      connectMs: askMs,
+      programName: "xenon-job",
+    });
+  }
+
   /** The tool would find out in the middle of its work, one after the other. */
   async #whyNotGranted(): Promise<readonly string[]> {
-    const { user, host, port, socket } = this.#settings.server;
-    const place = socket === null ? { host, port } : { socketPath: socket };
+    const { user } = this.#settings.server;
     try {
-      await using connection = await Connection.connect({
-        user,
-        password: this.#settings.password(),
-        ...place,
-        connectMs: askMs,
-        programName: "xenon-job",
-      });
+      await using connection = await this.#connect();
       const ask = (sql: string) => connection.query(sql, { deadlineMs: askMs });
       const lines = rowsOf(await ask("SHOW GRANTS")).flatMap((row) => Object.values(row));
       const [row = {}] = rowsOf(
@@ -156,6 +195,13 @@ export class Sending {
     return explainSsh(result.stderrTail, destination, identity) ??
       `ssh to ${destination.host} failed: ${said || "it said nothing"}`;
   }
+}
+
+/** The check is a build option, and newer releases deprecate it. */
+async function hasVersionCheck(toolFolder: string): Promise<boolean> {
+  const limits = { deadlineMs: versionMs, stdoutBytesMax: helpBytesMax };
+  const result = await run([`${toolFolder}/xtrabackup`, "--no-defaults", "--help"], limits);
+  return !succeeded(result) || result.stdoutTail.includes("--no-version-check");
 }
 
 /** The version of the xtrabackup in a folder, or null. */

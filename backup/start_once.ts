@@ -1,17 +1,19 @@
 /**
  * Starts a server on a copy once, lets it recover, asks it what it holds, and stops it cleanly. Nobody
- * can connect to it meanwhile: the question stands in its init file.
+ * can connect to it meanwhile: the questions are in its init file. It reads no option file, because
+ * that names files of the real server: temporary and external tablespaces, logs, the keyring.
  */
 import { describeResult, run, succeeded } from "../mysql/process.ts";
 import { versionOf } from "../mysql/server/server.ts";
-import { namedLibraries } from "../mysql/server/server_place.ts";
 import { closedStartOptions } from "../mysql/server/start_options.ts";
+import { quoteString } from "../mysql/text.ts";
 import type { Version } from "../mysql/version.ts";
+import { dictionaryQueries, type Inventory, inventoryOf } from "./inventory.ts";
 
 export interface StartOnce {
   readonly mysqld: string;
-  /** The option file of the server that the copy is for; null for none. */
-  readonly defaultsFile: string | null;
+  /** More options for its command line, such as the settings that the data was created with. */
+  readonly options: readonly string[];
   readonly dataFolder: string;
   /** A folder that the server may write to. It exists; what is in it afterwards is no harm. */
   readonly workFolder: string;
@@ -21,17 +23,29 @@ export interface StartOnce {
   readonly signal?: AbortSignal;
 }
 
+/** What the server found in the copy. */
+export interface Started {
+  readonly executed: string;
+  readonly inventory: Inventory;
+}
+
 const startMs = 24 * 3_600_000;
 const shownLinesMax = 5;
 const shownCharactersMax = 1_000;
 
-/** Gives the GTID set that the server finds in its data; rejects with why it does not start. */
-export async function startOnce(options: StartOnce): Promise<string> {
+/** Gives what the server finds in its data; rejects with why it does not start. */
+export async function startOnce(options: StartOnce): Promise<Started> {
   const { dataFolder, workFolder } = options;
   const questions = `${workFolder}/questions.sql`;
-  const answer = `${workFolder}/executed`;
-  Deno.writeTextFileSync(questions, questionsInto(answer), { mode: 0o644 });
-  const result = await run(commandOf(options, questions, await versionOf(options.mysqld)), {
+  const version = await versionOf(options.mysqld);
+  const queries = ["SELECT @@GLOBAL.gtid_executed", ...dictionaryQueries(version)];
+  const answer = (index: number) => `${workFolder}/answer-${index}`;
+  // Without escapes, the line breaks of a GTID set stay as they are.
+  const lines = queries.map((sql, index) =>
+    `${sql} INTO OUTFILE ${quoteString(answer(index))} FIELDS ESCAPED BY '';\n`
+  );
+  Deno.writeTextFileSync(questions, `${lines.join("")}SHUTDOWN;\n`, { mode: 0o644 });
+  const result = await run(commandOf(options, questions, version), {
     deadlineMs: startMs,
     ownSession: true,
     ...(options.signal === undefined ? {} : { signal: options.signal }),
@@ -43,14 +57,9 @@ export async function startOnce(options: StartOnce): Promise<string> {
   }
   // The identity that it gave itself; every server gets one of its own at its first real start.
   Deno.removeSync(`${dataFolder}/auto.cnf`);
-  return Deno.readTextFileSync(answer).trim();
-}
-
-function questionsInto(answer: string): string {
-  const path = answer.replaceAll("\\", "\\\\").replaceAll("'", "''");
-  // Line breaks of the set stay as they are.
-  const question = `SELECT @@GLOBAL.gtid_executed INTO OUTFILE '${path}' FIELDS ESCAPED BY '';`;
-  return `${question}\nSHUTDOWN;\n`;
+  const [executed = "", ...rest] = queries.map((_, index) => Deno.readTextFileSync(answer(index)));
+  const entries = rest.join("").split("\n").filter((line) => line !== "");
+  return { executed: executed.trim(), inventory: inventoryOf(entries) };
 }
 
 function commandOf(
@@ -58,16 +67,12 @@ function commandOf(
   questions: string,
   version: Version,
 ): readonly string[] {
-  const { mysqld, defaultsFile, dataFolder, workFolder, uid, memoryBytes } = options;
-  const defaults = defaultsFile === null ? "--no-defaults" : `--defaults-file=${defaultsFile}`;
+  const { mysqld, dataFolder, workFolder, uid, memoryBytes } = options;
   return [
     mysqld,
-    defaults,
+    "--no-defaults",
     ...(Deno.uid() === 0 ? [`--user=${uid}`] : []),
-    // Whatever the option file says: it must not come near the files of the running server.
-    ...["datadir", "innodb-data-home-dir", "innodb-undo-directory", "innodb-log-group-home-dir"]
-      .map((option) => `--${option}=${dataFolder}`),
-    `--loose-innodb-doublewrite-dir=${dataFolder}`,
+    `--datadir=${dataFolder}`,
     `--init-file=${questions}`,
     `--socket=${workFolder}/s`,
     `--pid-file=${workFolder}/pid`,
@@ -80,8 +85,7 @@ function commandOf(
     // It must write nothing that a backup would then hold.
     "--skip-log-bin",
     `--relay-log=${workFolder}/relay`,
-    // With the libraries that the option file may count on.
-    ...closedStartOptions(version, namedLibraries([defaults])),
+    ...closedStartOptions(version),
     "--event-scheduler=OFF",
     "--loose-auto-generate-certs=OFF",
     "--loose-sha256-password-auto-generate-rsa-keys=OFF",
@@ -92,6 +96,7 @@ function commandOf(
     "--slow-query-log=OFF",
     "--server-id=4294967295",
     `--innodb-buffer-pool-size=${memoryBytes}`,
+    ...options.options,
   ];
 }
 

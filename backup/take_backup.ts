@@ -20,10 +20,13 @@ import {
   decodePart,
 } from "./backup_plan.ts";
 import { contentsOf } from "./checksums.ts";
+import { gtidsOfCopy } from "./copied_gtids.ts";
 import type { CopyDonor, CopyMethod, CopyWish } from "./copy_method.ts";
 import { chooseDonor } from "./donor.ts";
 import { syncFolder } from "./folder.ts";
 import type { FixedSettings } from "./fixed_settings.ts";
+import type { Inventory } from "./inventory.ts";
+import { inventoryProblems } from "./inventory_checks.ts";
 import {
   dataName,
   encodeManifest,
@@ -33,6 +36,7 @@ import {
 } from "./manifest.ts";
 import type { Owner } from "./ports.ts";
 import { missingFrom } from "./rebuild_checks.ts";
+import { realPathOf } from "./tablespaces.ts";
 import { counted } from "../mysql/counted.ts";
 
 /** Logs and temporary files of a copy. */
@@ -119,7 +123,11 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const { id, seen } = choice.donor;
   if (seen === null) throw cannot([`${id} does not answer`, ...problems]);
   const { mysql, version, executed } = seen;
-  const [dataBytes, settings] = await Promise.all([host.dataBytes(id), host.fixedSettings(id)]);
+  const [dataBytes, settings, inventory] = await Promise.all([
+    host.dataBytes(id),
+    host.fixedSettings(id),
+    host.inventory(id),
+  ]);
   const serverVersion = await options.serverVersion();
   const donor: CopyDonor = { id, mysql, version, dataBytes };
   const startedAt = options.now();
@@ -129,7 +137,7 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
     startedAt,
   );
   const full = dataBytes === null ? null : await whyNoRoom(folders, wish.to, dataBytes);
-  const method = await chooseMethod(options, { wish, copy: draft.copy, task });
+  const method = await chooseMethod(options, { wish, copy: draft.copy, task, inventory });
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
@@ -156,14 +164,6 @@ async function placeFor(
   return { owner, problems: problems.filter((problem) => problem !== null) };
 }
 
-/** Where a folder is, or will be when it is made: a link above it may lead elsewhere. */
-async function realPathOf(folders: BackupOptions["folders"], path: string): Promise<string> {
-  const real = await folders.realPath(path);
-  if (real !== null || path === "") return real ?? path;
-  const slash = path.lastIndexOf("/");
-  return `${await realPathOf(folders, path.slice(0, slash))}${path.slice(slash)}`;
-}
-
 async function whyNoRoom(
   folders: BackupOptions["folders"],
   to: string,
@@ -179,7 +179,8 @@ async function whyNoRoom(
 /** The first method that nothing speaks against; all reasons where there is none. */
 async function chooseMethod(
   { methods }: BackupOptions,
-  { wish, copy, task }: {
+  { wish, copy, task, inventory }: {
+    readonly inventory: Inventory | null;
     readonly wish: BackupWish;
     readonly copy: CopyWish;
     readonly task: BackupTask;
@@ -188,7 +189,11 @@ async function chooseMethod(
   const reasons: string[] = [];
   for (const method of methods) {
     if (wish.method !== "auto" && wish.method !== method.name) continue;
-    const problems = await method.check(copy, task);
+    const kind = { method: method.name, purpose: "backup" } as const;
+    const problems = [
+      ...inventory === null ? [] : inventoryProblems(inventory, kind),
+      ...await method.check(copy, task),
+    ];
     if (problems.length === 0) return { method, problems: [] };
     reasons.push(...problems.map((problem) => `${method.name}: ${problem}`));
   }
@@ -249,8 +254,12 @@ async function verify(
   const { target, workFolder, donor, owner } = backup.copy;
   const { signal } = task;
   await folders.give(target, owner);
-  const started = await startOnce({ dataFolder: target, workFolder, uid: owner.uid, signal });
-  const set = gtids ?? started;
+  const { settings, method: { name: method } } = backup;
+  const started = await startOnce({ dataFolder: target, workFolder, owner, settings, signal });
+  // The donor may have changed since S1, and an older donor was not asked at all.
+  const problems = inventoryProblems(started.inventory, { method, purpose: "backup" });
+  if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
+  const { set } = gtidsOfCopy(started.executed, gtids);
   const missing = missingFrom(set, backup.wanted);
   if (missing !== null) throw new Error(`The copy lacks transactions of the donor: ${missing}`);
   task.say("S5 a server has started on it, and has everything that the donor had");
@@ -260,7 +269,7 @@ async function verify(
   });
   return {
     format: 1,
-    method: backup.method.name,
+    method,
     serverVersion: backup.serverVersion,
     donorVersion: donor.version,
     ...(backup.settings === null ? {} : { settings: backup.settings }),

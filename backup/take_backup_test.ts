@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { BackupOptions, BackupTask } from "./backup_plan.ts";
 import type { CopyMethod } from "./copy_method.ts";
 import type { DonorCandidate } from "./donor.ts";
+import { plainInventory } from "./inventory.ts";
 import { decodeManifest } from "./manifest.ts";
 import { realFolders } from "./real_folders.ts";
 import { takeBackup } from "./take_backup.ts";
@@ -76,12 +77,13 @@ function options(place: Place, { members, dataBytes, ...change }: Change = {}): 
           quorum: 2,
         }),
       variables: () => Promise.resolve(new Map([["datadir", data]])),
+      inventory: () => Promise.resolve(plainInventory),
       dataBytes: () => Promise.resolve(dataBytes ?? 4),
       fixedSettings: () => Promise.resolve({ lower_case_table_names: "1" }),
     },
     folders: realFolders,
     methods: [method],
-    startOnce: () => Promise.resolve(`${uuid}:1-5`),
+    startOnce: () => Promise.resolve({ executed: `${uuid}:1-5`, inventory: plainInventory }),
     serverVersion: () => Promise.resolve("8.0.36"),
     limits: { parallel: 1, iopsMax: 1, useMemory: "1GB" },
     retention: { keepCount: 0, keepDays: 0 },

@@ -7,10 +7,12 @@ import type { Version } from "../mysql/version.ts";
 
 const everywhere = ["RELOAD", "PROCESS", "LOCK TABLES", "REPLICATION CLIENT"] as const;
 /** Tables that the tool reads; it ends where one is refused. */
-const tables = {
-  "the table log_status": "performance_schema.log_status",
-  "the table keyring_component_status": "performance_schema.keyring_component_status",
-} as const;
+const tables = [
+  ["the table log_status", "performance_schema.log_status"],
+  ["the table keyring_component_status", "performance_schema.keyring_component_status"],
+  // Every server has this one. The tool reads it in its 8.0 and later series, as it does log_status.
+  ["the table log_status", "performance_schema.replication_group_members"],
+] as const;
 
 /**
  * One sentence for each kind of grant that is missing, with the statement that gives it; none when
@@ -33,9 +35,8 @@ export function missingGrants(
     ...has(version, "dynamic privileges") ? ["BACKUP_ADMIN"] : [],
     ...everywhere,
   ].filter((privilege) => !granted(privilege, ["*.*"]));
-  const unread = Object.entries(tables).filter(([word, table]) =>
-    has(version, word as keyof typeof tables) &&
-    !granted("SELECT", ["*.*", "performance_schema.*", table])
+  const unread = tables.filter(([word, table]) =>
+    has(version, word) && !granted("SELECT", ["*.*", "performance_schema.*", table])
   );
   const sentence = (privileges: string, place: string) =>
     `${account} may not do what xtrabackup needs, it lacks ${privileges} on ${place}: run on the ` +
@@ -44,6 +45,16 @@ export function missingGrants(
     ...lacking.length === 0 ? [] : [sentence(lacking.join(", "), "*.*")],
     ...unread.map(([, table]) => sentence("SELECT", table)),
   ];
+}
+
+/** The GRANT that an account needs before information_schema lists every table to it; null if it has it. */
+export function grantToSeeAllTables(grants: readonly string[], account: string): string | null {
+  const selects = grants.map(readGrant).some((grant) =>
+    grant?.place === "*.*" &&
+    (grant.privileges.has("SELECT") || grant.privileges.has("ALL PRIVILEGES"))
+  );
+  const revoked = grants.some((line) => /^REVOKE (SELECT|ALL)\b/.test(line));
+  return selects && !revoked ? null : `GRANT SELECT ON *.* TO ${quotedAccount(account)}`;
 }
 
 interface Grant {

@@ -26,6 +26,10 @@ export interface BackupWish {
   readonly parallel: number;
   /** Chunks of 10 MB a second. */
   readonly throttle: number;
+  /** False for a build without the version check, which refuses the option that turns it off. */
+  readonly hasVersionCheck?: boolean;
+  /** The tool stops the applier while it holds its global read lock; see `locksGlobally`. */
+  readonly stopsApplier?: boolean;
 }
 
 export interface PrepareWish {
@@ -47,6 +51,18 @@ export interface CopyInfo {
 export const infoFileNames = ["xtrabackup_checkpoints", "xtrabackup_info"] as const;
 export const positionFileName = "xtrabackup_binlog_info";
 
+/** Configurations in a copy that would lead `--prepare` to the keyring of the real server. */
+export const keyringConfigName = /component_keyring_\w+\.cnf$/;
+
+/**
+ * Does the tool for this server always run FLUSH TABLES WITH READ LOCK? That deadlocks with parallel appliers that
+ * preserve the commit order: one waits for its turn while it holds the commit lock, and its predecessor waits for
+ * the global read lock.
+ */
+export function locksGlobally(server: Version): boolean {
+  return wantedSeries(server) === "2.4";
+}
+
 /** Copies a running server to standard output. */
 export function backupCommand(wish: BackupWish): readonly string[] {
   const { server } = wish;
@@ -60,6 +76,9 @@ export function backupCommand(wish: BackupWish): readonly string[] {
     ...place,
     `--user=${server.user}`,
     "--backup",
+    // The check sends the versions of this host's software to Percona.
+    ...wish.hasVersionCheck === false ? [] : ["--no-version-check"],
+    ...wish.stopsApplier === true ? ["--safe-slave-backup"] : [],
     `--throttle=${wish.throttle}`,
     `--parallel=${wish.parallel}`,
     "--stream=xbstream",
@@ -71,6 +90,8 @@ export function backupCommand(wish: BackupWish): readonly string[] {
 export function prepareCommand({ toolFolder, folder, useMemory }: PrepareWish): readonly string[] {
   return [
     `${toolFolder}/xtrabackup`,
+    // Written by --backup. The option files of this host name the files of its real server.
+    `--defaults-file=${folder}/backup-my.cnf`,
     `--use-memory=${useMemory}`,
     "--prepare",
     `--target-dir=${folder}`,

@@ -62,12 +62,12 @@ for (const wish of wishes) {
   });
 }
 
-Deno.test("the account for copies is made only where that can be acknowledged", async () => {
+Deno.test("the account for copies is not logged if no replica could acknowledge it", async () => {
   const copier = { user: "xenon_clone", password };
   const alone = openServer(0);
-  await assert.rejects(alone.cloning.admit(copier), because);
-  assert.deepEqual(alone.sent, [], "it locks everybody out");
+  await alone.cloning.admit(copier);
+  assert.equal(alone.sent[0], "SET SESSION sql_log_bin = 0", "a waiting CREATE USER blocks logins");
   const followed = openServer(1);
   await followed.cloning.admit(copier);
-  assert.notDeepEqual(followed.sent, []);
+  assert.match(followed.sent[0] ?? "", /^CREATE USER/);
 });

@@ -4,6 +4,7 @@
  * https://dev.mysql.com/doc/refman/9.7/en/clone-plugin-remote.html
  */
 import { missingAcknowledgers } from "./acknowledgers.ts";
+import { DatabaseError, secretReason } from "./client/client_error.ts";
 import type { ServerFacts } from "./facts.ts";
 import { flag, rowsOf, text } from "./rows.ts";
 import { type Statement, statement } from "./plans/plan.ts";
@@ -51,6 +52,8 @@ export class Cloning {
       throw new Error(`MySQL can be cloned from 8.0.17 on, and this server is ${version}`);
     }
     const load = "load the clone plugin";
+    // The promotion occupies the queue until a replica acknowledges, and that replica needs this copy.
+    if (await this.awaitsReplica()) return await this.#runUnlogged([installClone]);
     if (!flag(row, "closed")) return await this.#parts.queued(load, [installClone]);
     // Closed again in the same breath, also where the library is missing.
     await this.#parts.queued(load, [admitAgent, { ...installClone, mayFail: true }, closeAgain]);
@@ -62,18 +65,19 @@ export class Cloning {
 
   /**
    * Creates the account that clones this cluster's servers, or gives it this password again. On the
-   * open leader only; the others get it by replication.
+   * leader only; the others get it by replication, or with the copy if none could acknowledge it.
    *
-   * @throws {Error} with the reason, also while too few replicas are connected to acknowledge it.
+   * @throws {Error} with the reason.
    */
   async admit(account: { readonly user: string; readonly password: string }): Promise<void> {
     const { sessions, statementMs, unfenced, facts } = this.#parts;
+    if (await this.awaitsReplica()) return await this.#runUnlogged(accountStatements(account));
     const [row = {}] = await this.ask("SELECT @@GLOBAL.read_only AS closed");
     if (flag(row, "closed")) {
       throw new Error("Cannot create the account for copies as this server is not open for writes");
     }
     const missing = missingAcknowledgers((await facts()).semiSyncSource);
-    if (missing !== null) throw new Error(`Cannot create the account for copies: ${missing}`);
+    if (missing !== null) return await this.#runUnlogged(accountStatements(account));
     const signal = AbortSignal.any([unfenced(), AbortSignal.timeout(3 * admitMs)]);
     await using runner = new StatementRunner({
       sessions,
@@ -85,11 +89,41 @@ export class Cloning {
     await runner.run(accountStatements(account));
   }
 
+  /** Is this an elected leader whose term marker waits for an acknowledgement? */
+  async awaitsReplica(): Promise<boolean> {
+    const { readOnly, semiSyncSource } = await this.#parts.facts();
+    return readOnly && semiSyncSource.waitSessions > 0;
+  }
+
+  /** Is this a writable primary whose clients wait for a replica that is not connected? */
+  async commitsAreBlocked(): Promise<boolean> {
+    const { readOnly, semiSyncSource } = await this.#parts.facts();
+    return !readOnly && semiSyncSource.waitSessions > 0 &&
+      missingAcknowledgers(semiSyncSource) !== null;
+  }
+
+  /** Statements that are not written to the binary log get no GTID and need no acknowledgement. */
+  async #runUnlogged(statements: readonly Statement[]): Promise<void> {
+    const { sessions } = this.#parts;
+    const connection = await sessions.fresh(connectMs);
+    try {
+      await connection.query("SET SESSION sql_log_bin = 0", { deadlineMs: admitMs });
+      for (const { sql, what } of statements) {
+        await connection.query(sql, { deadlineMs: admitMs }).catch((error) => {
+          if (error instanceof DatabaseError && installedAlready.includes(error.errno)) return;
+          throw new Error(`Cannot ${what}: ${secretReason(error)}`);
+        });
+      }
+    } finally {
+      sessions.release(connection);
+    }
+  }
+
   /** Runs one query on a connection of its own. */
-  async ask(sql: string) {
+  async ask(sql: string, deadlineMs = this.#parts.statementMs()) {
     const connection = await this.#parts.sessions.fresh(connectMs);
     try {
-      return rowsOf(await connection.query(sql, { deadlineMs: this.#parts.statementMs() }));
+      return rowsOf(await connection.query(sql, { deadlineMs }));
     } finally {
       this.#parts.sessions.release(connection);
     }

@@ -2,6 +2,7 @@
 
 import type { Connection } from "./client/client.ts";
 import { type Door, readDoor } from "./client/door.ts";
+import { type EngineTable, outsideInnodb } from "./engines.ts";
 import type { ServerFacts } from "./facts.ts";
 import { missingPrivileges } from "./privileges.ts";
 import { rowsOf, text } from "./rows.ts";
@@ -23,6 +24,8 @@ export interface Survey {
   readonly namedAccounts: readonly string[];
   /** Some tables without a primary or unique key, such as shop.log. */
   readonly keylessTables: readonly string[];
+  /** Some tables of applications outside InnoDB. */
+  readonly otherEngines: readonly EngineTable[];
   /** Who we are there, as user@host. */
   readonly account: string;
 }
@@ -41,6 +44,10 @@ const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS 
   "AND c.CONSTRAINT_TYPE IN ('PRIMARY KEY', 'UNIQUE') " +
   "WHERE t.TABLE_TYPE = 'BASE TABLE' AND c.CONSTRAINT_NAME IS NULL AND t.TABLE_SCHEMA NOT IN " +
   `('mysql', 'sys', 'performance_schema', 'information_schema') LIMIT ${tablesMax}`;
+
+/** Before 8.0 the system tables are MyISAM. */
+const otherEnginesQuery = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +
+  `FROM information_schema.TABLES WHERE TABLE_SCHEMA <> 'mysql' AND ${outsideInnodb} LIMIT ${tablesMax}`;
 
 /** Null where the server does not tell how its variables were set. */
 export function originsQuery(version: Version): string | null {
@@ -76,6 +83,11 @@ export async function survey(connection: Connection, deadlineMs: number): Promis
     ),
     // Before 8.0 it opens every table, which may take too long.
     keylessTables: (await ask(keylessTablesQuery).catch(() => [])).map((row) => text(row, "name")),
+    otherEngines: (await ask(otherEnginesQuery).catch(() => [])).map((row) => ({
+      schema: text(row, "db"),
+      name: text(row, "name"),
+      engine: text(row, "engine"),
+    })),
     account: text(self, "account"),
   };
 }

@@ -18,6 +18,7 @@ import {
   type FixedSettings,
   readFixed,
 } from "../../backup/fixed_settings.ts";
+import { decodeInventory, type Inventory, readInventory } from "../../backup/inventory.ts";
 import * as v from "valibot";
 import { ownedOf } from "../../mysql/facts.ts";
 import { formatLine, parse, union } from "../../mysql/gtid.ts";
@@ -33,7 +34,11 @@ import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 export interface DonorServer {
   loadPlugin(): Promise<void>;
   admit(account: CloneAccount): Promise<void>;
-  ask(sql: string): Promise<readonly Readonly<Record<string, unknown>>[]>;
+  /** Does it wait for the first acknowledgement after its election? */
+  awaitsReplica(): Promise<boolean>;
+  /** Do commits of clients wait for a replica that is not connected? */
+  commitsAreBlocked(): Promise<boolean>;
+  ask(sql: string, deadlineMs?: number): Promise<readonly Readonly<Record<string, unknown>>[]>;
 }
 
 export interface CloneAccount {
@@ -47,6 +52,8 @@ export interface CopyCalls {
   size(donor: string): Promise<number | null>;
   /** What a copy of its data depends on; null where it does not say, as agents of earlier versions. */
   settings(donor: string): Promise<FixedSettings | null>;
+  /** Null for a donor whose agent does not know the method. */
+  inventory(donor: string): Promise<Inventory | null>;
   /** Everything that a leader has committed, the commits that wait for acknowledgements too. */
   position(leader: string): Promise<string>;
   offer(donor: string): Promise<CloneOffer>;
@@ -58,6 +65,8 @@ const positionSql = "SELECT @@GLOBAL.gtid_executed AS executed, @@GLOBAL.gtid_ow
 const positionSchema = v.object({ executed: v.string(), owned: v.string() });
 const callMs = 25_000;
 const sizeMs = 5_000;
+/** Before 8.0 the list of tables opens a file for each of them. */
+const inventoryMs = 20_000;
 
 /** The account that clones the servers of this cluster. */
 export function cloneAccount(secret: Secret): CloneAccount {
@@ -76,7 +85,7 @@ export interface CopyCallMethodsOptions {
   readonly calls: CopyCalls;
 }
 
-/** `copy.size`, `copy.settings` and `copy.offer` of a donor, `copy.position` of a leader; `copy.admit`, which any member passes on to its leader. */
+/** The methods of a donor, `copy.position` of a leader, and `copy.admit`, which a member passes on to its leader. */
 export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const { server, account, self, leader, calls } = options;
   const refuse = (error: unknown) => {
@@ -88,6 +97,11 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
       return { bytes: offer.dataBytes };
     },
     "copy.settings": async () => readFixed(await server.ask(fixedQuery).catch(refuse)),
+    "copy.inventory": async () => ({
+      ...await readInventory((sql) => server.ask(sql, inventoryMs)).catch(refuse),
+      waiting: await server.awaitsReplica().catch(refuse),
+      blocked: await server.commitsAreBlocked().catch(refuse),
+    }),
     "copy.position": async () => {
       const [row = {}] = await server.ask(positionSql).catch(refuse) ?? [];
       return { executed: text(row, "executed"), owned: ownedOf(text(row, "owned")) };
@@ -123,6 +137,13 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       const question = { method: "copy.settings", params: {} };
       const answer = await peers.call(donor, question, { deadlineMs: sizeMs });
       return "ok" in answer ? decodeFixed(answer.ok) : null;
+    },
+    inventory: async (donor) => {
+      const question = { method: "copy.inventory", params: {} };
+      const answer = await peers.call(donor, question, { deadlineMs: callMs });
+      if ("ok" in answer) return decodeInventory(answer.ok);
+      if (answer.failed.name === "methodNotFound") return null;
+      throw new Error(`Cannot list the tables of ${donor}: ${answer.failed.because}`);
     },
     position: async (leader) => {
       const { executed, owned } = v.parse(positionSchema, await call(leader, "copy.position"));

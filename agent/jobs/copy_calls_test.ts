@@ -7,6 +7,8 @@ function donor(version: string) {
   const server: DonorServer = {
     loadPlugin: () => Promise.resolve(),
     admit: () => Promise.resolve(),
+    awaitsReplica: () => Promise.resolve(false),
+    commitsAreBlocked: () => Promise.resolve(false),
     ask: (sql) => {
       asked.push(...sql.match(/information_schema\.\w+/g) ?? []);
       const settings = { page_size: 16_384, data_file_path: "ibdata1", character_set: "latin1" };
@@ -15,7 +17,14 @@ function donor(version: string) {
     },
   };
   const nobody = () => Promise.reject(new Error("nobody is asked"));
-  const calls = { size: nobody, settings: nobody, position: nobody, offer: nobody, admit: nobody };
+  const calls = {
+    size: nobody,
+    settings: nobody,
+    inventory: nobody,
+    position: nobody,
+    offer: nobody,
+    admit: nobody,
+  };
   const account = { user: "xenon_clone", password: "p" };
   const methods = copyCallMethods({ server, account, self: "a:1", leader: () => "", calls });
   return { methods, asked };

@@ -16,6 +16,7 @@ export type RebuildTools = Pick<
   | "startServer"
   | "serverRuns"
   | "executed"
+  | "inspect"
   | "forgetSource"
   | "setPurged"
   | "whyItDied"
@@ -47,6 +48,7 @@ export function createRebuildHost(options: RebuildHostOptions): Host {
     survey: (from) => survey(options, from),
     dataBytes: (donor) => calls.size(donor),
     fixedSettings: (donor) => calls.settings(donor),
+    inventory: (donor) => calls.inventory(donor),
   };
 }
 
@@ -123,8 +125,13 @@ async function ask({ peers }: RebuildHostOptions, id: string): Promise<NodeStatu
   return decoded.kind === "decoded" ? decoded.status : null;
 }
 
+/** Agents up to 0.2.0 report an IPv6 endpoint without brackets. */
+function bracketed(endpoint: string): string {
+  return endpoint.replace(/^([^[]*:.*):(\d+)$/, "[$1]:$2");
+}
+
 function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
-  const endpoint = status === null ? null : parseEndpoint(status.mysql.endpoint);
+  const endpoint = status === null ? null : parseEndpoint(bracketed(status.mysql.endpoint));
   if (status === null || endpoint === null) return { id, seen: null };
   const { mysql, role, backup } = status;
   const seconds = Number(mysql.secondsBehind);

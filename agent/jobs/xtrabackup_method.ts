@@ -13,6 +13,7 @@ import { EarlyCopy, untilReady } from "../../backup/early_copy.ts";
 import { whyNoPlace } from "../../backup/ssh.ts";
 import { whyUnfit } from "../../backup/xtrabackup.ts";
 import { parseVersion } from "../../mysql/version.ts";
+import { formatEndpoint } from "../config/endpoint.ts";
 import type { Clock, PeerAnswer, Peers } from "../ports.ts";
 import { decodeChecked, decodeSent, type Destination, type Sent } from "../rpc/wire_sender.ts";
 
@@ -109,7 +110,7 @@ async function copy(
   if ("failed" in begun) {
     throw new Error(`Donor ${donor.id} does not begin the copy: ${begun.failed.because}`);
   }
-  control.say(`${donor.id} sends to ${destination.user}@${destination.host}:${destination.port}`);
+  control.say(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
   try {
     await follow(options, { id, wish, control });
     return await tools.judge(target);

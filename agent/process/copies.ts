@@ -3,10 +3,12 @@ import { backupKind, restoreKind } from "../jobs/job_kinds.ts";
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import type { JobKind } from "../jobs/jobs.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
+import { isolateScratch } from "../real/scratch_keyring.ts";
 import type { LoadedSecrets } from "../real/secrets.ts";
 import { Sender } from "../jobs/sender.ts";
 import { createXtrabackupMethod } from "../jobs/xtrabackup_method.ts";
 import type { CopyMethod } from "../../backup/copy_method.ts";
+import { fixedOptions } from "../../backup/fixed_settings.ts";
 import { Receiving } from "../../backup/receiving.ts";
 import type { RebuildOptions } from "../../backup/rebuild.ts";
 import { restore } from "../../backup/restore.ts";
@@ -70,7 +72,7 @@ export function createXtrabackup(
 /** The kinds of jobs around backups, over the same ports as a rebuild. */
 export function backupKinds(
   config: FileConfig,
-  { mysqld, defaultsFile }: ServerPlace,
+  { mysqld }: ServerPlace,
   ports: () => RebuildOptions,
 ): Readonly<Record<string, JobKind>> {
   const serverVersion = async () => {
@@ -84,8 +86,14 @@ export function backupKinds(
         retention: config.backup,
         serverVersion,
         now: () => new Date(),
-        startOnce: (copy) =>
-          startOnce({ ...copy, mysqld, defaultsFile, memoryBytes: checkMemoryBytes }),
+        startOnce: async ({ owner, settings, ...copy }) => {
+          const variables = await ports().host.variables();
+          const request = { workFolder: copy.workFolder, owner, sharesKeys: false };
+          const isolation = await isolateScratch(variables, request);
+          const options = [...isolation.options, ...fixedOptions(settings, variables)];
+          const memoryBytes = checkMemoryBytes;
+          return await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+        },
       }, task)
     ),
     restore: restoreKind((task) =>

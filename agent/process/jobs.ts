@@ -7,8 +7,10 @@ import type { Node } from "../node.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
 import { list, read, remove, writeDurably } from "../real/files.ts";
 import { createRebuildTools } from "../real/rebuild_tools.ts";
+import { forward } from "../real/forwarder.ts";
+import { isolateScratch } from "../real/scratch_keyring.ts";
 import type { LoadedSecrets } from "../real/secrets.ts";
-import { createRebuildHost } from "../jobs/rebuild_host.ts";
+import { createRebuildHost, type RebuildTools } from "../jobs/rebuild_host.ts";
 import { rebuildKind } from "../jobs/job_kinds.ts";
 import { watchRejoin } from "../jobs/rejoin.ts";
 import { createClone } from "../../backup/clone.ts";
@@ -104,7 +106,7 @@ function rebuildOptions(parts: JobParts): RebuildOptions {
     }),
     folders: realFolders,
     ticker: tickerOf(clock),
-    methods: copyMethods(parts),
+    methods: copyMethods(parts, tools),
     limits: {
       parallel: backup.parallel,
       iopsMax: backup.iopsMax,
@@ -118,7 +120,7 @@ function rebuildOptions(parts: JobParts): RebuildOptions {
 }
 
 /** The methods of this host, the preferred one first. */
-function copyMethods(parts: JobParts): readonly CopyMethod[] {
+function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[] {
   const { config, secrets, peers, place } = parts;
   const calls = createCopyCalls(peers);
   return [
@@ -130,6 +132,8 @@ function copyMethods(parts: JobParts): readonly CopyMethod[] {
       transport: config.replication.transport,
       offer: (donor) => calls.offer(donor),
       admit: (member) => calls.admit(member),
+      isolate: async (request) => isolateScratch(await tools.variables(), request),
+      forward,
     }),
     createXtrabackup(parts),
   ];

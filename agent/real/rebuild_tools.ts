@@ -1,8 +1,12 @@
 /** What a rebuild does to the server of this host: its process, its SQL, its program and its log. */
 import { fixedNames } from "../../backup/fixed_settings.ts";
+import { readInventory } from "../../backup/inventory.ts";
+import type { Inspection } from "../../backup/ports.ts";
 import { saveTransactions } from "../../backup/saved.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { dialectOf } from "../../mysql/dialect.ts";
+import { quoteTable } from "../../mysql/engines.ts";
 import { parse } from "../../mysql/gtid.ts";
 import { describeResult, run, succeeded } from "../../mysql/process.ts";
 import { rowsOf, text } from "../../mysql/rows.ts";
@@ -27,6 +31,8 @@ export interface RebuildToolsOptions {
 
 const connectMs = 2_000;
 const statementMs = 30_000;
+/** A server that has just started reads its whole data dictionary from disk. */
+const listMs = 600_000;
 const helpMs = 20_000;
 /** A follower's server normally stops within a second; its data is about to be replaced. */
 const termMs = 10_000;
@@ -55,6 +61,7 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
       await using connection = await connect(options.endpoint);
       return await one(connection, "SELECT @@GLOBAL.gtid_executed AS value");
     },
+    inspect: () => inspect(options.endpoint),
     forgetSource: () => forgetSource(options.endpoint),
     setPurged: (gtids) => setPurged(options.endpoint, gtids),
     whyItDied: () => server.whyItDied(),
@@ -130,6 +137,22 @@ export async function helpVariables(
   const result = await run(command, { deadlineMs: helpMs });
   if (succeeded(result)) return readHelpVariables(result.stdoutTail);
   throw new Error(`Cannot read the options of the server: ${describeResult(result)}`);
+}
+
+async function inspect(endpoint: Endpoint): Promise<Inspection> {
+  await using connection = await connect(endpoint);
+  const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs: listMs }));
+  const inventory = await readInventory(ask);
+  const unreadable: string[] = [];
+  for (const table of inventory.encryptedTables) {
+    try {
+      await ask(`SELECT 1 FROM ${quoteTable(table)} LIMIT 1`);
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;
+      unreadable.push(`${table.schema}.${table.name}`);
+    }
+  }
+  return { inventory, unreadable };
 }
 
 async function forgetSource(endpoint: Endpoint): Promise<void> {

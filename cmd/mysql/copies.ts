@@ -22,7 +22,7 @@ export async function mysqlBackup(
       return await submitJob(cluster, { kind: "backup", wish }, { around, deadlineMs });
     }
     case "restore": {
-      const wish = { from: absolute(command.from) };
+      const wish = { from: absolute(command.from), force: command.force };
       return await submitJob(cluster, { kind: "restore", wish }, { around, deadlineMs });
     }
     case "cancelbackup": {

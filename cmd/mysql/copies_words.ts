@@ -16,7 +16,7 @@ export type BackupCommand =
       readonly method: CopyChoice;
     }
     | { readonly kind: "cancelbackup" }
-    | { readonly kind: "restore"; readonly from: string }
+    | { readonly kind: "restore"; readonly from: string; readonly force: boolean }
   );
 
 /** Adds all three to the group. */
@@ -77,6 +77,7 @@ function addRestore(group: Tree, found: Found<BackupCommand>): void {
       "A backup, or a folder of backups: then the newest",
       parseFolder,
     )
+    .option("--force", "Also restore a backup that lacks the rows of some tables")
     .addHelpText(
       "after",
       examples(
@@ -84,8 +85,8 @@ function addRestore(group: Tree, found: Found<BackupCommand>): void {
         "xenon mysql restore --from=/backup/mysql/2026-11-25T02-00-00Z",
       ),
     )
-    .action(({ from }, self) =>
-      found({ group: "mysql", kind: "restore", from, common: commonOf(self) })
+    .action(({ from, force = false }, self) =>
+      found({ group: "mysql", kind: "restore", from, force, common: commonOf(self) })
     );
 }
 

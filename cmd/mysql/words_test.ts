@@ -134,7 +134,13 @@ Deno.test("the words of backups are understood", () => {
       method: "xtrabackup",
     },
     "mysql cancelbackup": { group, kind: "cancelbackup", common: nothing },
-    "mysql restore --from /b": { group, kind: "restore", from: "/b", common: nothing },
+    "mysql restore --from /b": {
+      group,
+      kind: "restore",
+      from: "/b",
+      force: false,
+      common: nothing,
+    },
   });
   expectRefusals({
     "mysql backup": /--to/,

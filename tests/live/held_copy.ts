@@ -6,7 +6,7 @@ import { argumentsOf } from "../../mysql/server/server_process.ts";
  * Freezes the server that receives a clone beside this data folder as soon as there is one, and gives what lets
  * it go on. Rejected where none comes within `patienceMs`.
  */
-export async function holdCopy(
+export function holdCopy(
   { dataFolder, job, patienceMs }: {
     readonly dataFolder: string;
     /** Number of the job. */
@@ -14,16 +14,22 @@ export async function holdCopy(
     readonly patienceMs: number;
   },
 ): Promise<() => void> {
-  const option = `--defaults-file=${dataFolder}/.xenon-job-${job}/scratch.cnf`;
+  return holdCopyBelow(`${dataFolder}/.xenon-job-${job}`, patienceMs);
+}
+
+/** The same for a receiving server anywhere below a directory, such as that of backups. */
+export async function holdCopyBelow(directory: string, patienceMs: number): Promise<() => void> {
+  const isOption = (word: string) =>
+    word.startsWith(`--defaults-file=${directory}/`) && word.endsWith("/scratch.cnf");
   const pid = await poll(patienceMs, () => {
     const pids = [...Deno.readDirSync("/proc")].map(({ name }) => Number(name));
     const found = pids.find((one) => {
       const words = one > 0 ? argumentsOf(one) : [];
-      return words.includes(option) && !words.includes("--initialize-insecure");
+      return words.some(isOption) && !words.includes("--initialize-insecure");
     });
     return Promise.resolve(found ?? null);
   });
-  if (pid === undefined) throw new Error(`Job ${job} of ${dataFolder} never received a copy`);
+  if (pid === undefined) throw new Error(`No server below ${directory} received a copy`);
   Deno.kill(pid, "SIGSTOP");
   return () => Deno.kill(pid, "SIGCONT");
 }

@@ -234,11 +234,13 @@ async function checkedTogether(lab: Lab): Promise<void> {
   const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: lab.toolFolder };
   const { problems } = await sending.check(destination);
   await root.query("DROP USER poor@localhost", { deadlineMs: statementMs });
-  const [tool = "", privileges = "", table = "", component = "", login = ""] = problems;
+  const [tool = "", privileges = "", table = "", component = "", members = "", login = ""] =
+    problems;
   assert.match(tool, /install Percona XtraBackup/);
   assert.match(privileges, /lacks BACKUP_ADMIN, RELOAD, LOCK TABLES, REPLICATION CLIENT on \*/);
   assert.match(table, /GRANT SELECT ON performance_schema\.log_status TO 'poor'@'localhost'/);
   assert.match(component, /GRANT SELECT ON performance_schema\.keyring_component_status TO/);
+  assert.match(members, /GRANT SELECT ON performance_schema\.replication_group_members TO/);
   assert.match(login, /no sshd listens/);
 }
 

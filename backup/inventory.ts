@@ -1,0 +1,129 @@
+/**
+ * The data of a server that a copy method may not carry: tables outside InnoDB, encrypted data, and tablespaces
+ * outside the data directory. It is read on the donor before a copy, and again on the copy itself, because DDL
+ * can run in between. Pure.
+ */
+import * as v from "valibot";
+import { outsideInnodb } from "../mysql/engines.ts";
+import { type Row, text } from "../mysql/rows.ts";
+import { has } from "../mysql/since.ts";
+import { parseVersion, type Version } from "../mysql/version.ts";
+import { grantToSeeAllTables } from "./tool_grants.ts";
+
+/** Entries of each list. One entry is enough to refuse a copy. */
+export const entriesMax = 500;
+
+const word = v.pipe(v.string(), v.maxLength(4_096));
+const listOf = <Entry extends v.GenericSchema>(entry: Entry) =>
+  v.pipe(v.array(entry), v.maxLength(entriesMax), v.readonly());
+
+const inventorySchema = v.object({
+  /** Tables outside InnoDB. Those that no method copies come first. */
+  tables: listOf(v.object({ schema: word, name: word, engine: word })),
+  encryptedTables: listOf(v.object({ schema: word, name: word })),
+  encryptedTablespaces: listOf(word),
+  /** Names of the variables for log encryption that are ON. */
+  encryptedLogs: listOf(word),
+  /** One tablespace file for each directory outside the data directory. */
+  externalFiles: listOf(word),
+  /** The GRANT without which the account sees only some tables; null if it sees all. */
+  missingGrant: v.nullable(word),
+  /** True for a primary that waits for its first acknowledgement: it cannot commit replicated DDL. */
+  waiting: v.optional(v.boolean(), false),
+  /** True for a primary whose clients wait for a missing replica: a copy would wait for their commits. */
+  blocked: v.optional(v.boolean(), false),
+});
+
+export type Inventory = Readonly<v.InferOutput<typeof inventorySchema>>;
+
+/** A server with InnoDB tables only, unencrypted and inside its data directory. */
+export const plainInventory: Inventory = {
+  tables: [],
+  encryptedTables: [],
+  encryptedTablespaces: [],
+  encryptedLogs: [],
+  externalFiles: [],
+  missingGrant: null,
+  waiting: false,
+  blocked: false,
+};
+
+/** Engines whose files xtrabackup copies under its global read lock. */
+export const xtrabackupEngines: readonly string[] = ["MYISAM", "MRG_MYISAM", "ARCHIVE", "CSV"];
+
+/** The bit in a tablespace's flags; FSP_FLAGS_MASK_ENCRYPTION in storage/innobase/include/fsp0types.h. */
+const encryptionFlag = 8_192;
+
+/** Queries on the data dictionary. Each row is one JSON array in the column `entry`, for `inventoryOf`. */
+export function dictionaryQueries(version: Version): readonly string[] {
+  const select = (columns: string, rest: string) =>
+    `SELECT CAST(JSON_ARRAY(${columns}) AS CHAR CHARACTER SET utf8mb4) AS entry ` +
+    `FROM information_schema.${rest}`;
+  const limit = `LIMIT ${entriesMax}`;
+  const copied = xtrabackupEngines.map((engine) => `'${engine}'`).join(", ");
+  const modern = has(version, "the table INNODB_TABLESPACES");
+  const spaces = modern ? "INNODB_TABLESPACES" : "INNODB_SYS_TABLESPACES";
+  const encryptedTables = select(
+    "'encryptedTable', TABLE_SCHEMA, TABLE_NAME",
+    `TABLES WHERE UPPER(CREATE_OPTIONS) LIKE '%ENCRYPTION=_Y%' ${limit}`,
+  );
+  return [
+    select(
+      "'table', TABLE_SCHEMA, TABLE_NAME, ENGINE",
+      `TABLES WHERE ${outsideInnodb} ` +
+        `ORDER BY UPPER(ENGINE) IN (${copied}), TABLE_SCHEMA, TABLE_NAME ${limit}`,
+    ),
+    ...modern ? [encryptedTables] : [],
+    select("'encryptedTablespace', NAME", `${spaces} WHERE FLAG & ${encryptionFlag} ${limit}`),
+    select(
+      "'file', FILE_NAME",
+      "FILES WHERE FILE_TYPE = 'TABLESPACE' AND FILE_NAME LIKE '/%' AND FILE_ID <> 0",
+    ),
+  ];
+}
+
+/** The inventory from the rows of `dictionaryQueries`. */
+export function inventoryOf(entries: readonly string[]): Inventory {
+  const rows = entries.map((entry) => v.parse(v.array(v.string()), JSON.parse(entry)));
+  const of = (kind: string) => rows.filter(([first]) => first === kind).map((row) => row.slice(1));
+  const files = of("file").map(([path = ""]) => [directoryOf(path), path] as const);
+  return {
+    ...plainInventory,
+    tables: of("table").map(([schema = "", name = "", engine = ""]) => ({ schema, name, engine })),
+    encryptedTables: of("encryptedTable").map(([schema = "", name = ""]) => ({ schema, name })),
+    encryptedTablespaces: of("encryptedTablespace").map(([name = ""]) => name),
+    externalFiles: [...new Map(files).values()].slice(0, entriesMax),
+  };
+}
+
+const logsQuery = "SHOW GLOBAL VARIABLES WHERE Value = 'ON' AND Variable_name IN " +
+  "('innodb_redo_log_encrypt', 'innodb_undo_log_encrypt', 'binlog_encryption')";
+
+/** Reads the inventory of a running server. */
+export async function readInventory(
+  ask: (sql: string) => Promise<readonly Row[]>,
+): Promise<Inventory> {
+  const [self = {}] = await ask("SELECT CURRENT_USER() AS account, VERSION() AS version");
+  const read = parseVersion(text(self, "version"));
+  if (!read.ok) throw new Error(read.because);
+  const rows: Row[] = [];
+  for (const sql of dictionaryQueries(read.version)) rows.push(...await ask(sql));
+  const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
+  return {
+    ...inventoryOf(rows.map((row) => text(row, "entry"))),
+    encryptedLogs: (await ask(logsQuery)).map((row) => text(row, "Variable_name")),
+    missingGrant: grantToSeeAllTables(grants, text(self, "account")),
+  };
+}
+
+/** Reads an inventory that came over the wire. */
+export function decodeInventory(value: unknown): Inventory {
+  const result = v.safeParse(inventorySchema, value);
+  if (result.success) return result.output;
+  throw new Error(`Cannot read the donor's list of tables: ${v.summarize(result.issues)}`);
+}
+
+/** The directory part of an absolute path. */
+export function directoryOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/"));
+}

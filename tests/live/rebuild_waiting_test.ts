@@ -1,0 +1,53 @@
+/** A replica is rebuilt from a primary that cannot commit until that replica acknowledges. */
+import assert from "node:assert/strict";
+import { poll } from "../../cmd/lab/lab.ts";
+import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { jobLimit, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";
+import { patienceMs } from "./rebuild_lab.ts";
+import { assertSameData } from "./safety.ts";
+
+Deno.test("rebuildme copies an election winner that waits, and writes resume", async () => {
+  await using lab = await openAgents(patienceMs, { timing: "guide", edit: withoutSsh });
+  const a = await lab.waitForLeader(patienceMs);
+  const [b, c] = lab.nodes.filter((node) => node !== a);
+  assert.ok(a !== null && b !== undefined && c !== undefined);
+  await c.end();
+  await sql(
+    a,
+    "INSERT INTO xenon_demo.probes VALUES (1), (2), (3)",
+    "CREATE TABLE xenon_demo.old (n INT) ENGINE=MyISAM",
+    "INSERT INTO xenon_demo.old VALUES (1)",
+  );
+  await assertSameData([a, b]);
+  for (const node of [a, b]) {
+    const logs = await sql(node, "FLUSH LOCAL BINARY LOGS", "SHOW BINARY LOGS");
+    await sql(node, `PURGE BINARY LOGS TO '${logs.at(-1)?.["Log_name"]}'`);
+  }
+  await c.startAgent();
+  assert.ok(await poll(patienceMs, async () => (await c.status())?.leader === a.id || null));
+  await a.end();
+  const waits = await poll(patienceMs, async () => {
+    const [row] = await sql(b, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%_wait_sessions'");
+    return Number(row?.["Value"]) > 0 || null;
+  });
+  assert.ok(waits, await sentencesOf(lab));
+
+  const rebuild = ["mysql", "rebuildme", `--from=${b.id}`];
+  const said = refusal(await lab.xenon(c, rebuild, jobLimit));
+  const remedy = /on the donor.*? "(SET sql_log_bin = 0; .*?)"/.exec(said)?.[1];
+  assert.ok(remedy !== undefined, said);
+  await sql(b, ...remedy.split("; "));
+  ok(await lab.xenon(c, rebuild, jobLimit));
+  const primary = await lab.waitForLeader(patienceMs);
+  assert.ok(primary !== null, await sentencesOf(lab));
+  await sql(primary, "INSERT INTO xenon_demo.probes VALUES (4)");
+  await assertSameData(primary === b ? [b, c] : [c, b]);
+
+  // The former primary has neither the converted table nor the account for clones.
+  await a.startAgent();
+  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  await sql(primary, "ALTER TABLE xenon_demo.old ENGINE=InnoDB");
+  await assertSameData([primary, a]);
+  ok(await lab.xenon(c, ["mysql", "rebuildme", `--from=${a.id}`, "--dry-run"], jobLimit));
+  await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
+});
