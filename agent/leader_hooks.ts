@@ -2,7 +2,8 @@
  * When the operator's commands run: one at a time, in the order of what they announce, the stop once
  * for each leadership. A slow stop of an old leadership never ends after the start of a new one.
  */
-import { addressOf, type Config } from "../raft/types.ts";
+import { formatEndpoint } from "./config/endpoint.ts";
+import type { Config } from "../raft/types.ts";
 import type { Clock, Hooks, Log } from "./ports.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { wait } from "./waiting.ts";
@@ -18,7 +19,7 @@ export function hookFacts(
     XENON_NODE: config.id,
     // Whoever stops to lead does not know who will lead next.
     XENON_LEADER: role === "leader" ? config.id : "",
-    XENON_MYSQL: addressOf(config.source),
+    XENON_MYSQL: formatEndpoint(config.source),
     XENON_ADDRESS: vip.address,
   };
 }

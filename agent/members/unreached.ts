@@ -4,7 +4,7 @@
  */
 import type { Door } from "../../mysql/client/door.ts";
 import type { Visited } from "../../mysql/client/visit.ts";
-import { isLoopback } from "../config/endpoint.ts";
+import { formatEndpoint, isLoopback } from "../config/endpoint.ts";
 
 /** A node that lets the others in. */
 export interface Host {
@@ -62,7 +62,7 @@ export function unreached(
 
 /** Null for a login that would do in a failover. */
 function whyNotIn(host: Host, visited: Visited): string | null {
-  const place = `${host.host}:${host.port}`;
+  const place = formatEndpoint(host);
   if (visited.kind === "failed") {
     const number = visited.errorNumber === 0 ? "" : ` (MySQL's error ${visited.errorNumber})`;
     return `${shared(visited.because)}${number}; ${cureOf(host, visited)}`;

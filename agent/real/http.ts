@@ -95,7 +95,8 @@ class HttpServer implements Listener {
 function listenError(endpoint: Endpoint, cause: Error & { readonly code?: string }): Error {
   const reasons: Readonly<Record<string, string>> = {
     EADDRINUSE: "another program listens there, perhaps a second agent: stop it or change the port",
-    EADDRNOTAVAIL: "this host does not have the address: correct server.endpoint or set rpc.bind",
+    EADDRNOTAVAIL: "this host does not have the address: if a member's address has changed, run " +
+      '"xenon cluster readdress OLD=NEW" on every host; otherwise correct server.endpoint or set rpc.bind',
     EACCES: "this account may not listen on the port: use a port above 1023",
   };
   const unknown = cause.message.startsWith("failed to lookup")

@@ -1,4 +1,5 @@
 /** Which troubles a look at the server shows. Pure: the last memory and one look in, troubles out. */
+import { formatEndpoint } from "../config/endpoint.ts";
 import {
   applierGaveUp,
   applierMayResume,
@@ -92,7 +93,7 @@ function receiverReason(replication: ReplicationFacts, leader: string): Trouble 
   const { receiverErrorNumber: number, sourceHost, sourcePort, sourceUser } = replication;
   if (number === 0) return null;
   const said = shown(number, replication.receiverError);
-  const source = `${sourceHost}:${sourcePort}`;
+  const source = formatEndpoint({ host: sourceHost, port: sourcePort });
   if (/equal MySQL server UUID/i.test(said)) return twinUuid(said);
   if (/equal MySQL server id|same server_uuid\/server_id/i.test(said)) return twinId(said);
   if (refused.has(number)) {

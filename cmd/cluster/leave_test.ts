@@ -24,6 +24,7 @@ async function leave({ members, answer = silent, typed = null }: Place, wish: Pa
       done.push("forgotten");
       return Promise.resolve("/meta/state.json.left");
     },
+    readdress: () => Promise.reject(new Error("not asked for")),
     [Symbol.dispose]: () => void done.push("free"),
   };
   const cluster: Cluster = { local: self, call: () => Promise.resolve(answer) };

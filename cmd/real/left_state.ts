@@ -1,6 +1,8 @@
-/** The state of this host's agent while that does not run: what `xenon cluster leave` gives up. */
+/** The state of this host's agent while that does not run: for `xenon cluster leave` and `readdress`. */
+import { readdressed } from "../../agent/members/readdress.ts";
 import { read, writeDurably } from "../../agent/real/files.ts";
 import { lockFolder } from "../../agent/real/lock.ts";
+import { replaceInPlace } from "../../agent/real/replace_in_place.ts";
 import { Store } from "../../agent/store.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { CommandError } from "../exit.ts";
@@ -11,10 +13,13 @@ import { readConfig } from "./cluster.ts";
 export async function openIdleState(found: FoundConfig): Promise<IdleState> {
   const { metaFolder } = readConfig(found).raft;
   const lock = await lockFolder(metaFolder).catch((cause: unknown) => {
-    throw new CommandError(`Cannot leave while the agent runs: ${messageOf(cause)}`, {
-      next: "stop it, which closes its server (systemctl stop xenon), then say this again",
-      cause,
-    });
+    throw new CommandError(
+      `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
+      {
+        next: "stop it, which closes its server (systemctl stop xenon), then say this again",
+        cause,
+      },
+    );
   });
   try {
     const path = `${metaFolder}/state.json`;
@@ -28,6 +33,16 @@ export async function openIdleState(found: FoundConfig): Promise<IdleState> {
         const kept = `${path}.left-${new Date().toISOString().replaceAll(/[:.]/g, "-")}`;
         await Deno.rename(path, kept);
         return kept;
+      },
+      async readdress(addresses, configText) {
+        // The command can be repeated after an interruption between any two of these.
+        if (configText !== found.text) await replaceInPlace(found.path, configText);
+        const { durable, memory } = readdressed(store.current, addresses);
+        const { uid, gid } = await Deno.stat(path);
+        await store.remember(memory);
+        await store.saveDurable(durable);
+        // The agent may run as another user than this command.
+        if (Deno.uid() === 0) await Deno.chown(path, uid, gid);
       },
       [Symbol.dispose]: () => lock[Symbol.dispose](),
     };

@@ -64,7 +64,7 @@ function toolFolderOf(folder: string): string {
 }
 
 /** Everything that an agent needs for copies over ssh. */
-function backupSection({ address }: Host, folder: string): string {
+export function backupSection({ address }: Host, folder: string): string {
   return [
     "[backup]",
     `ssh-host = "${address}"`,

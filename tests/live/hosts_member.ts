@@ -1,4 +1,5 @@
 /** One host of a cluster as tests of faults see it: a server and an agent that can be asked and hit. */
+import { formatEndpoint } from "../../agent/config/endpoint.ts";
 import { AskedAgent } from "../../cmd/lab/asked_agent.ts";
 import { tableName } from "../../cmd/lab/workload.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
@@ -18,7 +19,7 @@ export abstract class Member extends AskedAgent {
   abstract readonly logPath: string;
 
   constructor(host: Host) {
-    super(`${host.address}:${agentPort}`);
+    super(formatEndpoint({ host: host.address, port: agentPort }));
     this.host = host;
   }
 
