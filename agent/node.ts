@@ -2,6 +2,7 @@
  * One running node: the loop, the interpreter, the watch over the server, and the methods that others
  * call. It is built of ports, so the tests run it in memory and `agent/process/run.ts` on a host.
  */
+import { formatEndpoint } from "./config/endpoint.ts";
 import type { ServerFacts } from "../mysql/facts.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { describeEffect, describeEvent } from "../raft/describe.ts";
@@ -223,7 +224,7 @@ export class Node {
     const source = sourceOf(config, this.#loop.state, id as NodeId);
     return id === "" || source === null
       ? null
-      : { leader: id, mysql: `${source.host}:${source.port}`, term: store.current.durable.term };
+      : { leader: id, mysql: formatEndpoint(source), term: store.current.durable.term };
   }
 
   /** Is this node the leader and open for writes? */

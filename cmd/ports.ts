@@ -101,6 +101,8 @@ export interface IdleState extends Disposable {
   readonly members: readonly string[];
   /** The agent starts as a new node. Gives where the former state is kept. */
   forget(): Promise<string>;
+  /** Stores new addresses of members, by their old ones, and the new text of the configuration. */
+  readdress(addresses: ReadonlyMap<string, string>, configText: string): Promise<void>;
 }
 
 /** Output while a command still runs. Disposing of it leaves a clean line. */

@@ -1,4 +1,5 @@
 /** Who replicates from whom, derived from the `node.replication` answers of several nodes. */
+import { formatEndpoint } from "../config/endpoint.ts";
 import { emptySet, formatLine, ofSource, parse, subtract, union } from "../../mysql/gtid.ts";
 import type {
   BinlogReader,
@@ -113,7 +114,7 @@ function sourceOf(
   const found = nodes.find(({ server, mysql }) => {
     if (sourceUuid !== "") return server.serverUuid === sourceUuid;
     if (sourceServerId !== 0) return server.serverId === sourceServerId;
-    return mysql === `${sourceHost}:${sourcePort}`;
+    return mysql === formatEndpoint({ host: sourceHost, port: sourcePort });
   });
   return found?.id ?? null;
 }

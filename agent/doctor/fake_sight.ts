@@ -34,6 +34,7 @@ export function serverWith(
     persisted: new Set(),
     namedAccounts: [],
     keylessTables: [],
+    otherEngines: [],
     account: "root@localhost",
     knownByName: false,
     startsClosed: true,

@@ -35,6 +35,8 @@ export type FindingName =
   | "disk_nearly_full"
   /** Tables in which followers find a changed row only by reading all of them. */
   | "keyless_tables"
+  /** Tables outside InnoDB: not crash-safe in replication, and not copied by clone. */
+  | "unsafe_engines"
   /** What copies data is missing or does not fit the server. */
   | "copy_tool"
   /** The virtual address could not be taken. */

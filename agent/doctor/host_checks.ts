@@ -3,8 +3,9 @@ import { whyUnfit } from "../../backup/xtrabackup.ts";
 import { fenceCosts } from "../../mysql/privileges.ts";
 import { has } from "../../mysql/since.ts";
 import type { Config, VipConfig } from "../config/config_shape.ts";
-import { isIpv6 } from "../config/endpoint.ts";
+import { formatEndpoint, isIpv6 } from "../config/endpoint.ts";
 import { isOn, type ListedAddress, networkOf, sameAddress } from "../vip/vip_commands.ts";
+import { engineFindings } from "./engine_check.ts";
 import { type Finding, good } from "./finding.ts";
 import { type Mend, type OptionPlace, remedyFor } from "./mending.ts";
 import { type RewindCheck, rewindFindings } from "./rewind_findings.ts";
@@ -113,6 +114,7 @@ function serverFindings(sight: HostSight): readonly HostFinding[] {
     ...disk(sight),
     ...rewindFindings(sight.rewind),
     ...keys(login.server),
+    ...engineFindings(login.server.otherEngines),
   ];
 }
 
@@ -176,7 +178,7 @@ function reach({ config, reachable }: HostSight, { door }: ServerSight): readonl
     return [error("server_unreachable", sentence, { fix, about: "mysql.port" })];
   }
   if (reachable === null) return [];
-  const place = `${endpoint.host}:${door.port}`;
+  const place = formatEndpoint({ ...endpoint, port: door.port });
   if (reachable) return [good("server_unreachable", `MySQL takes connections at ${place}`)];
   const fix = `let it listen there: its bind_address is ${door.bindAddress}; see firewalls too`;
   return [
@@ -240,7 +242,7 @@ function disk({ scarceFolder }: HostSight): readonly Finding[] {
 
 function port({ port, config }: HostSight): readonly Finding[] {
   const { rpc: { bindHost }, server: { endpoint } } = config;
-  const place = `${bindHost}:${endpoint.port}`;
+  const place = formatEndpoint({ ...endpoint, host: bindHost });
   if (port === "taken") {
     const fix = `see who it is with "ss -ltnp sport = :${endpoint.port}", and end it or choose ` +
       "another port in server.endpoint";

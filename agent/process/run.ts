@@ -1,4 +1,5 @@
 /** The agent as a process: builds the real ports, and runs the node until it is told to stop. */
+import { formatEndpoint } from "../config/endpoint.ts";
 import { describeRemark, type DetailedConfig, type FoundConfig } from "../config/config.ts";
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { RunningConfig } from "../config/running_config.ts";
@@ -236,7 +237,7 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
     seed: crypto.getRandomValues(new Uint32Array(1))[0] ?? 1,
     newUuid: () => crypto.randomUUID(),
     fenceMs: config.raft.fenceMs,
-    mysqlEndpoint: `${config.server.endpoint.host}:${config.mysql.port}`,
+    mysqlEndpoint: formatEndpoint({ ...config.server.endpoint, port: config.mysql.port }),
     agentVersion: version,
     deadLog: deadLog(config, place, server),
     chronicle: history.chronicle,

@@ -50,6 +50,12 @@ export async function runCluster(command: ClusterCommand, around: Surroundings):
     }
     case "release":
       return await (await import("./release.ts")).releaseCluster(cluster, command, around);
+    case "readdress":
+      return await (await import("./readdress.ts")).readdressMembers(command.addresses, {
+        self: cluster.local,
+        programs: around.programs,
+        found: await findConfig(world, command.common.config),
+      });
     case "switchover":
       return await (await import("./switchover.ts")).switchOver(cluster, command, around);
     case "failover":

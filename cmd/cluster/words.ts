@@ -3,6 +3,7 @@ import { Option } from "@commander-js/extra-typings";
 import type { ChangeCommand } from "./change.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import type { When } from "../when.ts";
+import { addReaddress, type ReaddressRequest } from "./readdress_words.ts";
 import { addChange } from "./change_words.ts";
 import type { FailoverWish } from "./failover.ts";
 import type { PauseWish, ResumeWish } from "./pause.ts";
@@ -49,6 +50,7 @@ export type ClusterCommand =
     | PauseWish
     | ResumeWish
     | ReleaseCommand
+    | ReaddressRequest
     | { readonly kind: "leave"; readonly yes: boolean; readonly force: boolean }
   );
 
@@ -85,6 +87,7 @@ export function addCluster(tree: Tree, found: Found<ClusterCommand>): void {
   addPause(group, found);
   addLeave(group, found);
   addRelease(group, (release) => found({ group: "cluster", ...release }));
+  addReaddress(group, found);
   addStatus(group, found);
   addFacts(group, found, {
     kind: "gtid",

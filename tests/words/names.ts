@@ -43,6 +43,9 @@ export const everywhere: ReadonlySet<string> = new Set([
     referenced_table_name referential_constraints table table_name table_schema table_type
     unique_constraint_schema update_rule`),
   ...list(`
+    cast char character create_options file_name file_type flag innodb innodb_system json_array
+    tablespace upper value slave_parallel_workers slave_preserve_commit_order`),
+  ...list(`
     autocommit bind_address character_set_filesystem character_set_server collation_server completion_type
     datadir enforce_gtid_consistency gtid_executed gtid_mode gtid_next gtid_owned gtid_purged hostname
     init_connect innodb_data_file_path innodb_fast_shutdown innodb_flush_log_at_trx_commit innodb_page_size
