@@ -121,7 +121,8 @@ export function preVoteAnswered(
   return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
 }
 
-function hasEnoughWilling({ willing, durable: { membership } }: Candidate): boolean {
+/** While it still asks, such a candidate only waits for the records of silent voters. */
+export function hasEnoughWilling({ willing, durable: { membership } }: Candidate): boolean {
   return membership !== null && willing.length + 1 >= votesNeeded(membership);
 }
 

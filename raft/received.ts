@@ -12,7 +12,7 @@ import type {
 } from "./message.ts";
 import type { Candidate, State } from "./state.ts";
 import type { Config } from "./types.ts";
-import { giveWay, preVoteAnswered, voteAnswered } from "./candidate.ts";
+import { giveWay, hasEnoughWilling, preVoteAnswered, voteAnswered } from "./candidate.ts";
 import { committedWord } from "./committed.ts";
 import { refuseVote, settleWish, type Step, verdict } from "./common.ts";
 import { consented, leaderResigned } from "./follower.ts";
@@ -197,7 +197,8 @@ function givesWay(
     return true;
   }
   const behind = dataRefusal(config, cluster, { candidate: message.held, promised: mine }) !== null;
-  if (behind) return false;
+  // A rival that deferred on purpose, such as an uncertain one, must not overtake during that wait.
+  if (behind || hasEnoughWilling(state)) return false;
   const mineIs = { ...policyWord(config), unapplied: state.unapplied };
   return (comparePreference(message, mineIs) || (envelope.from < config.id ? -1 : 1)) < 0;
 }
