@@ -12,7 +12,9 @@ function seen(process: string, origin: string, held: string): ServerView {
 }
 
 Deno.test("a server that took something back is no other copy, whatever is told of it while it is dead", () => {
-  let [state]: readonly [State, unknown] = start(config, freshDurable("m"), {
+  const members = [{ id: config.id, member: "m", kind: "voter" }] as const;
+  const durable = { ...freshDurable("m"), membership: { cluster: "c", epoch: 1, members } };
+  let [state]: readonly [State, unknown] = start(config, durable, {
     at: 0,
     date: 0,
     seed: 1,

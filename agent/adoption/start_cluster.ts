@@ -45,6 +45,14 @@ export async function readPlan(
   return { report, kind: "refused", because: [changed] };
 }
 
+/** The topology alone, for a dry run that is refused before there is a plan. */
+export async function describeNodes(
+  options: FormationOptions,
+  nodes: readonly Introduction[],
+): Promise<readonly string[]> {
+  return topologyLines(await readTopology(options, nodes.map(({ id }) => id)));
+}
+
 /** The answer to `--dry-run`. */
 export function describePlan(
   plan: PlannedStart & StartPlan,

@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { EMPTY_POSITION, type Position } from "../../raft/types.ts";
 import { type Joiner, readJoiners, withCurrentSet } from "../adoption/joining.ts";
-import { describePlan, readPlan, startCluster } from "../adoption/start_cluster.ts";
+import { describeNodes, describePlan, readPlan, startCluster } from "../adoption/start_cluster.ts";
 import type { StartOptions } from "../adoption/start_plan.ts";
 import { type Contested, endRivals, finish, found } from "./founding_steps.ts";
 import {
@@ -89,7 +89,10 @@ async function formOnce(
   const home = turn.begins ? homeOf(options.self, nodes) : null;
   if (home !== null && silent.length === 0) return await joinThere(options, home, turn);
   const because = [...silent.map((one) => one.because), ...obstacles(options, nodes)];
-  if (because.length > 0) return refused(nodes, because);
+  if (because.length > 0) {
+    const report = turn.dryRun ? await describeNodes(options, nodes) : null;
+    return { ...refused(nodes, because), ...report && { report } };
+  }
   const started = await start(options, nodes, turn);
   const failed = started.kind === "refused" || started.kind === "interrupted";
   // Another command may have started the same cluster while the servers were being read.
@@ -364,7 +367,10 @@ function obstacles(options: FormationOptions, nodes: readonly Introduction[]): r
     ...node,
     problems: node.problems.filter((one) => !node.needRestart?.includes(one)),
   }));
-  return [...because, ...stayingIdle(nodes), ...problems(urgent)];
+  const online = nodes.some(({ gtidOff }) => gtidOff)
+    ? ["to enable GTIDs on all servers without a restart, repeat this command with --enable-gtid"]
+    : [];
+  return [...because, ...stayingIdle(nodes), ...problems(urgent), ...online];
 }
 
 function problems(nodes: readonly Introduction[]): readonly string[] {

@@ -52,7 +52,12 @@ class Stage {
       },
     };
     const store = await Store.open(files, "state.json", { member: "m" });
-    const positions = { subtract: () => "", withoutOrigin: () => "", contains: () => true };
+    const positions = {
+      union: () => "",
+      subtract: () => "",
+      withoutOrigin: () => "",
+      contains: () => true,
+    };
     const order = new TimedSwitchover({
       config: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
       clock: this.clock,

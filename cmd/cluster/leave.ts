@@ -32,7 +32,7 @@ export async function leaveCluster(
   const kept = await state.forget();
   return success(
     `${self} left cluster ${state.cluster}, ${of}; its former state is in ${kept}\n` +
-      "The data of its server is untouched. Start the agent: the server stays closed until " +
+      "Its server is untouched. Start the agent, which only observes until you run " +
       `"xenon cluster add ${self}" on a member of the right cluster\n`,
   );
 }

@@ -67,6 +67,7 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
     await refused(asked, [gtidOff], [
       new RegExp(`${gtidOff.id}: gtid_mode is OFF and must be ON: set gtid_mode=ON in my\\.cnf`),
       /enforce_gtid_consistency is OFF/,
+      /without a restart, repeat this command with --enable-gtid/,
     ]);
   });
   await test.step("no binary log", async () => {
@@ -181,7 +182,7 @@ async function leavesItsCluster(node: WardNode): Promise<void> {
   const left = await leave();
   assert.match(left.stdoutTail, /left cluster .*which has no other member/, describeResult(left));
   await node.startAgent();
-  const status = await node.until((status) => status?.mysql.option === "READONLY");
+  const status = await node.until((status) => status?.mysql.state === "ALIVE");
   assert.deepEqual([status?.cluster, status?.mysql.executed], [null, data]);
 }
 
