@@ -25,7 +25,9 @@ export function watchHistory(
   at: Millis,
 ): { readonly memory: HistoryMemory; readonly troubles: readonly Trouble[] } {
   const { replication } = facts;
-  const idle = replication?.applier === "running" && replication.secondsBehind === 0;
+  // A delayed replica can report no lag while it waits.
+  const idle = replication?.applier === "running" && replication.secondsBehind === 0 &&
+    replication.delaySeconds === 0;
   const forgotten = idle
     ? gtidPositions.subtract(position(facts.received), position(facts.executed))
     : EMPTY_POSITION;

@@ -21,3 +21,9 @@ Deno.test("what is still being applied was not forgotten", () => {
   const { memory } = watchHistory(watchHistory(wholeHistory, reset, 0).memory, busy, 20_000);
   assert.deepEqual(watchHistory(memory, reset, 21_000).troubles, []);
 });
+
+Deno.test("what a delayed replica has not applied yet was not forgotten", () => {
+  const delayed = { ...reset, replication: { ...replication, delaySeconds: 3600 } };
+  const { memory } = watchHistory(wholeHistory, delayed, 0);
+  assert.deepEqual(watchHistory(memory, delayed, 20_000).troubles, []);
+});

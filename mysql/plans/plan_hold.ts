@@ -1,6 +1,7 @@
 /** The statements behind "xenon mysql hold" and "release", and those that keep a replica's delay. */
 import { changeOption } from "../dialect.ts";
-import { dialectOfFacts, type ServerFacts } from "../facts.ts";
+import { dialectOfFacts, type ServerFacts, unapplied } from "../facts.ts";
+import { isEmpty } from "../gtid.ts";
 import { delaySecondsOf } from "../operator_holds.ts";
 import { type Statement, statement } from "./plan.ts";
 import { startApplier } from "./plan_apply.ts";
@@ -18,8 +19,10 @@ export function stopApplier(facts: ServerFacts): Statement {
 export function resumeApplier(facts: ServerFacts): readonly Statement[] {
   const { replication } = facts;
   if (replication === null) return [];
-  if (replication.applier === "stopped") return [startApplier(facts)];
-  return replication.until === undefined ? [] : [stopApplier(facts), startApplier(facts)];
+  if (replication.until !== undefined) return [stopApplier(facts), startApplier(facts)];
+  // After RESET REPLICA the applier cannot start alone. With nothing to apply, following starts both threads.
+  const waits = replication.receiver === "stopped" && isEmpty(unapplied(facts));
+  return replication.applier === "running" || waits ? [] : [startApplier(facts)];
 }
 
 /** With both threads stopped, this also deletes the relay log. */

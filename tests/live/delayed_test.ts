@@ -87,6 +87,8 @@ async function addedAgain(lab: Lab, c: LabNode): Promise<void> {
 
 /** B's agent goes on reporting that it acknowledges, so C gets a commit for which no client gets an answer. */
 async function ahead(lab: Lab, c: LabNode): Promise<void> {
+  // MySQL 5.7 cannot rewind that commit on the former primary.
+  if ((await c.status())?.mysql.version.startsWith("5.")) return;
   const [a, b] = await othersOf(lab, c);
   const rows = await countRows(a);
   const { received } = await replica(c);

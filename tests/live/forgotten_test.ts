@@ -5,6 +5,7 @@ import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { tableName } from "../../cmd/lab/workload.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { xenon } from "./holds_lab.ts";
 import { assertSafe } from "./safety.ts";
 
 const patienceMs = 60_000;
@@ -56,7 +57,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
     return status?.sentence.includes("uncertain: somebody emptied its relay log") ? true : null;
   });
   assert.ok(noticed, await sentencesOf(lab));
-  await lab.xenon(follower, ["mysql", "release"]);
+  await xenon(lab, follower, "mysql", "release");
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
 });
 
