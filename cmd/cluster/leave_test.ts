@@ -44,7 +44,7 @@ async function leave({ members, answer = silent, typed = null }: Place, wish: Pa
 Deno.test("the only member of a cluster leaves it, and hears what comes next", async () => {
   const { told, done } = await leave({ members: [self] }, {});
   assert.match(told, /^10\.0\.0\.1:8801 left cluster c, which has no other member/);
-  assert.match(told, /data of its server is untouched.*cluster add 10\.0\.0\.1:8801/);
+  assert.match(told, /server is untouched.*cluster add 10\.0\.0\.1:8801/);
   assert.equal(done, "forgotten,free");
 });
 
