@@ -47,9 +47,7 @@ Deno.test("errant transactions never spread", async (test) => {
 async function flushed({ lab, primary, one, other }: Cluster): Promise<void> {
   for (const replica of [one, other]) {
     await sql(replica, "FLUSH SLOW LOGS");
-    const executed = await value(replica, "SELECT @@GLOBAL.gtid_executed");
-    const wait = `SELECT WAIT_FOR_EXECUTED_GTID_SET('${executed}', 30)`;
-    assert.equal(await value(primary, wait), "0");
+    await catchUp(primary, replica);
     await until(replica, ({ errant }) => errant === "");
   }
   assert.match(Deno.readTextFileSync(primary.logPath), /Reconciled harmless errant transactions/);
@@ -220,7 +218,7 @@ async function memoryTable({ lab, primary, one, other }: Cluster): Promise<void>
   await other.startAgent();
   assert.equal(await lab.waitForLeader(timeoutMs), one, await sentencesOf(lab));
   await sql(one, "INSERT INTO shop.sale VALUES ()");
-  assert.ok(await lab.waitApplied(timeoutMs));
+  await catchUp(other, one);
   assertSafe(await value(other, rows) === "2", "the emptying spread");
   await sql(one, "DROP TABLE shop.cache");
   await primary.startAgent();
@@ -279,6 +277,12 @@ async function writeByHand(node: LabNode, ...statements: readonly string[]): Pro
   const known = (await until(node, () => true)).errant;
   await writeUnnoticed(node, ...statements);
   await until(node, (status) => isDiverged(status) && status.errant !== known);
+}
+
+/** Waits until `node` has every GTID that `ahead` has now. */
+async function catchUp(node: LabNode, ahead: LabNode): Promise<void> {
+  const executed = await value(ahead, "SELECT @@GLOBAL.gtid_executed");
+  assert.equal(await value(node, `SELECT WAIT_FOR_EXECUTED_GTID_SET('${executed}', 30)`), "0");
 }
 
 async function expireLogs(node: LabNode): Promise<void> {
