@@ -15,7 +15,7 @@ export function errantTroubles(replica: Replica, known: Known): readonly Trouble
   const changed = minus(diverged(known), unclassified(known));
   if (changed !== "") {
     const what = both(changed, known.errant) === ""
-      ? "were committed as empty on the primary, which repairs no data"
+      ? "are empty transactions on the other members, which repairs no data"
       : "may have changed its data";
     const sentence = `this server has diverged: the errant transactions ${cut(changed)} ${what}. ` +
       remedies(replica);
@@ -35,8 +35,8 @@ function remedies({ id, conflict }: Replica): string {
   return conflict
     ? `While there is a primary, discard the changes with "${rebuild}". Without one, this server ` +
       `may hold the last writes: undo what "${show}" lists, then start its applier`
-    : `See "${show}"; then discard the changes with "${rebuild}", or compare checksums with ` +
-      `"${accept}". If no other node can become primary, "${accept} --force" accepts its data`;
+    : `See "${show}". While there is a primary, discard the changes with "${rebuild}", or compare ` +
+      `checksums with "${accept}". If no node can become primary, "${accept} --force" lets this one`;
 }
 
 function cut(text: string): string {

@@ -60,8 +60,8 @@ export function addErrant(tree: Tree, found: Found<ErrantCommand>): void {
   errant.command("rebuild")
     .summary("Discard them by rebuilding the replica")
     .description(
-      "Rebuild a replica from a member without errant transactions. Its own are saved to files " +
-        "first, as far as its binary log has them. Runs in the agent: Ctrl-C detaches",
+      "Rebuild a replica from a member without errant transactions. Those whose GTIDs the primary " +
+        "lacks are saved to files first. Runs in the agent: Ctrl-C detaches",
     )
     .argument("[node]", "The replica; default: this host", parseNode)
     .option("--dry-run", "Only check, and change nothing")
