@@ -18,6 +18,9 @@ export function leaderIsOpen(gathered: Gathered): string | null {
   const { mysql, promotion } = leader;
   const open = mysql.state === "ALIVE" && mysql.option === "READWRITE" && promotion === "";
   if (open) return null;
+  if (leader.reasons.some(({ name }) => name === "diverged")) {
+    return `${leader.id} has diverged, and stays read-only until another node can take over`;
+  }
   return leader.reasons[0]?.name === "successor_awaited"
     ? `${leader.id} only keeps the data for the next leader, as it never takes writes`
     : `${leader.id} leads, but its server is not open for writes yet`;
