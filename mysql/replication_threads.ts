@@ -211,7 +211,7 @@ function nextRecord(
     if (known?.[name] === "operator") return "operator";
     if (replication !== null && hasFailed(replication, name)) return "stopped";
     if (sameRun) return known?.[name] === "running" ? "operator" : "stopped";
-    // A server start leaves both threads in the same state, and the agent starts both at once.
+    // A server start leaves both threads in the same state, and the agent polls before it starts one.
     const alone = name === "applier" && replication !== null && replication.receiver !== "stopped";
     return alone ? "operator" : "stopped";
   };

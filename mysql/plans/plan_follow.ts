@@ -239,9 +239,8 @@ function startAll(facts: ServerFacts): readonly Statement[] {
 function startStopped(facts: ServerFacts, replication: ReplicationFacts): readonly Statement[] {
   const receiver = replication.receiver === "stopped" && !isReceiverHeld(facts);
   const applier = replication.applier === "stopped" && !isApplierHeld(facts);
-  // After RESET REPLICA, the applier cannot be started first.
-  if (receiver && applier) return startAll(facts);
-  return [...applier ? [startApplier(facts)] : [], ...receiver ? [startReceiver(facts)] : []];
+  // The receiver first: after RESET REPLICA or a crash of the host, the applier may not start alone.
+  return [...receiver ? [startReceiver(facts)] : [], ...applier ? [startApplier(facts)] : []];
 }
 
 function startReceiver(facts: ServerFacts): Statement {

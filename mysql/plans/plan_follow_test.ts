@@ -242,7 +242,7 @@ Deno.test("follow() gives a server its source anew that did not find its relay l
     mayForget: true,
   });
   assert.equal(ran[1], "throw the unreadable relay log away");
-  assert.equal(ran.at(-1), "start receiver and applier");
+  assert.equal(ran.at(-1), "start the applier");
 });
 
 Deno.test("follow() throws a torn relay log away only where nobody counts on what was received", () => {
