@@ -93,12 +93,12 @@ async function releaseAndRestart(mysqld?: string): Promise<void> {
   await adopt(existing);
   if (!has(primary.sandbox.version, "SET PERSIST")) return;
   // What the release persisted must not let a member start writable.
-  const persisted = async () =>
-    JSON.stringify(await sql(primary, "SELECT * FROM performance_schema.persisted_variables"));
-  await poll(waitMs, async () => /"super_read_only",\S+?:"ON"/.test(await persisted()) || null);
+  const persisted = "SELECT 1 FROM performance_schema.persisted_variables " +
+    "WHERE VARIABLE_NAME = 'super_read_only' AND VARIABLE_VALUE IN ('ON', '1')";
+  assert.ok(await poll(waitMs, async () => (await sql(primary, persisted))[0] ?? null));
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.restartServer(primary);
-  assert.equal((await replicationOf(primary)).superReadOnly, true, await persisted());
+  assert.equal((await replicationOf(primary)).superReadOnly, true);
 }
 
 Deno.test("a release leaves plain replication that survives restarts and can be adopted again", () =>
