@@ -95,8 +95,8 @@ function skippedBy(node: TopologyServer, primary: TopologyServer): Position {
     position(formatLine(fromInterval(source, { first: 1n, last: lastOf(held, source) })))
   ).reduce(union, position(""));
   const missing = subtract(position(primary.server.gtidExecuted), heldBy(node));
-  const atEnd = node.sources.some(({ channel: { read } }) =>
-    read.file === primary.server.binlogEnd?.file &&
+  const atEnd = node.sources.some(({ node: source, channel: { read } }) =>
+    source === primary.id && read.file === primary.server.binlogEnd?.file &&
     read.position >= primary.server.binlogEnd.position
   );
   return atEnd ? missing : subtract(missing, subtract(missing, older));

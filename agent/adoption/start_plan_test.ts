@@ -108,6 +108,12 @@ Deno.test("a replica by file position must have a record of all earlier transact
   assert.match(planned([seeded, primary]), new RegExp(`no record of ${two}:1-4, so`));
 });
 
+Deno.test("a chained replica's file position is not compared with the primary's binary log", () => {
+  const channels = [from(1, { autoPosition: false })];
+  const behind = replica(3, { channels, gtidExecuted: `${two}:1-2` });
+  assert.equal(planned([replica(1), primary, behind]), "adopt db2:8801");
+});
+
 Deno.test("other managers, a misplaced virtual IP and foreign acknowledgements are named", () => {
   const managed = { ...replica(1), managers: [{ name: "MHA", pid: 7, advice: "stop it" }] };
   assert.match(planned([managed, primary]), /MHA is running on db1:8801: stop it\n.*--ignore-m/);
