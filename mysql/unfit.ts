@@ -73,7 +73,9 @@ function unsafeToOpen(facts: ServerFacts): readonly string[] {
 /** Everything that keeps it from being a member at all. */
 export function misfits(facts: ServerFacts): readonly Misfit[] {
   const found: Misfit[] = [];
-  if (facts.gtidMode !== "ON") found.push(mustBeOn("gtid_mode", facts.gtidMode));
+  const online =
+    ' (outside a cluster, "xenon cluster add --enable-gtid" does it without a restart)';
+  if (facts.gtidMode !== "ON") found.push(mustBeOn("gtid_mode", facts.gtidMode, online));
   if (facts.enforceGtidConsistency !== "ON") {
     found.push(mustBeOn("enforce_gtid_consistency", facts.enforceGtidConsistency));
   }
