@@ -171,6 +171,8 @@ export class AdoptionSteps {
     const { member } = store.current.durable;
     const answer = await own({ cluster: null, from: id, member, to: id, message });
     if (answer.kind === "verdict" && answer.refused !== null) throw new Error(answer.refused);
+    // Before the command reports success: a primary must not start writable after a failover.
+    await this.#options.database.prepare(true);
   }
 
   async #restore(): Promise<void> {

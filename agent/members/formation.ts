@@ -367,10 +367,7 @@ function obstacles(options: FormationOptions, nodes: readonly Introduction[]): r
     ...node,
     problems: node.problems.filter((one) => !node.needRestart?.includes(one)),
   }));
-  const online = nodes.some(({ gtidOff }) => gtidOff)
-    ? ["to enable GTIDs on all servers without a restart, repeat this command with --enable-gtid"]
-    : [];
-  return [...because, ...stayingIdle(nodes), ...problems(urgent), ...online];
+  return [...because, ...stayingIdle(nodes), ...problems(urgent)];
 }
 
 function problems(nodes: readonly Introduction[]): readonly string[] {

@@ -50,7 +50,6 @@ export interface Introduction extends Traits {
   readonly needRestart?: readonly string[] | undefined;
   /** Its [raft] priority. Absent from agents before 0.3.0, which do not know the steps of an adoption either. */
   readonly priority?: number | undefined;
-  readonly gtidOff?: boolean | undefined;
   /** As in its member list. */
   readonly adoptedPrimary?: string | undefined;
   /** Its agent has just started and has not looked at its server yet. */
@@ -74,7 +73,6 @@ const introductionSchema = v.object({
   problems: v.array(v.string()),
   needRestart: v.optional(v.array(v.string())),
   priority: v.optional(v.number()),
-  gtidOff: v.optional(v.boolean()),
   adoptedPrimary: v.optional(v.string()),
   // Agents of the first version do not say it.
   starting: v.optional(v.boolean(), false),
@@ -157,7 +155,6 @@ export function introduce(
     problems: config.witness ? [] : facts === null ? [unseen] : unfit(facts, "manage"),
     needRestart: facts === null || facts.readOnly ? [] : needRestart(facts),
     priority: config.priority,
-    gtidOff: facts !== null && facts.gtidMode !== "ON",
     adoptedPrimary: membership?.adoptedPrimary,
     starting: !config.witness && facts === null && isUnseen(view),
     config: traits,

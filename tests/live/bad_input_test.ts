@@ -67,7 +67,7 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
     await refused(asked, [gtidOff], [
       new RegExp(`${gtidOff.id}: gtid_mode is OFF and must be ON: set gtid_mode=ON in my\\.cnf`),
       /enforce_gtid_consistency is OFF/,
-      /without a restart, repeat this command with --enable-gtid/,
+      /--enable-gtid" does it without a restart/,
     ]);
   });
   await test.step("no binary log", async () => {
