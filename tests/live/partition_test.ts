@@ -42,7 +42,6 @@ await testWithHosts("writes return within 2 s after a majority can talk again", 
   assert.ok(writable !== undefined, await lab.sentences());
   await writable.query(`INSERT INTO ${tableName} (number) VALUES (1)`, limit);
   const tookMs = Math.round(performance.now() - healedAt);
-  console.log(`writes returned after ${tookMs} ms`);
   assert.ok(tookMs <= returnMsMax, `${tookMs} ms\n${b.lastWords()}\n${c.lastWords()}`);
   await assertSameData(writable === atB ? [b, c] : [c, b]);
 });
