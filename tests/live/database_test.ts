@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Connection } from "../../mysql/client/client.ts";
+import { programName } from "../../mysql/client/sessions.ts";
 import { dialectOf } from "../../mysql/dialect.ts";
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
@@ -269,6 +270,7 @@ async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<vo
       password: "",
       socketPath: c.lab.sandbox.socket,
       connectMs: 20_000,
+      programName,
     });
     await using other = await c.client();
     await c.database.prepare();

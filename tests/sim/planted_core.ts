@@ -43,6 +43,23 @@ export function withState(
   };
 }
 
+/**
+ * After a restart a candidate waits an election timeout for silent voters, which hides some bugs in these short
+ * runs. A candidate of version 0.2.0 does not wait, so the rule that such a bug breaks is still needed.
+ */
+export function withoutWaitAfterRestart(core: Core): Core {
+  return {
+    ...core,
+    step(config, state, event) {
+      const [next, effects] = core.step(config, state, event);
+      if (next.role !== "candidate") return [next, effects];
+      // As if every voter had answered.
+      const answered = next.durable.membership?.members.map(({ id }) => id) ?? [];
+      return [{ ...next, answered }, effects];
+    },
+  };
+}
+
 export function withPositions(change: Partial<Config["positions"]>): (config: Config) => Config {
   return (config) => ({ ...config, positions: { ...config.positions, ...change } });
 }

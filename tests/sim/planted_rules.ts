@@ -8,6 +8,7 @@ import {
   onMessage,
   withDisk,
   withEvents,
+  withoutWaitAfterRestart,
   withState,
 } from "./planted_core.ts";
 import {
@@ -205,13 +206,13 @@ export const plantedRules: readonly PlantedBug[] = [
   {
     name: "a request for a vote under an older member list is granted",
     plant: {
-      core: withEvents((event, state) => {
+      core: withoutWaitAfterRestart(withEvents((event, state) => {
         if (event.kind !== "received") return event;
         const { message } = event.envelope;
         if (message.kind !== "vote" && message.kind !== "preVote") return event;
         const membership = state.durable.membership ?? message.membership;
         return { ...event, envelope: { ...event.envelope, message: { ...message, membership } } };
-      }),
+      })),
       aim: returnOfTheOldList,
       shape: { hosts: 5, founders: 3, idle: [] },
     },

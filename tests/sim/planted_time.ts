@@ -1,7 +1,7 @@
 /** Planted bugs of the rules about time: answers that come late, leases, the virtual address. */
 import type { Event } from "../../raft/event.ts";
 import type { PlantedBug } from "./planted.ts";
-import { onEffect, onMessage, withEvents } from "./planted_core.ts";
+import { onEffect, onMessage, withEvents, withoutWaitAfterRestart } from "./planted_core.ts";
 import {
   deadAgents,
   deadInTheDark,
@@ -62,10 +62,10 @@ export const plantedTime: readonly PlantedBug[] = [
   {
     name: "a voter that remembers no leader counts as one that heard none for long",
     plant: {
-      core: onMessage(
+      core: withoutWaitAfterRestart(onMessage(
         "voteReply",
         (reply) => ({ ...reply, leaderSilentMs: reply.leaderSilentMs ?? 60_000 }),
-      ),
+      )),
       aim: restartedVoter,
       shape: threeVoters,
     },
