@@ -58,7 +58,7 @@ export function noWayOf({ message }: DatabaseError): string {
 /** One clause without a full stop. */
 export function cureOf({ errno, code }: Pick<DatabaseErrorDetails, "errno" | "code">): string {
   if (code === tlsFailed) {
-    return "check that MySQL's certificate is valid, and mysql.ssl-mode and mysql.ssl-ca";
+    return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }
   return cures.get(errno) ?? "check mysql.admin and mysql.passwd";
 }

@@ -63,8 +63,10 @@ Deno.test("certificates are watched, and renewed without a restart", async (test
   });
 
   await test.step("after the expiry the certificate is named, not the password", async () => {
-    await renew("15 seconds");
-    const said = await untilTroubles(node, /login of the agent .*certificate has expired/);
+    // The agent reads the date every 30 s, and can only do so while the certificate is valid.
+    await renew("40 seconds");
+    await untilTroubles(node, /the TLS certificate of MySQL expired at/);
+    const said = await untilTroubles(node, /login of the agent .*has not expired/);
     assert.doesNotMatch(said, /passwd/);
   });
 
