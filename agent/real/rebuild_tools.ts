@@ -8,11 +8,11 @@ import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { dialectOf } from "../../mysql/dialect.ts";
 import { quoteTable } from "../../mysql/engines.ts";
 import { parse } from "../../mysql/gtid.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
 import { rowsOf, text } from "../../mysql/rows.ts";
 import { look, type MysqlServer } from "../../mysql/server/server.ts";
+import { readVariables } from "../../mysql/server/server_place.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
-import { readHelpVariables, type ServerVariables } from "../../mysql/server/server_variables.ts";
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { quoteString } from "../../mysql/text.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import type { RebuildTools } from "../jobs/rebuild_host.ts";
@@ -33,7 +33,6 @@ const connectMs = 2_000;
 const statementMs = 30_000;
 /** A server that has just started reads its whole data dictionary from disk. */
 const listMs = 600_000;
-const helpMs = 20_000;
 /** A follower's server normally stops within a second; its data is about to be replaced. */
 const termMs = 10_000;
 const killedMs = 10_000;
@@ -110,7 +109,7 @@ async function stopAll(server: MysqlServer, started: ServerProcess | null): Prom
 /** Asks the running server; where it does not answer, its program reads the option files. */
 async function variables(options: RebuildToolsOptions): Promise<ServerVariables> {
   const [help, live] = await Promise.all([
-    helpVariables(options),
+    readVariables({ mysqld: options.mysqld, words: [`--defaults-file=${options.defaultsFile}`] }),
     // A server that does not run has none.
     liveVariables(options.endpoint).catch(() => []),
   ]);
@@ -127,16 +126,6 @@ async function liveVariables(endpoint: Endpoint) {
   const sql = "SHOW GLOBAL VARIABLES";
   const rows = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
   return rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")] as const);
-}
-
-/** What the option files say, read by the server's own program. */
-export async function helpVariables(
-  { mysqld, defaultsFile }: Pick<RebuildToolsOptions, "mysqld" | "defaultsFile">,
-): Promise<ServerVariables> {
-  const command = [mysqld, `--defaults-file=${defaultsFile}`, "--verbose", "--help"];
-  const result = await run(command, { deadlineMs: helpMs });
-  if (succeeded(result)) return readHelpVariables(result.stdoutTail);
-  throw new Error(`Cannot read the options of the server: ${describeResult(result)}`);
 }
 
 async function inspect(endpoint: Endpoint): Promise<Inspection> {
