@@ -27,6 +27,8 @@ export const gate: readonly string[] = [
   "rewind",
   "failover",
   "series",
+  "release",
+  "errant_adopted",
   "operations",
   "history",
   "witness",
