@@ -48,7 +48,7 @@ export interface Introduction extends Traits {
   readonly problems: readonly string[];
   /** Those of the problems with which a running primary can be adopted, and restarted after a switchover. */
   readonly needRestart?: readonly string[] | undefined;
-  /** Its [raft] priority. Absent from agents before 0.3.0, which do not know the steps of an adoption either. */
+  /** Its [raft] priority. Absent from agents up to 0.2.0, which do not know the steps of an adoption either. */
   readonly priority?: number | undefined;
   /** As in its member list. */
   readonly adoptedPrimary?: string | undefined;
