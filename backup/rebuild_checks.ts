@@ -100,6 +100,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     donorFiles: inventory?.externalFiles ?? [],
   });
   problems.push(...external.problems);
+  if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, survey));
   const places = [...found.places, ...external.places];
   const named = await jobFolders(options.folders, places, options.job);
   const seen = { choice, survey, found: { ...found, places }, local, extra, dataBytes, named };
@@ -117,6 +118,14 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   const { method } = copying;
   const memo = { ...draft, method: method.name };
   return { kind: "ready", checked: { memo, method, extra, oldData: found.oldData } };
+}
+
+/** With one voter less the primary may need no acknowledgement. A witness must leave before a server can. */
+function blockedProblem(donor: string, self: string, { members }: Survey): string {
+  const leaving = members.find(({ seen }) => seen?.role === "WITNESS")?.id ?? self;
+  return `Commits on ${donor} wait for a replica, and no copy can finish before they do: bring ` +
+    `another replica back, or run "xenon cluster remove ${leaving} --wait" on the primary, rebuild ` +
+    `with --from=${donor}, and add ${leaving} again`;
 }
 
 /** The node is read before the leader: see `extraOf`. */

@@ -1,7 +1,9 @@
 /** A replica is rebuilt from a primary that cannot commit until that replica acknowledges. */
 import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
+import { connectAsRoot } from "../../mysql/sandbox.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { Ward } from "./bad_input_lab.ts";
 import { jobLimit, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
@@ -50,4 +52,41 @@ Deno.test("rebuildme copies an election winner that waits, and writes resume", a
   await assertSameData([primary, a]);
   ok(await lab.xenon(c, ["mysql", "rebuildme", `--from=${a.id}`, "--dry-run"], jobLimit));
   await assertSameData([primary, ...lab.nodes.filter((node) => node !== primary)]);
+});
+
+Deno.test("the only replica beside a witness loses its data while a client commits", async () => {
+  await using ward = new Ward();
+  const [one, two, witness] = await Promise.all([
+    ward.start({ edit: withoutSsh }),
+    ward.start({ edit: withoutSsh }),
+    ward.start({ witness: true }),
+  ]);
+  ok(await one.xenon("cluster", "add", `${two.id},${witness.id}`, "--wait"));
+  const status = await two.until((seen) => (seen?.leader ?? "") !== "");
+  const [primary, replica] = status?.leader === one.id ? [one, two] : [two, one];
+  await primary.until((seen) => seen?.margin.losses === 1);
+  const server = { root: (ms: number) => connectAsRoot(primary.sandbox, ms) };
+  await sql(server, "CREATE DATABASE shop", "CREATE TABLE shop.t (n INT PRIMARY KEY)");
+  await replica.endAgent();
+  await replica.sandbox.server.shutdown({ termMs: 0 });
+  Deno.removeSync(replica.sandbox.dataFolder, { recursive: true });
+  await replica.startAgent();
+  const insert = sql(server, "INSERT INTO shop.t VALUES (1)").then(() => "committed", String);
+  const waits = await poll(patienceMs, async () => {
+    const counts = await sql(
+      server,
+      "SHOW GLOBAL STATUS WHERE Variable_name REGEXP '^Rpl_semi_sync.*_(clients|wait_sessions)$'",
+    );
+    return counts.map((row) => Math.sign(Number(row["Value"]))).join() === "0,1" || null;
+  });
+  assert.ok(waits);
+
+  const said = refusal(await replica.xenon("mysql", "rebuildme"));
+  const remedy = /"xenon (cluster remove .*?)"/.exec(said)?.[1];
+  assert.ok(remedy !== undefined, said);
+  ok(await primary.xenon(...remedy.split(" ")));
+  assert.equal(await insert, "committed");
+  ok(await replica.xenon("mysql", "rebuildme", `--from=${primary.id}`));
+  ok(await primary.xenon("cluster", "add", witness.id, "--wait"));
+  await assertSameData([primary.sandbox, replica.sandbox]);
 });
