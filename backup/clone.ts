@@ -20,6 +20,7 @@ import type { Folders } from "./ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
 import { pause } from "../mysql/time_left.ts";
+import { formatAddress } from "../mysql/address_text.ts";
 
 export interface CloneOptions {
   /** The server program of this host. */
@@ -107,14 +108,10 @@ async function startScratch(
     owner,
     offer,
     template: new ScratchTemplate({ parent, folders, version, owner, offer }),
-    donor: addressOf(from),
+    donor: formatAddress(from.host, from.port),
     isolation,
     signal,
   });
-}
-
-function addressOf({ host, port }: Address): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 async function check(options: CloneOptions, wish: CopyWish): Promise<readonly string[]> {
@@ -188,7 +185,9 @@ async function copy(
   await untilReady(donorReady, signal);
   await using receiver = await scratch.connect();
   await using watcher = await scratch.connect();
-  control.say(`The scratch server receives from ${addressOf(donor.mysql)}`);
+  control.say(
+    `The scratch server receives from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
+  );
   const { settings, clone } = cloneStatements({
     account: options.account,
     donor: from,

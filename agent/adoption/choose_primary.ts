@@ -3,6 +3,7 @@ import type { Position } from "../../raft/types.ts";
 import type { Introduction } from "../members/introduction.ts";
 import { gtidPositions, position } from "../positions.ts";
 import type { Topology, TopologyServer } from "./topology.ts";
+import { formatAddress } from "../../mysql/address_text.ts";
 
 const { contains, ofOrigin, subtract, union } = gtidPositions;
 
@@ -143,7 +144,8 @@ function writtenAsReplica(topology: Topology, node: TopologyServer): Position {
 function outsideSource({ id, sources }: TopologyServer): readonly string[] {
   return sources.filter(({ node, channel }) => node === null && channel.receiver !== "stopped")
     .map(({ channel }) =>
-      `${id} replicates from ${channel.sourceHost}:${channel.sourcePort}, which is none of the ` +
+      `${id} replicates from ${formatAddress(channel.sourceHost, channel.sourcePort)}, ` +
+      `which is none of the ` +
       "nodes: if that is the primary, start an agent there and add it too; otherwise stop " +
       `replication on ${id}`
     );

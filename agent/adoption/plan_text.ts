@@ -3,6 +3,7 @@ import { counted } from "../../mysql/counted.ts";
 import { adoptionTimeoutMs } from "../../mysql/plans/plan_adopt.ts";
 import type { Introduction } from "../members/introduction.ts";
 import type { PlannedReplica, StartPlan } from "./start_plan.ts";
+import { formatAddress } from "../../mysql/address_text.ts";
 
 /** Every change, in the order in which it is made. */
 export function changeLines(plan: StartPlan): readonly string[] {
@@ -44,7 +45,9 @@ function primaryBefore({ primary: { server, sources }, k }: StartPlan): readonly
     ...semiSync,
     "create one replication account for each node",
     ...sources.map(({ channel }) =>
-      `stop and remove its own channel from ${channel.sourceHost}:${channel.sourcePort}`
+      `stop and remove its own channel from ${
+        formatAddress(channel.sourceHost, channel.sourcePort)
+      }`
     ),
   ];
 }

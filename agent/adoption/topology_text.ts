@@ -8,6 +8,7 @@ import type {
 } from "../../mysql/replication_state.ts";
 import type { Source, Topology, TopologyServer } from "./topology.ts";
 import type { NodeReplication } from "./wire_replication.ts";
+import { formatAddress } from "../../mysql/address_text.ts";
 
 const indent = "    ";
 const setCharactersMax = 200;
@@ -82,7 +83,7 @@ function roleOf(node: TopologyServer, { primaries, servers }: Topology): string 
 }
 
 function sourceLines({ channel, node }: Source): readonly string[] {
-  const source = node ?? `${channel.sourceHost}:${channel.sourcePort} (unmanaged)`;
+  const source = node ?? `${formatAddress(channel.sourceHost, channel.sourcePort)} (unmanaged)`;
   const name = channel.name === "" ? "" : ` on channel "${channel.name}"`;
   return [
     `source ${source}${name}: ${channelSummary(channel)}`,

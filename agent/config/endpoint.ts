@@ -1,4 +1,6 @@
 /** `host:port` texts: the name of a node, and where it listens. IPv6 hosts stand in brackets. */
+import { formatAddress } from "../../mysql/address_text.ts";
+
 export interface Endpoint {
   /** Without brackets, as a socket wants it. */
   readonly host: string;
@@ -26,7 +28,7 @@ export function withPort(text: string): string {
 
 /** As `host:port`; an IPv6 host in brackets. */
 export function formatEndpoint({ host, port }: Endpoint): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return formatAddress(host, port);
 }
 
 /** Addresses that mean "everywhere": fit for listening, but no name for a node. */

@@ -11,6 +11,7 @@ import {
   writeHead,
 } from "../rpc/http_head.ts";
 import { type HttpBody, HttpWire } from "./http_wire.ts";
+import { connectTcp } from "../../mysql/server/reach.ts";
 
 /** Idle connections are closed before the server would do it. */
 const IDLE_MS_MAX = 30_000;
@@ -129,7 +130,7 @@ class Peer {
   }
 
   async #connect(signal: AbortSignal): Promise<HttpWire> {
-    const connection = await connect(this.#address, signal);
+    const connection = await connectTcp(this.#address, signal);
     connection.setNoDelay(true);
     return new HttpWire(connection);
   }
@@ -212,25 +213,6 @@ class Received implements Answer, BodyReader {
   #finish(keeps: boolean): void {
     if (!this.#ended) this.#end(keeps);
     this.#ended = true;
-  }
-}
-
-/**
- * Deno.connect leaks its socket if the abort comes in the same turn of the event loop as the connection,
- * which a stalled process meets often. So it gets the abort after that turn.
- */
-async function connect(address: Deno.ConnectOptions, signal: AbortSignal): Promise<Deno.TcpConn> {
-  const late = new AbortController();
-  const relay = () => setImmediate(() => late.abort(signal.reason));
-  signal.throwIfAborted();
-  signal.addEventListener("abort", relay, { once: true });
-  try {
-    const connection = await Deno.connect({ ...address, signal: late.signal });
-    if (signal.aborted) connection.close();
-    signal.throwIfAborted();
-    return connection;
-  } finally {
-    signal.removeEventListener("abort", relay);
   }
 }
 

@@ -20,6 +20,7 @@ import { callTyped, reportLines } from "../calls/typed_call.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
+import { formatAddress } from "../../mysql/address_text.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */
@@ -204,7 +205,9 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
           const stopped = channel.receiver === "stopped" && channel.applier === "stopped";
           if (stopped && primaries.includes(id)) return [];
           const { sourceHost, sourcePort } = channel;
-          if (node === null) return `its source ${sourceHost}:${sourcePort} is no node: ${include}`;
+          if (node === null) {
+            return `its source ${formatAddress(sourceHost, sourcePort)} is no node: ${include}`;
+          }
           const runs = channel.receiver === "running" && channel.applier === "running";
           return runs ? [] : `start its replication first (${channelSummary(channel)})`;
         }),

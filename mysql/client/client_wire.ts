@@ -13,6 +13,7 @@ import {
   preferTls,
   type Transport,
 } from "./transport.ts";
+import { formatAddress } from "../address_text.ts";
 
 export interface Endpoint {
   readonly user: string;
@@ -97,7 +98,7 @@ class Opening {
 
   get #target(): string {
     const address = this.#address;
-    return "path" in address ? address.path : `${address.host}:${address.port}`;
+    return "path" in address ? address.path : formatAddress(address.host, address.port);
   }
 
   end(): void {

@@ -25,6 +25,7 @@ import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
 import { quoteString } from "../text.ts";
+import { formatAddress } from "../address_text.ts";
 
 /** An idle source says that it is alive so often; well below the receiver's patience (plan_prepare.ts). */
 const heartbeatSeconds = 1;
@@ -221,7 +222,7 @@ export function points(plan: Plan): boolean {
 }
 
 function changed(facts: ServerFacts, source: SourceAddress): Statement {
-  const what = `point the receiver at ${source.host}:${source.port}`;
+  const what = `point the receiver at ${formatAddress(source.host, source.port)}`;
   const beating = { ...source, heartbeatPeriodSeconds: heartbeatSeconds };
   return statement(changeSource(dialectOfFacts(facts), beating), what, {
     deadline: "thread",

@@ -16,6 +16,7 @@ import {
   startupValue,
   unpersist,
 } from "./plan_startup.ts";
+import { formatAddress } from "../address_text.ts";
 
 export interface ReleaseFacts {
   readonly state: ReplicationState;
@@ -96,7 +97,7 @@ export function releaseReplica(
     ...channel === undefined ? [] : [sqlChange(dialect.stopReceiver)],
     {
       ...sqlChange(changeSource(dialect, { ...source, user, password, autoPosition })),
-      shown: `replicate from ${source.host}:${source.port} with the account ${user}`,
+      shown: `replicate from ${formatAddress(source.host, source.port)} with the account ${user}`,
     },
     sqlChange(dialect.startReplica),
   ];
