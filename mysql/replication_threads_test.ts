@@ -80,7 +80,7 @@ Deno.test("a poll that began before a START of the agent proves no stop", async 
   ]);
 });
 
-Deno.test("a channel that is created anew gets the delay that the replica had", () => {
+Deno.test("a recreated channel gets the delay that the replica had", () => {
   const replica = running();
   const delayed = replica.poll({ delaySeconds: 3600 });
   const rebuilt = { ...delayed, serverUuid: "another", startedAt: 200, replication: null };

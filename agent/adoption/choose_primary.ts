@@ -145,9 +145,8 @@ function outsideSource({ id, sources }: TopologyServer): readonly string[] {
   return sources.filter(({ node, channel }) => node === null && channel.receiver !== "stopped")
     .map(({ channel }) =>
       `${id} replicates from ${formatAddress(channel.sourceHost, channel.sourcePort)}, ` +
-      `which is none of the ` +
-      "nodes: if that is the primary, start an agent there and add it too; otherwise stop " +
-      `replication on ${id}`
+      "which is not one of the nodes: if that is the primary, start an agent there and add it " +
+      `too; otherwise stop replication on ${id}`
     );
 }
 

@@ -1,4 +1,4 @@
-/** The methods that need only the configuration, and log in to the server anew for each call. */
+/** The methods that need only the configuration, and log in to the server for each call. */
 import { replicationMethod } from "../adoption/wire_replication.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";

@@ -35,7 +35,7 @@ export async function startServers(
       if (world.now() >= endsAt) {
         throw new CommandError(`Nothing was changed: the MySQL of ${node} does not answer yet`, {
           next: `see what it does with xenon mysql start on ${node}, or stop its agent if its ` +
-            "data is gone for good; then run this again",
+            "data is permanently lost; then run this again",
         });
       }
       await world.sleep(pauseMs);

@@ -16,7 +16,8 @@ export async function openIdleState(found: FoundConfig): Promise<IdleState> {
     throw new CommandError(
       `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
       {
-        next: "stop it, which closes its server (systemctl stop xenon), then say this again",
+        next:
+          "stop it, which makes its server read-only (systemctl stop xenon), then run this again",
         cause,
       },
     );
