@@ -2,20 +2,17 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { decodeJobList, decodeJobPage, type JobPage } from "../../agent/rpc/wire_jobs.ts";
-import { createPeers } from "../../agent/real/peers.ts";
-import { readSecretFile } from "../../agent/real/secrets.ts";
 import { type StepName, stepNames } from "../../backup/plan.ts";
 import { type Lab, type LabOptions, poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { Locator } from "../../cmd/lab/locator.ts";
 import { Workload, type WorkloadOptions } from "../../cmd/lab/workload.ts";
+import { callAgent } from "./agent_call.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "./thorough.ts";
 
-/** A busy machine is slow. */
-const callMs = 10_000;
 export const patienceMs = 90_000;
 /** From the founding to the copies nothing may need more. */
 export const onlyTls = ["require_secure_transport=ON"];
@@ -146,16 +143,8 @@ export class RebuildLab implements AsyncDisposable {
   }
 
   /** Calls the agent of a node; rejects with its refusal. */
-  async call(node: LabNode, method: string, params: unknown): Promise<unknown> {
-    const secret = await readSecretFile(`${this.lab.folder}/secret`, "rpc.secret-file");
-    const peers = createPeers({ self: null, secret });
-    try {
-      const answer = await peers.call(node.id, { method, params }, { deadlineMs: callMs });
-      if ("ok" in answer) return answer.ok;
-      throw new Error(answer.failed.because);
-    } finally {
-      peers.close();
-    }
+  call(node: LabNode, method: string, params: unknown): Promise<unknown> {
+    return callAgent(this.lab, node, { method, params });
   }
 
   sentences(): Promise<string> {

@@ -120,6 +120,10 @@ async function addNewHost(ward: RebuildLab): Promise<void> {
   await votes(ward, node);
   const removed = await lab.xenon(leader, ["cluster", "remove", "--wait", node.id]);
   assert.ok(succeeded(removed), describeResult(removed));
+  // Replicas learn by the next heartbeat that the change is final. Until then an election needs all votes.
+  const isFinal = (member: LabNode) =>
+    !Deno.readTextFileSync(`${metaOf(member)}/state.json`).includes('"unsettled"');
+  assert.ok(await poll(patienceMs, () => Promise.resolve(lab.nodes.every(isFinal) || null)));
 }
 
 function votes(ward: RebuildLab, node: LabNode): Promise<void> {

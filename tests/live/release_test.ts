@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { releaseMethods, type ReleasePlan } from "../../agent/adoption/wire_release.ts";
 import { poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { openCluster } from "../../cmd/real/cluster.ts";
 import { dialectOf } from "../../mysql/dialect.ts";
 import { succeeded } from "../../mysql/process.ts";
 import { has } from "../../mysql/since.ts";
+import { callAgent } from "./agent_call.ts";
 import { ExistingTopology, replicationAccount, replicationOf, sql } from "./existing_topology.ts";
 import { testWithSeries } from "./series.ts";
 
@@ -112,13 +112,6 @@ for (const series of ["8.4", "8.0", "5.7"] as const) {
   );
 }
 
-async function call(node: LabNode, method: string, params: Record<string, unknown>) {
-  const path = node.configPath;
-  const cluster = await openCluster({ path, text: Deno.readTextFileSync(path) });
-  const answer = await cluster.call(node.id, { method, params, deadlineMs: waitMs });
-  assert.equal(answer.kind, "answered", JSON.stringify(answer));
-}
-
 Deno.test("an interrupted release is finished by a second run, and keeps the operator's semi-sync", async () => {
   await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
   const { primary, nodes, lab } = existing;
@@ -141,7 +134,9 @@ Deno.test("an interrupted release is finished by a second run, and keeps the ope
     source: { host: "127.0.0.1", port: primary.sandbox.port },
   };
   await xenon(existing, primary, "cluster pause");
-  for (const node of [primary, existing.db(1)]) await call(node, releaseMethods.detach, { plan });
+  for (const node of [primary, existing.db(1)]) {
+    await callAgent(lab, node, { method: releaseMethods.detach, params: { plan } });
+  }
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.startAgents();
   const add = await existing.xenon(primary, "cluster", "add", existing.db(1).id);
