@@ -61,6 +61,9 @@ export function listDisks(): readonly string[] {
 
 /** Removes what runs left behind that are dead by now. */
 export async function sweepDeadRuns(): Promise<void> {
+  // Test files that start at the same time would remove the same namespace twice.
+  using lock = await Deno.open(new URL(import.meta.url));
+  await lock.lock(true);
   for (const name of await listNamespaces()) {
     if (isDead(name)) await removeNamespace(name);
   }
