@@ -87,7 +87,7 @@ Deno.test("among equal servers the priority decides", () => {
 });
 
 Deno.test("replicas whose primary is not named are refused", () => {
-  assert.match(planned([replica(1), replica(3)]), /replicates from db2:3306, which is none/);
+  assert.match(planned([replica(1), replica(3)]), /replicates from db2:3306, which is not/);
 });
 
 Deno.test("a stopped thread is left alone while enough other replicas acknowledge", () => {
