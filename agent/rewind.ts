@@ -137,6 +137,8 @@ export class Rewind {
   #deadSince: number | null = null;
   /** When too few of the others were last seen able to vote. */
   #tooFewAt = -Infinity;
+  /** When each voter was last seen able to vote, or restarting its server. */
+  readonly #expectedAt = new Map<string, number>();
   #later: KnownLeader | null = null;
   #busy = false;
   #note: string | null = null;
@@ -163,7 +165,7 @@ export class Rewind {
     let known = state();
     let verdict = mayStart(config, known, { deadMs, heard: [], later: this.#later });
     if (verdict === "wait" && !wished) {
-      const others = await this.#answering();
+      const others = this.#withRecent(await this.#answering());
       known = state();
       const { membership } = known.durable;
       if (membership !== null && others.able.length < quorum(membership).q) this.#tooFewAt = now;
@@ -172,6 +174,7 @@ export class Rewind {
       if (verdict === "wait") return waiting;
     }
     this.#deadSince = null;
+    this.#expectedAt.clear();
     this.#refused = null;
     if (verdict !== "rewind") return null;
     this.#busy = true;
@@ -198,6 +201,20 @@ export class Rewind {
     return this.#refused === null
       ? "its server has committed them, and nothing undoes that"
       : `they could not be taken back: ${this.#refused}`;
+  }
+
+  /**
+   * Starting the server cannot be undone, so one late answer, or one from between two phases of a restart,
+   * must not end the wait. Such a voter counts as restarting for one more election timeout.
+   */
+  #withRecent(others: Required<Others>): Required<Others> {
+    const { clock, config } = this.#options;
+    const now = clock.now();
+    for (const id of [...others.able, ...others.restarting]) this.#expectedAt.set(id, now);
+    const recent = [...this.#expectedAt].flatMap(([id, at]) =>
+      now - at < config.electionMs && !others.able.includes(id) ? id : []
+    );
+    return { ...others, restarting: recent };
   }
 
   /** Nobody sends anything to a node whose cluster has no leader, so the others are asked. */

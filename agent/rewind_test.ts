@@ -95,6 +95,7 @@ Deno.test("Rewind waits for a voter whose server restarts, then for their electi
     mysqld: { ...alive.mysqld, restarting },
   });
   const clock = new FakeClock();
+  const late = { failed: { kind: "timeout", because: "no answer" } };
   let ofB: unknown = dead(true);
   const rewind = new Rewind({
     rewinds: () => true,
@@ -103,7 +104,10 @@ Deno.test("Rewind waits for a voter whose server restarts, then for their electi
     clock,
     log: { write: () => {} },
     state: () => stateOf({}),
-    peers: { call: (id) => Promise.resolve({ ok: id === "b" ? ofB : alive }) },
+    peers: {
+      call: (id) =>
+        Promise.resolve(id === "b" && ofB === null ? late : { ok: id === "b" ? ofB : alive }),
+    },
     post: () => {},
     errant: () => "",
     checksSemiSync: () => true,
@@ -121,7 +125,10 @@ Deno.test("Rewind waits for a voter whose server restarts, then for their electi
   assert.equal(await waitsAfter(2_800, alive), true);
   assert.equal(await waitsAfter(200, alive), false, "they cannot without this server");
   assert.equal(await waitsAfter(0, dead(true)), true);
-  assert.equal(await waitsAfter(100, dead(false)), false, "its start came to nothing");
+  assert.equal(await waitsAfter(100, dead(false)), true, "between two phases of its start");
+  assert.equal(await waitsAfter(100, dead(true)), true);
+  assert.equal(await waitsAfter(300, null), true, "one answer is late");
+  assert.equal(await waitsAfter(700, dead(false)), false, "its start failed");
   assert.equal(await waitsAfter(0, dead(true)), true);
   assert.equal(await waitsAfter(30_000, dead(true)), false, "its start is stuck");
   const unfit = { sentence: "", reasons: [{ name: "transactions_uncertain" }] };
