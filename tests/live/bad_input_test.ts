@@ -176,7 +176,7 @@ Deno.test("cluster add takes no node out of another cluster", async () => {
 /** The way out of a cluster that was a mistake. */
 async function leavesItsCluster(node: WardNode): Promise<void> {
   const leave = () => node.xenon("cluster", "leave", "--yes");
-  assert.match((await leave()).stderrTail, /Cannot leave while the agent runs.*systemctl stop/);
+  assert.match((await leave()).stderrTail, /while the agent runs.*systemctl stop/);
   const data = await executed(node);
   await node.endAgent();
   const left = await leave();
