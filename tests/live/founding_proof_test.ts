@@ -85,11 +85,11 @@ function refusal(result: ProcessResult): string {
   return result.stderrTail;
 }
 
-/** The agent starts its server again with what its option file says now. */
+/** Outside a cluster the agent does not restart a server that it found running. */
 async function restart(node: HostNode): Promise<void> {
   await node.signalServer("SIGTERM");
   assert.ok(await node.serverGone());
-  await node.serverBack();
+  await node.startServer();
   await known(node);
 }
 
