@@ -3,6 +3,7 @@
  * to connect again just then cannot, and the change waits for them. Nothing but another leader helps.
  */
 import assert from "node:assert/strict";
+import { poll } from "../../cmd/lab/lab.ts";
 import { connectAsRoot } from "../../mysql/sandbox.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 
@@ -15,12 +16,21 @@ Deno.test("replicas that are cut off beside a CREATE USER get another leader", a
   const former = await lab.leader();
   assert.ok(former !== null);
   await using root = await connectAsRoot(former.sandbox, patienceMs);
-  for (const { sandbox } of lab.nodes.filter((node) => node !== former)) {
+  const replicas = lab.nodes.filter((node) => node !== former);
+  for (const { sandbox } of replicas) {
     await using replica = await connectAsRoot(sandbox, patienceMs);
     await replica.query("STOP REPLICA IO_THREAD", limits);
   }
-  const acknowledged = await root.query("CREATE USER late IDENTIFIED BY 'Wait for 1'", limits)
+  await using watcher = await connectAsRoot(former.sandbox, patienceMs);
+  const created = root.query("CREATE USER late IDENTIFIED BY 'Wait for 1'", limits)
     .then(() => true, () => false);
+  const waits = await poll(patienceMs, async () => {
+    const [row] = await watcher.query("SELECT @@GLOBAL.gtid_owned AS owned", limits);
+    return row?.["owned"] ? true : null;
+  });
+  assert.ok(waits);
+  await Promise.all(replicas.map((node) => lab.xenon(node, ["mysql", "release"])));
+  const acknowledged = await created;
   const leader = acknowledged ? await lab.leader() : await lab.waitForLeader(patienceMs, [former]);
   assert.ok(leader !== null, await sentencesOf(lab));
   await using open = await connectAsRoot(leader.sandbox, patienceMs);
