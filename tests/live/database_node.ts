@@ -79,7 +79,12 @@ export class DatabaseNode implements AsyncDisposable {
   async followUntilSettled(source: DatabaseNode, acknowledge = true): Promise<void> {
     const endsAt = performance.now() + patienceMs;
     while (performance.now() < endsAt) {
-      const wish = { source: source.address, acknowledge, replica: this.replica };
+      const wish = {
+        source: source.address,
+        acknowledge,
+        replica: this.replica,
+        mayShareAccount: true,
+      };
       if ((await this.database.follow(wish, await this.facts())).settled) return;
     }
     throw new Error("following does not settle");
