@@ -110,3 +110,9 @@ Deno.test("every half of a move is on disk before the next one begins", async ()
   await putBack(disk, memo);
   assert.deepEqual([...disk.unsynced], []);
 });
+
+Deno.test("the temporary file of a concurrent mysqld --help is not moved", async () => {
+  const probe = "/db/data/mysqld_tmp_file_case_insensitive_test.lower-test";
+  const disk = memoryFolders({ [probe]: "" });
+  assert.deepEqual(await moveAside(disk, memo), []);
+});

@@ -55,6 +55,8 @@ function logPlaces(role: "binaryLog" | "relayLog", log: LogPlace | null): readon
 /** Does an entry of the place's folder belong to the server? Folders of our own never do. */
 export function belongs(place: Place, name: string): boolean {
   if (name.startsWith(ownPrefix) || name === "lost+found") return false;
+  // Each run of mysqld, even with --help, creates this file and removes it at once.
+  if (name.toLowerCase().endsWith(".lower-test")) return false;
   if (place.kept?.includes(name)) return false;
   return place.names === null || matches(place.names, name);
 }
