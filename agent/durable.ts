@@ -1,13 +1,13 @@
 /** Writes and reads the text of the state file, as `envelope.ts` describes it. */
 import { createHash } from "node:crypto";
 import {
+  checksummedText,
   damaged,
   type DecodedState,
   type Json,
   openEnvelope,
   STATE_CHARACTERS_MAX,
   STATE_VERSION,
-  summedText,
 } from "./envelope.ts";
 
 /**
@@ -18,7 +18,7 @@ import {
 export function encodeState(payload: Json): string {
   const envelope = {
     version: STATE_VERSION,
-    checksum: checksumOf(summedText(STATE_VERSION, payload)),
+    checksum: checksumOf(checksummedText(STATE_VERSION, payload)),
     payload,
   };
   const text = `${JSON.stringify(envelope, null, 2)}\n`;

@@ -63,7 +63,12 @@ export function openEnvelope(text: string | null): Exclude<DecodedState, Intact>
     return { kind: "newer", version, because };
   }
   if (payload === undefined) return damaged("it has no payload");
-  return { kind: "unchecked", payload, checksum, summed: summedText(version, payload as Json) };
+  return {
+    kind: "unchecked",
+    payload,
+    checksum,
+    summed: checksummedText(version, payload as Json),
+  };
 }
 
 export function damaged(because: string): Damaged {
@@ -71,7 +76,7 @@ export function damaged(because: string): Damaged {
 }
 
 /** What the checksum is made of. The version is in it, so that a flipped digit there is seen. */
-export function summedText(version: number, payload: Json): string {
+export function checksummedText(version: number, payload: Json): string {
   return `${version}\n${canonical(payload)}`;
 }
 

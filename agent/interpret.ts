@@ -7,15 +7,15 @@ import type { Event, OperationDone } from "../raft/event.ts";
 import type { Message } from "../raft/message.ts";
 import { ackers, replicaOf, replicas } from "../raft/quorum.ts";
 import type { Reason } from "../raft/reason.ts";
-import { say } from "../raft/reason_words.ts";
+import { reasonMessage } from "../raft/reason_words.ts";
 import { sameRun } from "../raft/restart.ts";
 import { type Config, type Millis, type Position, type Replica } from "../raft/types.ts";
 import { type LeaderChecks, Vetoed } from "./leader_checks.ts";
 import { hookFacts, LeaderHooks } from "./leader_hooks.ts";
 import type {
-  Chronicle,
   Clock,
   Database,
+  HistoryRecorder,
   Hooks,
   Log,
   Peers,
@@ -25,11 +25,11 @@ import type {
 } from "./ports.ts";
 import { position } from "./positions.ts";
 import type { OperatorAnswer, Requests } from "./rpc/requests.ts";
-import { Speaker } from "./rpc/speaker.ts";
-import { Shutter } from "./shutter.ts";
+import { RaftSender } from "./rpc/speaker.ts";
+import { Fencer } from "./shutter.ts";
 import type { Store } from "./store.ts";
-import { kernelLateMs, type Parting, untilFree, type VirtualIp } from "./vip/vip.ts";
-import { incarnationOf, takesWrites } from "./watch/view.ts";
+import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "./vip/vip.ts";
+import { acceptsWrites, incarnationOf } from "./watch/view.ts";
 import type { Watch } from "./watch/watch.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { atMost, wait } from "./waiting.ts";
@@ -55,7 +55,7 @@ export interface InterpreterOptions {
   readonly requestMs: () => Millis;
   /** Why the server is left to a job; null while it is not. */
   readonly apart: () => string | null;
-  readonly chronicle?: Pick<Chronicle, "promotes">;
+  readonly chronicle?: Pick<HistoryRecorder, "promotes">;
   readonly post: (event: Event) => void;
 }
 
@@ -68,8 +68,8 @@ const killedMs = 100;
 export class Interpreter {
   readonly #options: InterpreterOptions;
   readonly #hooks: LeaderHooks;
-  readonly #speaker: Speaker;
-  readonly #shutter: Shutter;
+  readonly #speaker: RaftSender;
+  readonly #shutter: Fencer;
   #leadership = new AbortController();
   /** The run of the server that was elected. */
   #elected: ServerIdentity | null = null;
@@ -83,8 +83,8 @@ export class Interpreter {
 
   constructor(options: InterpreterOptions) {
     this.#options = options;
-    this.#speaker = new Speaker(options);
-    this.#shutter = new Shutter(options);
+    this.#speaker = new RaftSender(options);
+    this.#shutter = new Fencer(options);
     this.#hooks = new LeaderHooks({
       ...options,
       environment: (role) => hookFacts(options, { role, term: this.#term }),
@@ -113,7 +113,7 @@ export class Interpreter {
         return this.#options.answers.answer(effect.request, {
           ...(effect.refused === null
             ? { refused: null }
-            : { refused: say(effect.refused), name: effect.refused.name }),
+            : { refused: reasonMessage(effect.refused), name: effect.refused.name }),
           passing: effect.passing ?? false,
         });
       case "follow":
@@ -251,7 +251,7 @@ export class Interpreter {
    */
   async #fence(op: number, why: Reason): Promise<OperationDone> {
     const { clock, fenceMs, server, vip, watch, config } = this.#options;
-    this.#leadership.abort(new Error(say(why)));
+    this.#leadership.abort(new Error(reasonMessage(why)));
     // Its unacknowledged rest makes it look like the best candidate, and it would only wait again.
     if (why.name === "replicas_unconnected") {
       watch.unfitFor(unfitElections * config.electionMs, why);
@@ -280,7 +280,7 @@ export class Interpreter {
   }
 
   /** Told as soon as it is so: a successor need not wait for the lease of the address then. */
-  async #dropAddress(op: number, parting: Parting): Promise<void> {
+  async #dropAddress(op: number, parting: VipRelease): Promise<void> {
     const { vip, post, clock, log } = this.#options;
     try {
       await vip.drop(parting);
@@ -341,7 +341,7 @@ export class Interpreter {
 
   async #isOpen(): Promise<boolean> {
     const look = await this.#options.database.look(this.#options.requestMs());
-    return look.kind === "seen" && takesWrites(look.facts);
+    return look.kind === "seen" && acceptsWrites(look.facts);
   }
 
   /** What belongs to this leadership: it ends with it, and with the run of the server it began on. */

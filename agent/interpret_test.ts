@@ -6,7 +6,7 @@ import { EMPTY_POSITION } from "../raft/types.ts";
 import { FakeClock, settle } from "./fake_clock.ts";
 import { Interpreter, type InterpreterOptions } from "./interpret.ts";
 import { Vetoed } from "./leader_checks.ts";
-import { type Claim, kernelLateMs, type Parting } from "./vip/vip.ts";
+import { type Claim, kernelLateMs, type VipRelease } from "./vip/vip.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 const leaseMs = 1_000;
@@ -29,7 +29,7 @@ class Stage {
   readonly done: string[] = [];
   /** What becomes of clients that connect through the address. */
   readonly clients: string[] = [];
-  readonly partings: (Parting | undefined)[] = [];
+  readonly partings: (VipRelease | undefined)[] = [];
   readonly said: string[] = [];
   /** Why others should lead for a while. */
   readonly unfit: unknown[] = [];
@@ -106,7 +106,7 @@ class Stage {
         this.taken++;
         await opened;
       },
-      drop: (parting?: Parting) => {
+      drop: (parting?: VipRelease) => {
         this.done.push("drop");
         this.partings.push(parting);
         return this.removable ? Promise.resolve() : Promise.reject(new Error("it cannot"));

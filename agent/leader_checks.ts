@@ -2,9 +2,9 @@
  * The operator's commands that may say no: before a leader hands over as planned, and before an elected node
  * opens its server. A no is a reason that every status shows; no answer in time is a no.
  */
-import { handoverRefusal } from "../raft/handover.ts";
+import { transferRefusal } from "../raft/handover.ts";
 import type { Reason } from "../raft/reason.ts";
-import { say } from "../raft/reason_words.ts";
+import { reasonMessage } from "../raft/reason_words.ts";
 import type { State } from "../raft/state.ts";
 import type { Config, NodeId } from "../raft/types.ts";
 import { hookFacts } from "./leader_hooks.ts";
@@ -27,7 +27,7 @@ export class Vetoed extends Error {
   readonly reason: Reason;
 
   constructor(reason: Reason) {
-    super(say(reason));
+    super(reasonMessage(reason));
     this.reason = reason;
   }
 }
@@ -50,7 +50,7 @@ export class LeaderChecks {
     const now = state();
     // The protocol refuses by itself.
     if (now.role !== "leader") return null;
-    const refused = handoverRefusal(config, now, { candidate: successor, at: clock.now() });
+    const refused = transferRefusal(config, now, { candidate: successor, at: clock.now() });
     if (refused !== null) return refused;
     if (this.#successor !== null) return { name: "handover_pending", node: this.#successor };
     this.#successor = successor;
@@ -58,7 +58,7 @@ export class LeaderChecks {
     const because = await hooks.check("handover", facts).finally(() => this.#successor = null);
     if (because === null) return null;
     const reason = { name: "handover_vetoed", because } as const;
-    log.write("warning", `Not handing over to ${successor}: ${say(reason)}`, {});
+    log.write("warning", `Not handing over to ${successor}: ${reasonMessage(reason)}`, {});
     return reason;
   }
 

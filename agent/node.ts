@@ -10,35 +10,35 @@ import type { Event } from "../raft/event.ts";
 import type { State } from "../raft/state.ts";
 import { isManaged } from "../raft/managed.ts";
 import { memberOf } from "../raft/quorum.ts";
-import { takesWrites } from "../raft/stage.ts";
+import { acceptsWrites } from "../raft/stage.ts";
 import { leaseEnd } from "../raft/timing.ts";
 import type { Durable, NodeId, ServerView } from "../raft/types.ts";
 import { AdoptionSteps } from "./adoption/steps.ts";
-import { AwayEstimate } from "./status/away.ts";
+import { DowntimeEstimator } from "./status/away.ts";
 import { Counters } from "./status/counters.ts";
 import { Exchanges } from "./rpc/exchanges.ts";
 import { FailoverCalls } from "./members/failover_calls.ts";
 import { Health } from "./troubles/health.ts";
-import { introduce, type Introduction } from "./members/introduction.ts";
+import { localNodeInfo, type NodeInfo } from "./members/introduction.ts";
 import { Interpreter } from "./interpret.ts";
-import { changeMeans, isWitness, listSpread } from "./members/list_words.ts";
+import { describeChangeImpact, describeListPropagation, isWitness } from "./members/list_words.ts";
 import { Loop } from "./loop.ts";
 import { Operations } from "./operations/operations.ts";
 import type { NodeOptions } from "./node_options.ts";
 import { type Cooldown, cooldownOf } from "./watch/cooldown.ts";
 import { MembershipCalls } from "./members/membership_calls.ts";
-import { Repeats } from "./log/repeats.ts";
-import { leaderOf, roleOf, sentenceOf, snapshot, sourceOf } from "./status/snapshot.ts";
-import { SilenceProbe } from "./silence.ts";
+import { RepeatFilter } from "./log/repeats.ts";
+import { leaderOf, roleOf, snapshot, sourceOf, statusMessage } from "./status/snapshot.ts";
+import { LeaderProbe } from "./silence.ts";
 import { Rewind } from "./rewind.ts";
 import { TroubleRounds } from "./troubles/trouble_rounds.ts";
-import { Upkeep } from "./upkeep.ts";
+import { Reconciler } from "./upkeep.ts";
 import { type LeaderEnd, withSettings } from "./watch/view.ts";
 import { confirmedAt } from "./vip/vip.ts";
 import { Watch } from "./watch/watch.ts";
 import type { NodeStatus } from "./status/wire_status.ts";
 import type { RpcMethods } from "./rpc/wire_rpc.ts";
-import { Errants } from "./errant/errants.ts";
+import { ErrantReconciler } from "./errant/errants.ts";
 
 /** Looks at the server: as often as heartbeats, but at least four times a second. */
 const lookEveryMsMax = 250;
@@ -49,9 +49,9 @@ export class Node {
   readonly #interpreter: Interpreter;
   readonly #watch: Watch;
   readonly #rewind: Rewind;
-  readonly #upkeep: Upkeep;
-  readonly #errants: Errants;
-  readonly #silence: SilenceProbe;
+  readonly #upkeep: Reconciler;
+  readonly #errants: ErrantReconciler;
+  readonly #silence: LeaderProbe;
   readonly #health: Health;
   readonly #rounds: TroubleRounds;
   readonly #membership: MembershipCalls;
@@ -59,11 +59,11 @@ export class Node {
   readonly #operations: Operations;
   readonly #exchanges: Exchanges;
   readonly #counters = new Counters();
-  readonly #away = new AwayEstimate();
+  readonly #away = new DowntimeEstimator();
   readonly #startedAt: number;
   #roleSince: number;
   #sentence = "";
-  readonly #repeats = new Repeats();
+  readonly #repeats = new RepeatFilter();
   #leaderEnd: LeaderEnd | null = null;
 
   constructor(options: NodeOptions) {
@@ -107,7 +107,7 @@ export class Node {
       watch: this.#watch,
       own: (envelope) => this.#exchanges.ask(envelope),
     });
-    this.#silence = new SilenceProbe({
+    this.#silence = new LeaderProbe({
       ...options,
       heartbeatMs: config.heartbeatMs,
       state,
@@ -230,7 +230,7 @@ export class Node {
   /** Is this node the leader and open for writes? */
   open(): boolean {
     const { state } = this.#loop;
-    return takesWrites(state) && state.handover === null;
+    return acceptsWrites(state) && state.handover === null;
   }
 
   /** What other agents and the command line may call. */
@@ -268,8 +268,8 @@ export class Node {
       leader: () => leaderOf(config, this.#loop.state),
       change: (change) =>
         this.#exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
-      spread: () => listSpread(config, this.#loop.state),
-      means: (change) => changeMeans(this.#loop.state.durable.membership, change),
+      spread: () => describeListPropagation(config, this.#loop.state),
+      means: (change) => describeChangeImpact(this.#loop.state.durable.membership, change),
       isWitness: (id) => isWitness(this.#loop.state.durable.membership, id),
       member: () => memberOf(this.#loop.state.durable.membership, config.id) !== undefined,
       deadlineMs: config.handoverMs,
@@ -286,8 +286,8 @@ export class Node {
     });
   }
 
-  #createUpkeep(): Upkeep {
-    return new Upkeep({
+  #createUpkeep(): Reconciler {
+    return new Reconciler({
       ...this.#options,
       interpreter: this.#interpreter,
       errants: this.#errants,
@@ -296,8 +296,8 @@ export class Node {
     });
   }
 
-  #createErrants(): Errants {
-    return new Errants({
+  #createErrants(): ErrantReconciler {
+    return new ErrantReconciler({
       ...this.#options,
       state: () => this.#loop.state,
       found: (finder, troubles) => this.#health.found(finder, troubles),
@@ -392,17 +392,17 @@ export class Node {
     }
     this.#watch.heard();
     this.#rewind.changed(state);
-    const sentence = sentenceOf(config, state);
+    const sentence = statusMessage(config, state);
     if (sentence === this.#sentence) return;
     this.#sentence = sentence;
     const line = this.#repeats.hear(sentence, state, clock.now());
     if (line !== null) log.write("info", line, {});
   }
 
-  #introduce(): Introduction {
+  #introduce(): NodeInfo {
     const { config, store, traits } = this.#options;
     const { durable, memory } = store.current;
     const seen = { facts: this.#watch.facts, view: this.#loop.state.server, errant: memory.errant };
-    return introduce({ config, traits: traits(), durable }, seen);
+    return localNodeInfo({ config, traits: traits(), durable }, seen);
   }
 }

@@ -6,8 +6,8 @@ import type { ConfigTraits } from "./members/alike.ts";
 import type { PurgeSettings } from "./operations/operations.ts";
 import type {
   Administration,
-  Chronicle,
   Database,
+  HistoryRecorder,
   Hooks,
   JobView,
   Log,
@@ -16,7 +16,7 @@ import type {
   Server,
   SteadyClock,
   TakesConnections,
-  Trials,
+  TemporaryAccountsPort,
 } from "./ports.ts";
 import type { RewindOptions } from "./rewind.ts";
 import type { NodeStatus } from "./status/wire_status.ts";
@@ -49,7 +49,7 @@ export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly logins: Logins;
   readonly purge: () => PurgeSettings;
   readonly takesConnections: TakesConnections;
-  readonly trials: Trials;
+  readonly trials: TemporaryAccountsPort;
   readonly adopting: AdoptingServer;
   /** What the others compare with their own configuration. */
   readonly traits: () => ConfigTraits;
@@ -65,7 +65,7 @@ export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   /** Is anything taken back? */
   readonly rewinds: () => boolean;
   /** Left out, nobody writes the history down. */
-  readonly chronicle?: Chronicle;
+  readonly chronicle?: HistoryRecorder;
   /** What is known of earlier changes of leadership. */
   readonly history: () => readonly Part[];
   readonly certificates?: Certificates;

@@ -3,10 +3,10 @@
  * ones live in `real/` and in the IO files of `mysql/`, the tests bring fakes with behaviour.
  */
 import type { Acknowledger } from "../mysql/acknowledgers.ts";
-import type { AccountWish } from "../mysql/accounts.ts";
+import type { AccountRequest } from "../mysql/accounts.ts";
 import type { ConnectedReader } from "../mysql/administration.ts";
-import type { Arrangement } from "../mysql/arranging.ts";
-import type { FenceResult, PromoteWish } from "../mysql/database_types.ts";
+import type { WaitCountChange } from "../mysql/arranging.ts";
+import type { FenceResult, PromoteRequest } from "../mysql/database_types.ts";
 import type { ErrantServer } from "../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../mysql/facts.ts";
 import type { ReplicaLogin } from "../mysql/client/logins.ts";
@@ -14,11 +14,11 @@ import type { Statement } from "../mysql/plans/plan.ts";
 import type { BinaryLog } from "../mysql/plans/plan_purge.ts";
 import type { DiskSpace } from "../mysql/plans/plan_retention.ts";
 import type { ReplicaName } from "../mysql/replication_account.ts";
-import type { Door } from "../mysql/client/door.ts";
-import type { VisitedServer } from "../mysql/trial_accounts.ts";
+import type { ListenAddress } from "../mysql/client/door.ts";
+import type { ProbedServer } from "../mysql/trial_accounts.ts";
 import type { State } from "../raft/state.ts";
 import type { Position } from "../raft/types.ts";
-import type { Visited } from "../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../mysql/client/visit.ts";
 
 /** Monotonic time and timers of this process. */
 export interface Clock {
@@ -76,7 +76,7 @@ export type TakesConnections = (
 ) => Promise<boolean>;
 
 /** One look at the server, or why there was none. */
-export type Look =
+export type ServerSnapshot =
   /**
    * stalled: a statement of the agent's own kept the server from answering meanwhile. replicasEnter: commits
    * wait, and replicas for the server's first word.
@@ -115,21 +115,21 @@ export interface Scope {
 
 /** New logins that prove what a failover needs; see `mysql/client/logins.ts`. They never reject. */
 export interface Logins {
-  agent(): Promise<Visited>;
-  replica(login: ReplicaLogin): Promise<Visited>;
+  agent(): Promise<LoginProbeResult>;
+  replica(login: ReplicaLogin): Promise<LoginProbeResult>;
 }
 
 /** The MySQL beside this agent. Every call has its own deadline; errors are `Error`s with a sentence. */
 export interface Database {
   /** Facts over connections of their own: a busy work queue does not delay them. */
-  look(deadlineMs: number): Promise<Look>;
+  look(deadlineMs: number): Promise<ServerSnapshot>;
   /**
    * Receives up to `until` (a GTID set; bounded by `untilMs`), stops the receiver, makes sure that
    * the server is closed (fences it when it is open). Gives the held set, read afterwards.
    */
   freeze(wish: { readonly until: string; readonly untilMs: number }): Promise<string>;
   /** The whole promotion up to the verified opening. */
-  promote(wish: PromoteWish, scope: Scope): Promise<void>;
+  promote(wish: PromoteRequest, scope: Scope): Promise<void>;
   /**
    * Closes at any price, over connections opened beforehand. Ends every operation of the queue. The
    * result "mustKill" says that SQL cannot do it (or not in time): SIGKILL is what remains.
@@ -183,7 +183,7 @@ export interface Database {
     readonly mended?: string;
   }>;
   /** Acknowledgement settings before or after a vote moves, proven by a commit (see raft effect). */
-  arrange(wish: Arrangement, scope: Scope): Promise<void>;
+  arrange(wish: WaitCountChange, scope: Scope): Promise<void>;
   /**
    * Once for each run of the server: ends what other agents left there. Where it does not lead, plugins and
    * boot-closed settings too.
@@ -253,7 +253,7 @@ export interface Administration {
   accounts(): Promise<
     readonly { readonly user: string; readonly host: string; readonly superior: boolean }[]
   >;
-  changeAccount(wish: AccountWish): Promise<void>;
+  changeAccount(wish: AccountRequest): Promise<void>;
   /** Whose acknowledgements count on this server now, members or not. */
   acknowledgers(): Promise<readonly Acknowledger[]>;
   /** Whose work would stretch a switchover, and what to do about it; null for nobody. */
@@ -270,12 +270,12 @@ export interface Administration {
 }
 
 /** How others prove that they can log in at the MySQL beside this agent, and this one at theirs. */
-export interface Trials {
+export interface TemporaryAccountsPort {
   /** Gives the name of an account to log in with; null where a member has none, and none is to be made. */
   admit(wish: { readonly member: boolean; readonly existing: boolean }): Promise<string | null>;
   dismiss(user: string): Promise<void>;
-  door(): Promise<Door>;
-  visit(server: VisitedServer, deadlineMs: number): Promise<Visited>;
+  door(): Promise<ListenAddress>;
+  visit(server: ProbedServer, deadlineMs: number): Promise<LoginProbeResult>;
 }
 
 /** What the jobs of the agent mean for the node. */
@@ -317,7 +317,7 @@ export interface Hooks {
 }
 
 /** Writes down how the leadership changes. */
-export interface Chronicle {
+export interface HistoryRecorder {
   /** After every event of the protocol. */
   changed(state: State, at: number): void;
   /** What a promotion does, as it happens. */

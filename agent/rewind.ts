@@ -8,12 +8,12 @@
  */
 import { type Cut, cutOf, type LogEnd } from "../mysql/binary_log/binary_log_tail.ts";
 import { count, formatLine, type GtidSet, isEmpty, parse } from "../mysql/gtid.ts";
-import { counted } from "../mysql/counted.ts";
+import { plural } from "../mysql/counted.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import { usualStartMsMax } from "../mysql/server/restart.ts";
 import { acknowledgedPart } from "../raft/committed.ts";
 import type { Event } from "../raft/event.ts";
-import { extraOver } from "../raft/heartbeat.ts";
+import { extraTransactions } from "../raft/heartbeat.ts";
 import { otherVoters, quorum } from "../raft/quorum.ts";
 import type { KnownLeader, State } from "../raft/state.ts";
 import type { Config, Position } from "../raft/types.ts";
@@ -25,7 +25,7 @@ import { readersWarning } from "./taken_back.ts";
 import { decodeNodeStatus, type NodeStatus } from "./status/wire_status.ts";
 
 /** The end of the server's binary log, while no server runs. */
-export interface DeadLog {
+export interface OfflineBinlog {
   /** Everything that its log holds. */
   readonly held: GtidSet;
   /** How it ends: with at least so many transactions, if it has them. */
@@ -49,7 +49,7 @@ export interface RewindOptions {
   /** False while an operator lets the leader go on without semi-sync. */
   readonly checksSemiSync: () => boolean;
   /** Rejects with a reason where the log cannot be read, or clients may have been told what is in it. */
-  readonly open: () => Promise<DeadLog>;
+  readonly open: () => Promise<OfflineBinlog>;
   readonly post: (event: Event) => void;
 }
 
@@ -265,7 +265,7 @@ export class Rewind {
     const gtids = formatLine(cut.gtids);
     const held = config.positions.subtract(before, position(gtids));
     post({ kind: "tookBack", at: clock.now(), before, held });
-    const what = counted(Number(count(cut.gtids)), "transaction");
+    const what = plural(Number(count(cut.gtids)), "transaction");
     const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
     this.#note = `took back ${what} that nobody acknowledged: see xenon mysql takenback${warning}`;
     const sentence =
@@ -282,7 +282,7 @@ function lacking(
 ): Readonly<Record<"extra" | "markers", GtidSet>> {
   const beyond = config.positions.subtract(held, base.position);
   return {
-    extra: parse(extraOver(config, held, { base, cluster })),
+    extra: parse(extraTransactions(config, held, { base, cluster })),
     markers: parse(config.positions.ofOrigin(beyond, cluster)),
   };
 }

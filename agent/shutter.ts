@@ -4,7 +4,7 @@ import type { Clock, Database, Log, Server } from "./ports.ts";
 import { wait } from "./waiting.ts";
 import type { Watch } from "./watch/watch.ts";
 
-export interface ShutterOptions {
+export interface FencerOptions {
   readonly clock: Clock;
   readonly database: Pick<Database, "fence" | "look">;
   readonly server: Pick<Server, "identify" | "glance" | "kill">;
@@ -23,12 +23,12 @@ const bootCommitsMs = 1_000;
 const fenceAgainMs = 200;
 
 /** One for each node. */
-export class Shutter {
+export class Fencer {
   /** This agent began to lead with a server, and has neither closed nor killed one since. */
   hasLed = false;
-  readonly #options: ShutterOptions;
+  readonly #options: FencerOptions;
 
-  constructor(options: ShutterOptions) {
+  constructor(options: FencerOptions) {
     this.#options = options;
   }
 

@@ -11,7 +11,7 @@ const knockEveryMs = 50;
 /** A host that does not answer within this is not gone for certain. */
 const knockMs = 200;
 
-export interface SilenceOptions {
+export interface LeaderProbeOptions {
   readonly clock: Clock;
   readonly peers: Peers;
   readonly heartbeatMs: number;
@@ -20,13 +20,13 @@ export interface SilenceOptions {
 }
 
 /** Knocks from the first word of a leader until `stop`. */
-export class SilenceProbe {
-  readonly #options: SilenceOptions;
+export class LeaderProbe {
+  readonly #options: LeaderProbeOptions;
   #cancel: () => void = () => {};
   #knocking = false;
   #stopped = false;
 
-  constructor(options: SilenceOptions) {
+  constructor(options: LeaderProbeOptions) {
     this.#options = options;
   }
 

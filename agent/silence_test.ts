@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../raft/state.ts";
 import { FakeClock } from "./fake_clock.ts";
 import type { Peers } from "./ports.ts";
-import { SilenceProbe } from "./silence.ts";
+import { LeaderProbe } from "./silence.ts";
 
 Deno.test("a silent leader is knocked at, and a node that follows nobody sleeps", async () => {
   const clock = new FakeClock();
@@ -13,7 +13,7 @@ Deno.test("a silent leader is knocked at, and a node that follows nobody sleeps"
   });
   let state = following("a");
   const gone: string[] = [];
-  const probe = new SilenceProbe({
+  const probe = new LeaderProbe({
     clock,
     peers: { call: () => Promise.resolve({ failed: { kind: "refused" } }) } as unknown as Peers,
     heartbeatMs: 200,

@@ -8,7 +8,7 @@ import type { State } from "../raft/state.ts";
 import type { Config } from "../raft/types.ts";
 import type { Clock, Log, TakesConnections } from "./ports.ts";
 
-export interface SilentSourceOptions {
+export interface SourceMonitorOptions {
   readonly config: Pick<Config, "heartbeatMs">;
   readonly clock: Pick<Clock, "now">;
   readonly log: Log;
@@ -33,11 +33,11 @@ interface Silence {
 }
 
 /** Probes the source only while no leader is heard. */
-export class SilentSource {
-  readonly #options: SilentSourceOptions;
+export class SourceMonitor {
+  readonly #options: SourceMonitorOptions;
   #silence: Silence | null = null;
 
-  constructor(options: SilentSourceOptions) {
+  constructor(options: SourceMonitorOptions) {
     this.#options = options;
   }
 

@@ -14,7 +14,7 @@ import { durableSchema } from "./rpc/wire_raft.ts";
 import { emptyRecord, type ErrantRecord, recordSchema } from "./errant/record.ts";
 
 /** An operator's order to hand the leadership over later. */
-export interface OrderedSwitchover {
+export interface ScheduledSwitchover {
   /** By the wall clock of the leader. */
   readonly at: number;
   /** Null leaves the choice to the leader. */
@@ -36,7 +36,7 @@ export interface NodeMemory {
   readonly stopped: boolean;
   /** When "raft disable --for" ends, by the wall clock; null for never. */
   readonly disabledUntil: number | null;
-  readonly switchover: OrderedSwitchover | null;
+  readonly switchover: ScheduledSwitchover | null;
   /** Are binary logs removed that nobody needs? Null: as the configuration says. */
   readonly purge: boolean | null;
   /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */

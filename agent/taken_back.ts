@@ -2,7 +2,7 @@
 import * as v from "valibot";
 
 /** One time that a server's log was cut. */
-export interface TakenBack {
+export interface RewindRecord {
   /** Local time in ISO form. */
   readonly at: string;
   readonly gtids: string;
@@ -30,7 +30,7 @@ const schema = v.object({
 const listSchema = v.object({ taken: v.array(schema) });
 
 /** Null for a text that is no record. */
-export function readTakenBack(text: string): TakenBack | null {
+export function readRewindRecord(text: string): RewindRecord | null {
   try {
     const result = v.safeParse(schema, JSON.parse(text));
     return result.success ? result.output : null;
@@ -40,7 +40,7 @@ export function readTakenBack(text: string): TakenBack | null {
 }
 
 /** What an agent answered to "node.takenBack"; null when that cannot be read. */
-export function decodeTakenBack(answer: unknown): readonly TakenBack[] | null {
+export function decodeRewindRecords(answer: unknown): readonly RewindRecord[] | null {
   const result = v.safeParse(listSchema, answer);
   return result.success ? result.output.taken : null;
 }

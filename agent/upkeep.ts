@@ -2,15 +2,15 @@
  * What is put right at every look while nothing else runs on the server: a follower replicates from
  * whom the protocol named, a leader tidies up, and commits whose acknowledgement was lost move on.
  */
-import { enoughNudges } from "../mysql/empty_transaction.ts";
+import { enoughNoopCommits } from "../mysql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts } from "../mysql/facts.ts";
 import { messageOf } from "../mysql/message_of.ts";
-import { brake } from "../mysql/plans/plan_brake.ts";
+import { throttleCommits } from "../mysql/plans/plan_brake.ts";
 import { purposeUuid } from "../mysql/purpose_uuid.ts";
 import { isManaged } from "../raft/managed.ts";
 import { quorum, replicas } from "../raft/quorum.ts";
 import { mayForget } from "../raft/receipt.ts";
-import { hasMarker, takesWrites } from "../raft/stage.ts";
+import { acceptsWrites, hasMarker } from "../raft/stage.ts";
 import type { Leader, State } from "../raft/state.ts";
 import type { Config, ServerView } from "../raft/types.ts";
 import {
@@ -21,8 +21,8 @@ import {
 import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
 import type { Interpreter } from "./interpret.ts";
 import type { Clock, Database, Log } from "./ports.ts";
-import { SilentSource, type SilentSourceOptions } from "./silent_source.ts";
-import type { Errants } from "./errant/errants.ts";
+import { SourceMonitor, type SourceMonitorOptions } from "./silent_source.ts";
+import type { ErrantReconciler } from "./errant/errants.ts";
 
 /** Between two nudges, and the most that one may take. */
 const nudgeMs = 2_000;
@@ -33,24 +33,24 @@ const resumeMs = 10_000;
 /** So many transactions a successor applies in a moment: nobody is slowed down for them. */
 const unbrakedMax = 16;
 
-export interface UpkeepOptions extends CommittedRecordOptions, SilentSourceOptions {
+export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitorOptions {
   readonly config: Config;
   readonly clock: Clock;
   readonly database: Database;
   readonly log: Log;
   readonly interpreter: Interpreter;
-  readonly errants: Pick<Errants, "skip">;
+  readonly errants: Pick<ErrantReconciler, "skip">;
   readonly state: () => State;
   /** Are the acknowledgement settings of an open leader repaired? */
   readonly repair: () => boolean;
 }
 
 /** Keeps the server as the protocol wants it, one round at a time. */
-export class Upkeep {
-  readonly #options: UpkeepOptions;
+export class Reconciler {
+  readonly #options: ReconcilerOptions;
   readonly #held = new HeldReplica();
   readonly #record: CommittedRecord;
-  readonly #source: SilentSource;
+  readonly #source: SourceMonitor;
   #running = false;
   #prepared = "";
   #nudgedAt = -Infinity;
@@ -62,9 +62,9 @@ export class Upkeep {
   #because = "";
   #mended = "";
 
-  constructor(options: UpkeepOptions) {
+  constructor(options: ReconcilerOptions) {
     this.#options = options;
-    this.#source = new SilentSource(options);
+    this.#source = new SourceMonitor(options);
     this.#record = new CommittedRecord(options);
   }
 
@@ -110,7 +110,7 @@ export class Upkeep {
     if (this.#options.interpreter.busy) return null;
     const state = this.#options.state();
     const wanted = state.role === "leader" && state.handover !== null;
-    if (brake(facts, wanted).length === 0) return null;
+    if (throttleCommits(facts, wanted).length === 0) return null;
     return wanted && !isSuccessorBehind(state) ? null : wanted;
   }
 
@@ -192,7 +192,7 @@ export class Upkeep {
     }
     if (!hasMarker(state) || state.change !== null) return null;
     const k = this.#options.repair() ? quorum(membership).k : null;
-    const staysClosed = !takesWrites(state);
+    const staysClosed = !acceptsWrites(state);
     const all = replicas(membership);
     const wish = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };
     const { because, mended = "" } = await database.settle(wish, seen.facts);
@@ -215,7 +215,7 @@ export class Upkeep {
     }
     const { clients } = seen.facts.semiSyncSource;
     if (clients < quorum(membership).k) return await this.#makeRoom(replicas(membership).length);
-    if (enoughNudges(seen.facts, purposeUuid(seen.facts.serverUuid))) return;
+    if (enoughNoopCommits(seen.facts, purposeUuid(seen.facts.serverUuid))) return;
     if (clock.now() - this.#nudgedAt < nudgeMs) return;
     this.#nudgedAt = clock.now();
     const sentence = "Commits wait although enough voters are connected: committing again";

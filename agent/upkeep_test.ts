@@ -1,10 +1,10 @@
 /** What a leader does for commits that wait, and where it stops. */
 import assert from "node:assert/strict";
 import { followerWith } from "../mysql/fake_server.ts";
-import { brakeMicros } from "../mysql/plans/plan_brake.ts";
+import { throttleMicros } from "../mysql/plans/plan_brake.ts";
 import { purposeUuid } from "../mysql/purpose_uuid.ts";
 import { FakeClock, settle } from "./fake_clock.ts";
-import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { Reconciler, type ReconcilerOptions } from "./upkeep.ts";
 
 const lookMs = 200;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
@@ -25,7 +25,7 @@ class Stage {
   unapplied = 0;
   commitDelayMicros = 0;
   readonly wishes: unknown[] = [];
-  readonly upkeep = new Upkeep({
+  readonly upkeep = new Reconciler({
     clock: this.clock,
     database: {
       nudge: () => {
@@ -33,7 +33,7 @@ class Stage {
         return Promise.reject(new Error("Cannot release commits: no answer"));
       },
       brake: (wanted: boolean) => {
-        this.commitDelayMicros = wanted ? brakeMicros : 0;
+        this.commitDelayMicros = wanted ? throttleMicros : 0;
         return Promise.resolve();
       },
       makeRoom: (more: number) => {
@@ -57,7 +57,7 @@ class Stage {
       durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
     }),
     repair: () => true,
-  } as unknown as UpkeepOptions);
+  } as unknown as ReconcilerOptions);
 
   async pass(seconds: number): Promise<void> {
     for (let look = 0; look < seconds * 1_000 / lookMs; look++) {
@@ -69,7 +69,7 @@ class Stage {
       const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
       const view = { health: this.blocked ? "blocked" : "alive", open: true };
       const facts = { ...base, owned, semiSyncSource, commitDelayMicros: this.commitDelayMicros };
-      this.upkeep.seen(view as Parameters<Upkeep["seen"]>[0], facts);
+      this.upkeep.seen(view as Parameters<Reconciler["seen"]>[0], facts);
       await settle();
     }
   }
@@ -158,8 +158,8 @@ Deno.test("commits are slowed down from when a successor is behind until the han
   };
   assert.equal(await delay({ unapplied: 5_000 }), 0, "nobody takes over");
   assert.equal(await delay({ handover: { candidate: "b" }, unapplied: 16 }), 0);
-  assert.equal(await delay({ unapplied: 17 }), brakeMicros);
-  assert.equal(await delay({ unapplied: 0 }), brakeMicros);
+  assert.equal(await delay({ unapplied: 17 }), throttleMicros);
+  assert.equal(await delay({ unapplied: 0 }), throttleMicros);
   assert.equal(await delay({ handover: null }), 0);
   assert.equal(stage.lines.length, 2);
 });

@@ -25,7 +25,7 @@ export function backupsIn(names: readonly string[]): readonly string[] {
 }
 
 /** Why backups cannot be put into a folder with these entries; null when they can. */
-export function whyNoBackupFolder(folder: string, names: readonly string[]): string | null {
+export function backupDirectoryProblem(folder: string, names: readonly string[]): string | null {
   const isOurs = (name: string) => nameShape.test(name) || name.startsWith(partPrefix);
   const foreign = names.filter((name) => !isOurs(name) && name !== "lost+found");
   if (foreign.length === 0) return null;
@@ -52,7 +52,7 @@ export interface Retention {
  * Backups that may go when `made` has come, whatever their names say of the clock: that one always stays.
  * `names` are those of whole backups; a folder without a manifest is none.
  */
-export function outdated(
+export function expiredBackups(
   { names, made }: { readonly names: readonly string[]; readonly made: string },
   { keepCount, keepDays }: Retention,
   nowMs: number,

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import {
+  backupDirectoryProblem,
   backupName,
   backupsIn,
-  outdated,
+  expiredBackups,
   partName,
   type Retention,
-  whyNoBackupFolder,
   whyOverlaps,
 } from "./backup_folders.ts";
 
@@ -19,9 +19,9 @@ Deno.test("backupName() sorts as time does", () => {
 });
 
 Deno.test("whyNoBackupFolder() accepts backups only, whole or begun", () => {
-  assert.equal(whyNoBackupFolder("/b", []), null);
-  assert.equal(whyNoBackupFolder("/b", [first, partName(second), "lost+found"]), null);
-  const because = whyNoBackupFolder("/b", [first, "ibdata1"]);
+  assert.equal(backupDirectoryProblem("/b", []), null);
+  assert.equal(backupDirectoryProblem("/b", [first, partName(second), "lost+found"]), null);
+  const because = backupDirectoryProblem("/b", [first, "ibdata1"]);
   assert.match(because ?? "", /"\/b" as it holds other things \("ibdata1"\)/);
 });
 
@@ -33,11 +33,14 @@ Deno.test("whyOverlaps() keeps backups and data apart in both directions", () =>
 });
 
 Deno.test("outdated() keeps everything unless it is told otherwise", () => {
-  assert.deepEqual(outdated({ names, made: fourth }, { keepCount: 0, keepDays: 0 }, nowMs), []);
+  assert.deepEqual(
+    expiredBackups({ names, made: fourth }, { keepCount: 0, keepDays: 0 }, nowMs),
+    [],
+  );
 });
 
 Deno.test("outdated() goes by count, by age, or by both", () => {
-  const old = (retention: Retention) => outdated({ names, made: fourth }, retention, nowMs);
+  const old = (retention: Retention) => expiredBackups({ names, made: fourth }, retention, nowMs);
   assert.deepEqual(old({ keepCount: 3, keepDays: 0 }), [first]);
   assert.deepEqual(old({ keepCount: 0, keepDays: 2 }), [first, second]);
   assert.deepEqual(old({ keepCount: 2, keepDays: 3 }), [first, second]);
@@ -47,10 +50,14 @@ Deno.test("outdated() never names the backup that was just made, nor anything th
   const later = nowMs + 1_000 * 86_400_000;
   const all = [...names, "notes.txt", partName(first)];
   const one = { keepCount: 1, keepDays: 1 };
-  assert.deepEqual(outdated({ names: all, made: fourth }, one, later), [first, second, third]);
-  assert.deepEqual(outdated({ names: [fourth], made: fourth }, one, later), []);
+  assert.deepEqual(expiredBackups({ names: all, made: fourth }, one, later), [
+    first,
+    second,
+    third,
+  ]);
+  assert.deepEqual(expiredBackups({ names: [fourth], made: fourth }, one, later), []);
   // The clock was ahead once.
-  assert.deepEqual(outdated({ names, made: second }, { keepCount: 3, keepDays: 0 }, nowMs), [
+  assert.deepEqual(expiredBackups({ names, made: second }, { keepCount: 3, keepDays: 0 }, nowMs), [
     first,
   ]);
 });

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import type { Retention } from "./backup_folders.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "./copy_method.ts";
 import type { FixedSettings } from "./fixed_settings.ts";
-import type { Folders, Host, Owner, Task } from "./ports.ts";
+import type { Directories, Host, Owner, Task } from "./ports.ts";
 import type { Started, StartOnce } from "./start_once.ts";
 
 const pathLengthMax = 4_096;
@@ -21,7 +21,7 @@ const wishSchema = v.object({
 /** The unfinished folder: nothing else is removed after a restart. */
 const memoSchema = v.object({ part: path });
 
-export type BackupWish = Readonly<v.InferOutput<typeof wishSchema>>;
+export type BackupRequest = Readonly<v.InferOutput<typeof wishSchema>>;
 
 /** What a backup has to do with. */
 export interface BackupOptions {
@@ -29,7 +29,7 @@ export interface BackupOptions {
     Host,
     "self" | "survey" | "variables" | "dataBytes" | "fixedSettings" | "inventory"
   >;
-  readonly folders: Folders;
+  readonly folders: Directories;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
   /** Proves that a server starts on the copy; gives what it holds. See start_once.ts. */
@@ -50,7 +50,7 @@ export interface BackupOptions {
 export type BackupTask = Task & { readonly wish: unknown };
 
 /** Reads what a backup was asked for; throws a sentence where it cannot be. */
-export function decodeBackupWish(value: unknown): BackupWish {
+export function decodeBackupRequest(value: unknown): BackupRequest {
   return decode(wishSchema, value, "Cannot take a backup");
 }
 
@@ -60,7 +60,7 @@ export function decodePart(memo: unknown): string | null {
 }
 
 /** The folder that an operator names for a restore. */
-export function decodeRestoreWish(
+export function decodeRestoreRequest(
   value: unknown,
 ): { readonly from: string; readonly force: boolean } {
   const schema = v.object({ from: path, force: v.optional(v.boolean(), false) });

@@ -13,10 +13,10 @@ import { takesConnections } from "../mysql/server/reach.ts";
 import type { SourceTransport } from "../mysql/source_tls.ts";
 import { type CloneOffer, versionProblem } from "./clone_offer.ts";
 import { cloneStatements } from "./clone_statement.ts";
-import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyWish } from "./copy_method.ts";
+import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "./copy_method.ts";
 import { EarlyCopy, untilReady } from "./early_copy.ts";
 import type { Isolate, Isolation } from "./isolation.ts";
-import type { Folders } from "./ports.ts";
+import type { Directories } from "./ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
 import { pause } from "../mysql/time_left.ts";
@@ -25,7 +25,7 @@ import { formatAddress } from "../mysql/address_text.ts";
 export interface CloneOptions {
   /** The server program of this host. */
   readonly mysqld: string;
-  readonly folders: Folders;
+  readonly folders: Directories;
   /** The agent's own folder, where what spares a later copy time is kept. */
   readonly ownFolder: string;
   /** The account on the donor, with BACKUP_ADMIN; every node can work its password out. */
@@ -41,7 +41,7 @@ export interface CloneOptions {
   readonly forward: (to: Address) => Promise<Forwarded>;
 }
 
-type Address = CopyWish["donor"]["mysql"];
+type Address = CopyRequest["donor"]["mysql"];
 
 /** Another address of a server, valid until it is disposed of. */
 export interface Forwarded extends Disposable {
@@ -91,7 +91,7 @@ export function createClone(options: CloneOptions): CopyMethod {
 /** The first one here is initialised, which takes some seconds, most of them of one processor. */
 async function startScratch(
   options: CloneOptions,
-  { donor, workFolder, owner }: CopyWish,
+  { donor, workFolder, owner }: CopyRequest,
   { signal, isolation, from }: {
     readonly signal: AbortSignal;
     readonly isolation: Isolation;
@@ -114,7 +114,7 @@ async function startScratch(
   });
 }
 
-async function check(options: CloneOptions, wish: CopyWish): Promise<readonly string[]> {
+async function check(options: CloneOptions, wish: CopyRequest): Promise<readonly string[]> {
   const problems: string[] = [];
   const add = (error: unknown) => {
     problems.push(messageOf(error));
@@ -132,7 +132,7 @@ async function check(options: CloneOptions, wish: CopyWish): Promise<readonly st
 }
 
 /** Logs in at the donor as the receiver will, after the leader has created the account if need be. */
-async function admitted(options: CloneOptions, wish: CopyWish): Promise<void> {
+async function admitted(options: CloneOptions, wish: CopyRequest): Promise<void> {
   if (await mayClone(options, wish)) return;
   await options.admit(wish.donor.id);
   const endsAt = performance.now() + admittedMs;
@@ -148,7 +148,7 @@ async function admitted(options: CloneOptions, wish: CopyWish): Promise<void> {
 }
 
 /** False for an account that is not there yet or may not do it; every other trouble is an error. */
-async function mayClone({ account }: CloneOptions, { donor }: CopyWish): Promise<boolean> {
+async function mayClone({ account }: CloneOptions, { donor }: CopyRequest): Promise<boolean> {
   try {
     await using connection = await Connection.connect({
       ...account,
@@ -169,7 +169,7 @@ async function mayClone({ account }: CloneOptions, { donor }: CopyWish): Promise
 async function copy(
   options: CloneOptions,
   { wish, donorReady, isolation }: {
-    readonly wish: CopyWish;
+    readonly wish: CopyRequest;
     readonly donorReady: Promise<void>;
     readonly isolation: Isolation;
   },
@@ -219,7 +219,7 @@ async function copy(
 async function watched(
   watcher: Connection,
   { wish, control, signal }: {
-    readonly wish: CopyWish;
+    readonly wish: CopyRequest;
     readonly control: CopyControl;
     readonly signal: AbortSignal;
   },

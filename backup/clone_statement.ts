@@ -2,7 +2,7 @@
 import type { SourceTransport } from "../mysql/source_tls.ts";
 import { quoteString } from "../mysql/text.ts";
 
-export interface CloneWish {
+export interface CloneRequest {
   readonly account: { readonly user: string; readonly password: string };
   readonly donor: { readonly host: string; readonly port: number };
   /** Folder that receives the copy. */
@@ -12,7 +12,7 @@ export interface CloneWish {
 
 /** What must be set before, and the clone itself, which holds the password. */
 export function cloneStatements(
-  { account, donor, target, transport }: CloneWish,
+  { account, donor, target, transport }: CloneRequest,
 ): { readonly settings: readonly string[]; readonly clone: string } {
   const { mode, caFile } = transport;
   const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";

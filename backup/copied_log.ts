@@ -2,17 +2,17 @@
  * The binary log that xtrabackup brings from 8.0 on. The server reads its GTID set from that file, but the file
  * has the donor's base name and the copied index has the donor's path.
  */
-import type { LogPlace } from "../mysql/server/server_variables.ts";
-import type { Folders, Owner } from "./ports.ts";
+import type { LogLocation } from "../mysql/server/server_variables.ts";
+import type { Directories, Owner } from "./ports.ts";
 import { positionFileName } from "./xtrabackup.ts";
 
 /** Renames the copied binary log for this host and writes a matching index. Other copies stay as they are. */
 export async function adoptBinaryLog(
-  folders: Folders,
+  folders: Directories,
   { target, log, owner }: {
     readonly target: string;
     /** Where this host's server keeps its binary log; null if it has none. */
-    readonly log: LogPlace | null;
+    readonly log: LogLocation | null;
     readonly owner: Owner;
   },
 ): Promise<void> {

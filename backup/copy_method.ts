@@ -30,7 +30,7 @@ export interface CopyDonor {
 }
 
 /** What is to be copied, and where to. The same wish goes to all calls of one copy. */
-export interface CopyWish {
+export interface CopyRequest {
   readonly donor: CopyDonor;
   /** Absolute path of the copy. It does not exist yet, its parent does; the method makes it. */
   readonly target: string;
@@ -96,23 +96,23 @@ export interface CopyMethod {
    * it in one list of sentences with their next step; empty when nothing does. Changes nothing on the
    * joiner, and on the donor only what the copy needs (a plugin, an account).
    */
-  check(wish: CopyWish, control: CopyControl): Promise<readonly string[]>;
+  check(wish: CopyRequest, control: CopyControl): Promise<readonly string[]>;
   /**
    * Begins the copy while the steps before it run: at once what it needs on this host and what takes its
    * time, and the copying itself when the donor is ready. The wish's work folder exists then. A failure
    * is told by `copy`; `abandon` ends what was begun.
    */
-  readonly begin?: (wish: CopyWish, start: CopyStart) => void;
+  readonly begin?: (wish: CopyRequest, start: CopyStart) => void;
   /** Step S9: the copy itself. When it rejects, what it left below the wish's folders is no harm. */
-  copy(wish: CopyWish, control: CopyControl): Promise<Copied>;
+  copy(wish: CopyRequest, control: CopyControl): Promise<Copied>;
   /**
    * Step S10: makes the copy startable, such as applying the log that was copied beside the data.
    * Absent where the copy is startable as it is; the step is "not needed" then.
    */
-  readonly prepare?: (wish: CopyWish, control: CopyControl) => Promise<void>;
+  readonly prepare?: (wish: CopyRequest, control: CopyControl) => Promise<void>;
   /**
    * Ends what a call of this or of an earlier agent may have left running on this host, such as a
    * program that still writes below the wish's folders. Called before those are removed; never rejects for "nothing".
    */
-  readonly abandon?: (wish: CopyWish) => Promise<void>;
+  readonly abandon?: (wish: CopyRequest) => Promise<void>;
 }

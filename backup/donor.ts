@@ -32,7 +32,7 @@ export type DonorChoice =
   | { readonly kind: "donor"; readonly donor: DonorCandidate; readonly why: string }
   | { readonly kind: "none"; readonly problems: readonly string[] };
 
-export interface DonorWish {
+export interface DonorRequest {
   /** Id of the node that is rebuilt. */
   readonly self: string;
   /** Named by the operator; null leaves the choice to us. */
@@ -45,7 +45,7 @@ const secondsBehindMax = 3_600;
 /** Chooses the donor, or says of each member why it cannot be one. */
 export function chooseDonor(
   candidates: readonly DonorCandidate[],
-  { self, from }: DonorWish,
+  { self, from }: DonorRequest,
 ): DonorChoice {
   if (from === self) return none([`The node ${self} cannot be copied from itself: name another`]);
   const others = candidates.filter(({ id }) => id !== self && (from === null || id === from));

@@ -1,9 +1,9 @@
 /** A copy that may begin before anybody follows it, for the methods that offer that. One for each job. */
-import type { Copied, CopyControl, CopyStart, CopyWish } from "./copy_method.ts";
+import type { Copied, CopyControl, CopyRequest, CopyStart } from "./copy_method.ts";
 
 /** The copying itself. It begins at once and waits for the donor where it needs it. */
 export type Copying = (
-  asked: { readonly wish: CopyWish; readonly donorReady: Promise<void> },
+  asked: { readonly wish: CopyRequest; readonly donorReady: Promise<void> },
   control: CopyControl,
 ) => Promise<Copied>;
 
@@ -21,7 +21,7 @@ export class EarlyCopy {
   }
 
   /** See `CopyMethod.begin`. */
-  begin(wish: CopyWish, { donorReady, signal }: CopyStart): Promise<Copied> {
+  begin(wish: CopyRequest, { donorReady, signal }: CopyStart): Promise<Copied> {
     const cancel = () => this.#abort.abort(signal.reason);
     signal.addEventListener("abort", cancel, { once: true });
     if (signal.aborted) cancel();
@@ -36,7 +36,7 @@ export class EarlyCopy {
   }
 
   /** Follows the copy that was begun, or begins it with a donor that is ready. */
-  follow(wish: CopyWish, follower: CopyControl): Promise<Copied> {
+  follow(wish: CopyRequest, follower: CopyControl): Promise<Copied> {
     this.#follower = follower;
     if (this.#said !== null) follower.say(this.#said);
     const { signal } = follower;

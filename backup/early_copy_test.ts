@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { CopyControl, CopyWish } from "./copy_method.ts";
+import type { CopyControl, CopyRequest } from "./copy_method.ts";
 import { type Copying, EarlyCopy, untilReady } from "./early_copy.ts";
 
-const wish: CopyWish = {
+const wish: CopyRequest = {
   donor: { id: "b:1", mysql: { host: "b", port: 3306 }, version: "8.0.36", dataBytes: null },
   target: "/data/copy",
   workFolder: "/data/work",

@@ -1,8 +1,8 @@
 /** A file system in memory for the tests of moves and rebuilds: paths, trees and a full disk. */
 import { ownPrefix } from "./places.ts";
-import type { Folders, Owner } from "./ports.ts";
+import type { Directories, Owner } from "./ports.ts";
 
-export interface MemoryFolders extends Folders {
+export interface MemoryDirectories extends Directories {
   /** Every file with its text, by path. */
   readonly files: Map<string, string>;
   /** Fails the move with this number, counted from 1; then the disk is well again. */
@@ -16,7 +16,7 @@ export interface MemoryFolders extends Folders {
 const root: Owner = { uid: 0, gid: 0 };
 
 /** Folders exist by their files and by `make`. */
-export function memoryFolders(files: Readonly<Record<string, string>>): MemoryFolders {
+export function memoryDirectories(files: Readonly<Record<string, string>>): MemoryDirectories {
   const known = new Map(Object.entries(files));
   const made = new Set<string>();
   const below = (folder: string) =>
@@ -27,7 +27,7 @@ export function memoryFolders(files: Readonly<Record<string, string>>): MemoryFo
   const remove = (path: string) =>
     [path, ...below(path)].forEach((one) => [known.delete(one), made.delete(one)]);
   let moves = 0;
-  const disk: MemoryFolders = {
+  const disk: MemoryDirectories = {
     files: known,
     failMove: null,
     unsynced: new Set(),
@@ -85,7 +85,7 @@ export function memoryFolders(files: Readonly<Record<string, string>>): MemoryFo
 }
 
 function copyEntries(
-  { files }: MemoryFolders,
+  { files }: MemoryDirectories,
   made: Set<string>,
   { source, target }: { readonly source: string; readonly target: string },
 ): void {

@@ -1,15 +1,15 @@
 /** A node of three whose server is what its data folder holds, for the tests of rebuilds. */
 import type { CopyMethod } from "./copy_method.ts";
-import { type MemoryFolders, memoryFolders } from "./fake_folders.ts";
+import { type MemoryDirectories, memoryDirectories } from "./fake_folders.ts";
 import { type Inventory, plainInventory } from "./inventory.ts";
-import type { Host, Inspection, LocalNode, Memo, Survey, Task } from "./ports.ts";
+import type { Checkpoint, Host, Inspection, LocalNode, Survey, Task } from "./ports.ts";
 import type { RebuildOptions } from "./rebuild.ts";
-import type { RebuildWish } from "./rebuild_checks.ts";
+import type { RebuildRequest } from "./rebuild_checks.ts";
 
 export const own = "00000000-0000-0000-0000-00000000000a";
 export const others = "00000000-0000-0000-0000-00000000000b";
 /** What a command without options asks for. */
-export const wish: RebuildWish = {
+export const rebuildRequest: RebuildRequest = {
   from: null,
   method: "auto",
   force: false,
@@ -20,7 +20,7 @@ export const oldFiles = { "/db/data/ibdata1": "old", "/db/data/shop/a.ibd": "old
 
 /** A node of three with a server that is what its data folder holds. */
 export class FakeNode {
-  readonly disk: MemoryFolders;
+  readonly disk: MemoryDirectories;
   readonly calls: string[] = [];
   running = true;
   held = `${others}:1-10`;
@@ -36,7 +36,7 @@ export class FakeNode {
   inspection: Inspection = { inventory: plainInventory, unreadable: [] };
 
   constructor(files: Readonly<Record<string, string>> = oldFiles) {
-    this.disk = memoryFolders(files);
+    this.disk = memoryDirectories(files);
   }
 
   get data(): string | undefined {
@@ -160,7 +160,7 @@ export function optionsOf(node: FakeNode, method = methodOf(node)): RebuildOptio
 }
 
 /** A job whose journal outlives its agent. */
-export function taskOf(abort = new AbortController(), memo: Memo = null, resumed = false) {
+export function taskOf(abort = new AbortController(), memo: Checkpoint = null, resumed = false) {
   const lines: string[] = [];
   const words: string[] = [];
   const journal = { memo, apart: null as string | null, step: "" };

@@ -3,7 +3,7 @@ import { contentsOf } from "./checksums.ts";
 import { plainInventory } from "./inventory.ts";
 import { encodeManifest, type Manifest } from "./manifest.ts";
 import type { Host, Inspection, LocalNode, Survey } from "./ports.ts";
-import { realFolders } from "./real_folders.ts";
+import { realDirectories } from "./real_folders.ts";
 import type { RestoreOptions, RestoreTask } from "./restore.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
@@ -63,7 +63,7 @@ export class Place implements Disposable {
   get options(): RestoreOptions {
     return {
       host: this.#host,
-      folders: realFolders,
+      folders: realDirectories,
       ticker: { now: () => 0, wait: () => Promise.resolve() },
       serverVersion: () => Promise.resolve("8.0.36"),
       date: () => 0,

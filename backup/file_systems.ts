@@ -2,13 +2,16 @@
  * Old files are renamed, never copied, so they must stay on their file system: the entries of each place
  * go aside beside it. Checked before anything is copied.
  */
-import { belongs, type Place } from "./places.ts";
-import type { Folders } from "./ports.ts";
+import { belongs, type DataLocation } from "./places.ts";
+import type { Directories } from "./ports.ts";
 
 const shownMax = 3;
 
 /** Why the old entries of a place cannot be moved aside within its folder; null when they can. */
-export async function whyNotAside(folders: Folders, place: Place): Promise<string | null> {
+export async function whyNotAside(
+  folders: Directories,
+  place: DataLocation,
+): Promise<string | null> {
   const device = await folders.device(place.folder);
   const mounted: string[] = [];
   for (const name of await folders.list(place.folder) ?? []) {
@@ -25,7 +28,7 @@ export async function whyNotAside(folders: Folders, place: Place): Promise<strin
 }
 
 /** Of a folder that may have to be made first. */
-export async function deviceFor(folders: Folders, path: string): Promise<number | null> {
+export async function deviceFor(folders: Directories, path: string): Promise<number | null> {
   const device = await folders.device(path || "/");
   if (device !== null || path === "") return device;
   return await deviceFor(folders, path.slice(0, path.lastIndexOf("/")));

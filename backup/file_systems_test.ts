@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { CopyMethod, CopyMethodName } from "./copy_method.ts";
-import { memoryFolders } from "./fake_folders.ts";
-import { FakeNode, methodOf, optionsOf, taskOf, wish } from "./fake_node.ts";
+import { memoryDirectories } from "./fake_folders.ts";
+import { FakeNode, methodOf, optionsOf, rebuildRequest, taskOf } from "./fake_node.ts";
 import { whyNotAside } from "./file_systems.ts";
 import { rebuild } from "./rebuild.ts";
 
@@ -38,7 +38,7 @@ async function endWith(mounts: readonly string[], name: CopyMethodName) {
   };
   const options = optionsOf(node, { ...method, name, copy });
   const host = { ...options.host, variables: () => Promise.resolve(variables) };
-  const end = await rebuild({ ...options, host }, taskOf().task, wish).catch(String);
+  const end = await rebuild({ ...options, host }, taskOf().task, rebuildRequest).catch(String);
   return { end, calls: node.calls, files: node.disk.files };
 }
 
@@ -60,7 +60,7 @@ Deno.test("undo and binary logs of a copy reach their directories on other file 
 });
 
 Deno.test("an entry that a running server removes meanwhile is no other file system", async () => {
-  const disk = memoryFolders(files);
+  const disk = memoryDirectories(files);
   const list = () => Promise.resolve(["ibdata1", "relay.~rec~", "shop"]);
   const data = { role: "data", folder: "/db/data", names: null } as const;
   assert.equal(await whyNotAside({ ...disk, list }, data), null);

@@ -9,7 +9,7 @@ const removeMs = 20_000;
 const removeEveryMs = 200;
 
 /** Makes a private folder of this name, or with the next free number behind it, and gives its path. */
-export async function makeFolder(wanted: string): Promise<string> {
+export async function makeDirectory(wanted: string): Promise<string> {
   for (let number = 1; number <= numbersMax; number++) {
     const path = number === 1 ? wanted : `${wanted}-${number}`;
     try {
@@ -32,7 +32,7 @@ export async function sizeOf(folder: string): Promise<number> {
 }
 
 /** Hands a folder over to the user of a server, readable for its group. Needs root for another user. */
-export async function giveAway(
+export async function chownTree(
   folder: string,
   owner: { readonly uid: number; readonly gid: number },
 ): Promise<void> {
@@ -47,7 +47,7 @@ export async function giveAway(
 }
 
 /** Puts a folder on disk, and with `deep` everything below it. */
-export async function syncFolder(
+export async function syncDirectory(
   folder: string,
   { deep }: { readonly deep: boolean },
 ): Promise<void> {

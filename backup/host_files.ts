@@ -3,8 +3,8 @@
  * configuration, log files, ssh keys, scripts. A rebuild and a restore leave them where they are.
  */
 import type { ServerVariables } from "../mysql/server/server_variables.ts";
-import { belongs, type Place } from "./places.ts";
-import type { Folders } from "./ports.ts";
+import { belongs, type DataLocation } from "./places.ts";
+import type { Directories } from "./ports.ts";
 
 export interface HostFiles {
   /** Names that stay in place. */
@@ -30,8 +30,8 @@ const depthMax = 4;
 
 /** Classifies the entries of the data directory, which is the first place. */
 export async function findHostFiles(
-  folders: Folders,
-  places: readonly Place[],
+  folders: Directories,
+  places: readonly DataLocation[],
   variables: ServerVariables,
 ): Promise<HostFiles> {
   const [data, ...others] = places;
@@ -57,18 +57,25 @@ export async function findHostFiles(
 }
 
 /** The same places, with these entries of the data directory excluded from every move. */
-export function keeping(places: readonly Place[], kept: readonly string[]): readonly Place[] {
+export function keeping(
+  places: readonly DataLocation[],
+  kept: readonly string[],
+): readonly DataLocation[] {
   return places.map((place) => place.role === "data" ? { ...place, kept } : place);
 }
 
 /** An empty directory is a schema without tables, unless a variable names it. */
-async function holdsHostFiles(folders: Folders, path: string, named: boolean): Promise<boolean> {
+async function holdsHostFiles(
+  folders: Directories,
+  path: string,
+  named: boolean,
+): Promise<boolean> {
   if (await folders.device(path) === null) return true;
   const names = await folders.list(path) ?? [];
   return names.length === 0 ? named : !await holdsData(folders, path, depthMax);
 }
 
-async function holdsData(folders: Folders, directory: string, depth: number): Promise<boolean> {
+async function holdsData(folders: Directories, directory: string, depth: number): Promise<boolean> {
   const names = await folders.list(directory) ?? [];
   if (names.some((name) => dataFile.test(name))) return true;
   for (const name of depth === 0 ? [] : names) {

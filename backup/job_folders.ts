@@ -1,8 +1,8 @@
 /** The names of the folders that a job makes beside the data. Nothing of an earlier job is ever reused. */
-import { ownPrefix, type Place, placesApart } from "./places.ts";
-import type { Folders } from "./ports.ts";
+import { type DataLocation, ownPrefix, separateLocations } from "./places.ts";
+import type { Directories } from "./ports.ts";
 
-export interface JobFolders {
+export interface JobDirectories {
   /** For the old data. */
   readonly aside: string;
   /** For the copy and all that its making needs. */
@@ -15,11 +15,11 @@ const numbersMax = 1_000;
  * Names with the number of the job, or the next ones that are free in every place: an agent whose journal
  * was lost counts from 1 again, and a folder with that number may hold data that was kept.
  */
-export async function jobFolders(
-  folders: Folders,
-  places: readonly Place[],
+export async function jobDirectories(
+  folders: Directories,
+  places: readonly DataLocation[],
   job: number,
-): Promise<JobFolders> {
+): Promise<JobDirectories> {
   for (let number = job; number < job + numbersMax; number++) {
     const names = { aside: `${ownPrefix}old-${number}`, work: `${ownPrefix}job-${number}` };
     if (await areFree(folders, places, names)) return names;
@@ -28,11 +28,11 @@ export async function jobFolders(
 }
 
 async function areFree(
-  folders: Folders,
-  places: readonly Place[],
-  { aside, work }: JobFolders,
+  folders: Directories,
+  places: readonly DataLocation[],
+  { aside, work }: JobDirectories,
 ): Promise<boolean> {
-  for (const { folder } of placesApart(places)) {
+  for (const { folder } of separateLocations(places)) {
     for (const name of [aside, work]) {
       if (await folders.realPath(`${folder}/${name}`) !== null) return false;
     }

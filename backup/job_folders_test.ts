@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { memoryFolders } from "./fake_folders.ts";
-import { FakeNode, oldFiles, optionsOf, taskOf, wish } from "./fake_node.ts";
-import { jobFolders } from "./job_folders.ts";
+import { memoryDirectories } from "./fake_folders.ts";
+import { FakeNode, oldFiles, optionsOf, rebuildRequest, taskOf } from "./fake_node.ts";
+import { jobDirectories } from "./job_folders.ts";
 import { rebuild } from "./rebuild.ts";
 
 Deno.test("jobFolders() steps over a number that any place has had", async () => {
@@ -9,15 +9,15 @@ Deno.test("jobFolders() steps over a number that any place has had", async () =>
     { role: "data", folder: "/db/data", names: null },
     { role: "redo", folder: "/fast/redo", names: ["#innodb_redo"] },
   ] as const;
-  const disk = memoryFolders({
+  const disk = memoryDirectories({
     "/db/data/.xenon-old-1/ibdata1": "kept",
     "/fast/redo/.xenon-job-2/x": "left",
   });
-  assert.deepEqual(await jobFolders(disk, places, 1), {
+  assert.deepEqual(await jobDirectories(disk, places, 1), {
     aside: ".xenon-old-3",
     work: ".xenon-job-3",
   });
-  assert.deepEqual(await jobFolders(disk, places, 7), {
+  assert.deepEqual(await jobDirectories(disk, places, 7), {
     aside: ".xenon-old-7",
     work: ".xenon-job-7",
   });
@@ -32,7 +32,7 @@ Deno.test("old data that an earlier job of this number kept is neither mixed wit
       task.say(line);
       if (fails && line.startsWith("S11 ")) node.failing = "forgetSource";
     };
-    const end = await rebuild(optionsOf(node), { ...task, say }, wish).catch(String);
+    const end = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
     assert.equal(node.data, fails ? "old" : "new", end);
     for (const [path, text] of Object.entries(kept)) assert.equal(node.disk.files.get(path), text);
     assert.ok(lines.includes("S8 old data moved aside to /db/data/.xenon-old-8"));

@@ -4,7 +4,7 @@ import { pause } from "../mysql/time_left.ts";
 
 const lookEveryMs = 50;
 
-export interface LeftProcesses {
+export interface OrphanProcesses {
   /** Are these the words of such a process? */
   readonly are: (words: readonly string[]) => boolean;
   /** What they do, for the error: `unpack into "/data"`. */
@@ -13,7 +13,7 @@ export interface LeftProcesses {
 }
 
 /** Resolves when none of them is left; rejects when some do not end in time. */
-export async function endLeft({ are, doing, endMs }: LeftProcesses): Promise<void> {
+export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promise<void> {
   const endsAt = performance.now() + endMs;
   for (let pids = find(are); pids.length > 0; pids = find(are)) {
     if (performance.now() >= endsAt) {
@@ -24,7 +24,7 @@ export async function endLeft({ are, doing, endMs }: LeftProcesses): Promise<voi
   }
 }
 
-function find(are: LeftProcesses["are"]): readonly number[] {
+function find(are: OrphanProcesses["are"]): readonly number[] {
   const pids: number[] = [];
   for (const { name } of Deno.readDirSync("/proc")) {
     if (/^\d+$/.test(name) && are(argumentsOf(Number(name)))) pids.push(Number(name));

@@ -65,9 +65,9 @@ const memoSchema = v.object({
   gtids: v.nullable(v.string()),
 });
 
-export type RebuildMemo = Readonly<v.InferOutput<typeof memoSchema>>;
+export type RebuildCheckpoint = Readonly<v.InferOutput<typeof memoSchema>>;
 
 /** Null for a job that had not begun. */
-export function decodeMemo(value: unknown): RebuildMemo | null {
+export function decodeCheckpoint(value: unknown): RebuildCheckpoint | null {
   return value === null ? null : v.parse(memoSchema, value);
 }

@@ -3,18 +3,18 @@
  * anywhere and be called again: it moves what is still to be moved.
  */
 import { deviceFor } from "./file_systems.ts";
-import type { RebuildMemo } from "./memo.ts";
-import { belongs, type Place, placeFor, placesApart } from "./places.ts";
-import type { Folders, Owner } from "./ports.ts";
+import type { RebuildCheckpoint } from "./memo.ts";
+import { belongs, type DataLocation, locationFor, separateLocations } from "./places.ts";
+import type { Directories, Owner } from "./ports.ts";
 
 /** A way back is tried again at most so often. */
 const discardedMax = 1_000;
 
 /** What of a job says where its files go. */
-export type Moved = Pick<RebuildMemo, "places" | "work" | "owner">;
+export type Moved = Pick<RebuildCheckpoint, "places" | "work" | "owner">;
 
 /** Folder of this job where a place's old entries are. */
-function asideOf({ aside }: RebuildMemo, place: Place): string {
+function asideOf({ aside }: RebuildCheckpoint, place: DataLocation): string {
   return `${place.folder}/${aside}`;
 }
 
@@ -29,16 +29,19 @@ export function targetOf(memo: Moved): string {
 }
 
 /** The place of the data folder. */
-export function dataOf({ places }: Moved): Place {
+export function dataOf({ places }: Moved): DataLocation {
   const data = places.find(({ role }) => role === "data");
   if (data === undefined) throw new Error("Cannot rebuild as the data folder is not known");
   return data;
 }
 
 /** Moves the old data aside, and says where it went. */
-export async function moveAside(folders: Folders, memo: RebuildMemo): Promise<readonly string[]> {
+export async function moveAside(
+  folders: Directories,
+  memo: RebuildCheckpoint,
+): Promise<readonly string[]> {
   const moved: string[] = [];
-  for (const place of placesApart(memo.places)) {
+  for (const place of separateLocations(memo.places)) {
     const entries = await entriesOf(folders, place);
     if (entries.length === 0) continue;
     const aside = asideOf(memo, place);
@@ -53,12 +56,12 @@ export async function moveAside(folders: Folders, memo: RebuildMemo): Promise<re
  * The last step before `putInPlace`, which only renames: files for a place on another file system are copied
  * into the job's folder there.
  */
-export async function stageCopy(folders: Folders, memo: Moved): Promise<void> {
+export async function stageCopy(folders: Directories, memo: Moved): Promise<void> {
   const target = targetOf(memo);
   const data = dataOf(memo);
   const device = await folders.device(target);
   for (const name of await folders.list(target) ?? []) {
-    const place = placeFor(memo.places, name);
+    const place = locationFor(memo.places, name);
     if (place === data && data.kept?.includes(name)) {
       if (await folders.device(`${target}/${name}`) !== null) {
         throw new Error(
@@ -79,15 +82,15 @@ export async function stageCopy(folders: Folders, memo: Moved): Promise<void> {
   await folders.sync(target);
 }
 
-function stagedOf({ work }: Moved, { folder }: Place): string {
+function stagedOf({ work }: Moved, { folder }: DataLocation): string {
   return `${folder}/${work}/staged`;
 }
 
 /** Moves the finished copy to where the server reads it. */
-export async function putInPlace(folders: Folders, memo: Moved): Promise<void> {
+export async function putInPlace(folders: Directories, memo: Moved): Promise<void> {
   const target = targetOf(memo);
   for (const name of await folders.list(target) ?? []) {
-    const place = placeFor(memo.places, name);
+    const place = locationFor(memo.places, name);
     await folders.make(place.folder, memo.owner);
     await folders.move(name, target, place.folder);
   }
@@ -105,17 +108,17 @@ export async function putInPlace(folders: Folders, memo: Moved): Promise<void> {
  * The first half of the way back, while the old data is aside as a whole: all that is in place came
  * from the copy, and goes. The journal must know when it is done: the old entries come next.
  */
-export async function takeOut(folders: Folders, memo: Moved): Promise<void> {
-  for (const place of placesApart(memo.places)) {
+export async function takeOut(folders: Directories, memo: Moved): Promise<void> {
+  for (const place of separateLocations(memo.places)) {
     await discard(folders, memo, { place, names: await entriesOf(folders, place) });
   }
 }
 
 /** Entries go into the job's own folder, and with it. */
 async function discard(
-  folders: Folders,
+  folders: Directories,
   memo: Moved,
-  { place, names }: { readonly place: Place; readonly names: readonly string[] },
+  { place, names }: { readonly place: DataLocation; readonly names: readonly string[] },
 ): Promise<void> {
   if (names.length === 0) return;
   const work = `${place.folder}/${memo.work}`;
@@ -126,7 +129,7 @@ async function discard(
 
 /** On disk when it returns: the journal says so next, or the other copy goes. */
 async function moveAll(
-  folders: Folders,
+  folders: Directories,
   { names, from, to }: {
     readonly names: readonly string[];
     readonly from: string;
@@ -139,7 +142,7 @@ async function moveAll(
 }
 
 /** A name that was discarded before may come again. */
-async function newFolder(folders: Folders, wanted: string, owner: Owner): Promise<string> {
+async function newFolder(folders: Directories, wanted: string, owner: Owner): Promise<string> {
   for (let number = 1; number <= discardedMax; number++) {
     const folder = `${wanted}-${number}`;
     if (await folders.makeNew(folder, owner)) return folder;
@@ -151,8 +154,8 @@ async function newFolder(folders: Folders, wanted: string, owner: Owner): Promis
  * The second half: the old entries return to where they were. What has the name of one that is still aside
  * is none of them: a server that somebody started in the empty folder left it.
  */
-export async function putBack(folders: Folders, memo: RebuildMemo): Promise<void> {
-  for (const place of placesApart(memo.places)) {
+export async function putBack(folders: Directories, memo: RebuildCheckpoint): Promise<void> {
+  for (const place of separateLocations(memo.places)) {
     const aside = asideOf(memo, place);
     const names = await folders.list(aside) ?? [];
     const present = await entriesOf(folders, place);
@@ -164,16 +167,19 @@ export async function putBack(folders: Folders, memo: RebuildMemo): Promise<void
 }
 
 /** Removes what this job made besides the data. */
-export async function removeWork(folders: Folders, memo: Moved): Promise<void> {
-  for (const place of placesApart(memo.places)) {
+export async function removeWork(folders: Directories, memo: Moved): Promise<void> {
+  for (const place of separateLocations(memo.places)) {
     await folders.removeTree(`${place.folder}/${memo.work}`);
   }
 }
 
 /** Removes the old data for good, and says from where. */
-export async function removeOld(folders: Folders, memo: RebuildMemo): Promise<readonly string[]> {
+export async function removeOld(
+  folders: Directories,
+  memo: RebuildCheckpoint,
+): Promise<readonly string[]> {
   const removed: string[] = [];
-  for (const place of placesApart(memo.places)) {
+  for (const place of separateLocations(memo.places)) {
     const aside = asideOf(memo, place);
     if (await folders.list(aside) === null) continue;
     await folders.removeTree(aside);
@@ -183,16 +189,19 @@ export async function removeOld(folders: Folders, memo: RebuildMemo): Promise<re
 }
 
 /** Where old data lies now. */
-export async function oldFolders(folders: Folders, memo: RebuildMemo): Promise<readonly string[]> {
+export async function oldDirectories(
+  folders: Directories,
+  memo: RebuildCheckpoint,
+): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const place of placesApart(memo.places)) {
+  for (const place of separateLocations(memo.places)) {
     const aside = asideOf(memo, place);
     if (await folders.list(aside) !== null) found.push(aside);
   }
   return found;
 }
 
-async function entriesOf(folders: Folders, place: Place): Promise<readonly string[]> {
+async function entriesOf(folders: Directories, place: DataLocation): Promise<readonly string[]> {
   const names = await folders.list(place.folder) ?? [];
   return names.filter((name) => belongs(place, name));
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import type { Phase, RebuildMemo } from "./memo.ts";
-import { memoryFolders } from "./fake_folders.ts";
+import type { Phase, RebuildCheckpoint } from "./memo.ts";
+import { memoryDirectories } from "./fake_folders.ts";
 import { moveAside, putBack, putInPlace, removeOld, takeOut, targetOf } from "./moves.ts";
 
-const memo: RebuildMemo = {
+const memo: RebuildCheckpoint = {
   phase: "movingAside",
   method: "clone",
   donor: { id: "b:1", mysql: { host: "b", port: 1 }, version: "8.0.36", dataBytes: 1 },
@@ -38,7 +38,7 @@ const copied = {
 };
 
 Deno.test("the old data goes aside, the copy takes its place, and the old data goes at the end", async () => {
-  const disk = memoryFolders({ ...before, ...copied });
+  const disk = memoryDirectories({ ...before, ...copied });
   assert.deepEqual(await moveAside(disk, memo), [
     "/db/data/.xenon-old-1",
     "/fast/redo/.xenon-old-1",
@@ -54,7 +54,7 @@ Deno.test("the old data goes aside, the copy takes its place, and the old data g
 
 Deno.test("wherever a rebuild is interrupted, the way back restores every old file", async () => {
   for (let failMove = 1; failMove <= 6; failMove++) {
-    const disk = memoryFolders({ ...before, ...copied });
+    const disk = memoryDirectories({ ...before, ...copied });
     let phase: Phase = "movingAside";
     disk.failMove = failMove;
     try {
@@ -72,7 +72,7 @@ Deno.test("wherever a rebuild is interrupted, the way back restores every old fi
 
 Deno.test("a way back that is interrupted itself ends well when it is tried again", async () => {
   for (const failMove of [6, 7, 8, 9, 10]) {
-    const disk = memoryFolders({ ...before, ...copied });
+    const disk = memoryDirectories({ ...before, ...copied });
     await moveAside(disk, memo);
     await putInPlace(disk, memo);
     disk.failMove = failMove;
@@ -91,7 +91,7 @@ Deno.test("a way back that is interrupted itself ends well when it is tried agai
 });
 
 Deno.test("what a server left in the emptied folders does not block the way back", async () => {
-  const disk = memoryFolders({ ...before, ...copied });
+  const disk = memoryDirectories({ ...before, ...copied });
   await moveAside(disk, memo);
   disk.files.set("/db/data/ibdata1", "debris");
   disk.files.set("/fast/redo/#innodb_redo/1", "debris");
@@ -100,7 +100,7 @@ Deno.test("what a server left in the emptied folders does not block the way back
 });
 
 Deno.test("every half of a move is on disk before the next one begins", async () => {
-  const disk = memoryFolders({ ...before, ...copied });
+  const disk = memoryDirectories({ ...before, ...copied });
   await moveAside(disk, memo);
   assert.deepEqual([...disk.unsynced], []);
   await putInPlace(disk, memo);
@@ -113,6 +113,6 @@ Deno.test("every half of a move is on disk before the next one begins", async ()
 
 Deno.test("the temporary file of a concurrent mysqld --help is not moved", async () => {
   const probe = "/db/data/mysqld_tmp_file_case_insensitive_test.lower-test";
-  const disk = memoryFolders({ [probe]: "" });
+  const disk = memoryDirectories({ [probe]: "" });
   assert.deepEqual(await moveAside(disk, memo), []);
 });

@@ -1,5 +1,5 @@
 /** Clears up after an agent that was killed while it sent a copy. */
-import { endLeft } from "./left_processes.ts";
+import { killOrphans } from "./left_processes.ts";
 
 /** Begins the name of the private folder of each copy that is sent. */
 export const sendPrefix = "send-";
@@ -17,7 +17,7 @@ export async function removeOldSends(parentFolder: string): Promise<readonly str
     const folder = `${parentFolder}/${name}`;
     const own = [`${folder}/pipe`, `--defaults-file=${folder}/options.cnf`];
     const are = (words: readonly string[]) => words.some((word) => own.includes(word));
-    const ended = endLeft({ are, doing: `send the copy of "${folder}"`, endMs });
+    const ended = killOrphans({ are, doing: `send the copy of "${folder}"`, endMs });
     await ended.catch((error: Error) => problems.push(error.message));
     Deno.removeSync(folder, { recursive: true });
   }

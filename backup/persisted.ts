@@ -41,7 +41,7 @@ export function persistedSettings(
 }
 
 /** Why a server of this version would take writes at its first start on a copy; null when it would not. */
-export function whyOpen(text: string, here: ServerVariables): string | null {
+export function whyWritable(text: string, here: ServerVariables): string | null {
   const read = parseVersion(text);
   const closed = /^(ON|TRUE|1)$/i.test(here.get("super_read_only") ?? "");
   if (!read.ok || has(read.version, "SET PERSIST") || closed) return null;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { parseVersion } from "../mysql/version.ts";
-import { persistedSettings, whyOpen } from "./persisted.ts";
+import { persistedSettings, whyWritable } from "./persisted.ts";
 
 function settings(version: string, before: unknown = null): unknown {
   const read = parseVersion(version);
@@ -67,10 +67,10 @@ Deno.test("persistedSettings() begins anew where the old file cannot be read", (
 Deno.test("whyOpen() refuses a copy on which MySQL 5.7 would take writes at once", () => {
   const set = (value: string) => new Map([["super_read_only", value]]);
   assert.match(
-    whyOpen("5.7.44-log", set("FALSE")) ?? "",
+    whyWritable("5.7.44-log", set("FALSE")) ?? "",
     /^MySQL 5\.7\.44-log would .*: write super_read/,
   );
-  assert.match(whyOpen("5.7.44", new Map()) ?? "", /skip_slave_start into the option file/);
-  assert.equal(whyOpen("5.7.44", set("TRUE")), null);
-  assert.equal(whyOpen("8.0.11", set("FALSE")), null);
+  assert.match(whyWritable("5.7.44", new Map()) ?? "", /skip_slave_start into the option file/);
+  assert.equal(whyWritable("5.7.44", set("TRUE")), null);
+  assert.equal(whyWritable("8.0.11", set("FALSE")), null);
 });

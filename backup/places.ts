@@ -5,10 +5,10 @@
  * A path that is moved or emptied must be one that the server named, absolute and deep enough; a
  * folder that holds something else than a server's files is nobody's to move.
  */
-import type { LogPlace, ServerFolders } from "../mysql/server/server_variables.ts";
+import type { LogLocation, ServerDirectories } from "../mysql/server/server_variables.ts";
 
 /** A folder and those of its entries that belong to the server. */
-export interface Place {
+export interface DataLocation {
   readonly role: "data" | "system" | "redo" | "undo" | "binaryLog" | "relayLog" | "tablespace";
   readonly folder: string;
   /** Patterns of whole names; null means everything. */
@@ -25,9 +25,9 @@ const redoNames = ["#innodb_redo", "ib_logfile\\d+"];
 const undoNames = ["undo_?\\d+", ".*\\.ibu"];
 
 /** The places of a server. One that is within the data folder has its names for the way back only. */
-export function placesOf(folders: ServerFolders): readonly Place[] {
+export function locationsOf(folders: ServerDirectories): readonly DataLocation[] {
   const { data, redo, undo, system, systemFiles, binaryLog, relayLog } = folders;
-  const all: Place[] = [
+  const all: DataLocation[] = [
     { role: "data", folder: data, names: null },
     { role: "system", folder: system, names: systemFiles.map(quoted) },
     { role: "redo", folder: redo, names: redoNames },
@@ -38,7 +38,10 @@ export function placesOf(folders: ServerFolders): readonly Place[] {
   return all.filter(({ role, folder }) => role === "data" || folder !== data);
 }
 
-function logPlaces(role: "binaryLog" | "relayLog", log: LogPlace | null): readonly Place[] {
+function logPlaces(
+  role: "binaryLog" | "relayLog",
+  log: LogLocation | null,
+): readonly DataLocation[] {
   if (log === null) return [];
   const slash = log.index.lastIndexOf("/");
   const [indexFolder, indexName] = [log.index.slice(0, slash), log.index.slice(slash + 1)];
@@ -53,7 +56,7 @@ function logPlaces(role: "binaryLog" | "relayLog", log: LogPlace | null): readon
 }
 
 /** Does an entry of the place's folder belong to the server? Folders of our own never do. */
-export function belongs(place: Place, name: string): boolean {
+export function belongs(place: DataLocation, name: string): boolean {
   if (name.startsWith(ownPrefix) || name === "lost+found") return false;
   // Each run of mysqld, even with --help, creates this file and removes it at once.
   if (name.toLowerCase().endsWith(".lower-test")) return false;
@@ -65,12 +68,12 @@ export function belongs(place: Place, name: string): boolean {
 const debris = /^(auto\.cnf|.*\.index)$/;
 
 /** Can an entry of the place's folder hold transactions? */
-export function mayHoldData(place: Place, name: string): boolean {
+export function mayHoldData(place: DataLocation, name: string): boolean {
   return belongs(place, name) && !debris.test(name);
 }
 
 /** Where an entry of a copy goes: to the first place that knows its name, else to the data folder. */
-export function placeFor(places: readonly Place[], name: string): Place {
+export function locationFor(places: readonly DataLocation[], name: string): DataLocation {
   const found =
     places.find(({ role, names }) =>
       role !== "tablespace" && names !== null && matches(names, name)
@@ -80,7 +83,7 @@ export function placeFor(places: readonly Place[], name: string): Place {
 }
 
 /** Places whose entries do not move together with the data folder's. */
-export function placesApart(places: readonly Place[]): readonly Place[] {
+export function separateLocations(places: readonly DataLocation[]): readonly DataLocation[] {
   const data = places.find(({ role }) => role === "data");
   return places.filter(({ role, folder }) =>
     role === "data" || !folder.startsWith(`${data?.folder}/`)
@@ -92,7 +95,7 @@ const untouchable =
   /^\/(bin|boot|dev(?!\/shm\/)|etc|lib|lib64|proc|root|run|sbin|sys|usr(?!\/local\/[^/]*mysql))(\/|$)/;
 
 /** Why a folder of a server cannot be moved; null when nothing speaks against it. */
-export function pathProblem(path: string, role: Place["role"] = "data"): string | null {
+export function pathProblem(path: string, role: DataLocation["role"] = "data"): string | null {
   const say = (why: string) =>
     `The folder ${JSON.stringify(path)} of the server is not touched as ${why}`;
   if (!path.startsWith("/")) return say("it is not an absolute path");

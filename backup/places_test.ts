@@ -1,9 +1,16 @@
 import assert from "node:assert/strict";
-import type { ServerFolders } from "../mysql/server/server_variables.ts";
-import { belongs, contentProblem, pathProblem, placeFor, placesApart, placesOf } from "./places.ts";
+import type { ServerDirectories } from "../mysql/server/server_variables.ts";
+import {
+  belongs,
+  contentProblem,
+  locationFor,
+  locationsOf,
+  pathProblem,
+  separateLocations,
+} from "./places.ts";
 
 const data = "/var/lib/mysql";
-const plain: ServerFolders = {
+const plain: ServerDirectories = {
   data,
   redo: data,
   undo: data,
@@ -14,25 +21,25 @@ const plain: ServerFolders = {
 };
 
 Deno.test("placesOf() knows one place where everything is in the data folder", () => {
-  const places = placesOf(plain);
+  const places = locationsOf(plain);
   assert.deepEqual(places.map(({ role }) => role), ["data"]);
-  assert.equal(placeFor(places, "undo_001").folder, data);
+  assert.equal(locationFor(places, "undo_001").folder, data);
 });
 
 Deno.test("placesOf() sends each file of a copy to the folder that the server reads it from", () => {
-  const places = placesOf({
+  const places = locationsOf({
     ...plain,
     redo: "/fast/redo",
     undo: `${data}/undo`,
     binaryLog: { folder: "/logs", base: "bin.log", index: "/index/bin.index" },
   });
-  assert.equal(placeFor(places, "#innodb_redo").folder, "/fast/redo");
-  assert.equal(placeFor(places, "undo_002").folder, `${data}/undo`);
-  assert.equal(placeFor(places, "undo001").folder, `${data}/undo`, "MySQL 5.7");
-  assert.equal(placeFor(places, "bin.log.000042").folder, "/logs");
-  assert.equal(placeFor(places, "bin.index").folder, "/index");
-  assert.equal(placeFor(places, "mysql.ibd").folder, data);
-  assert.deepEqual(placesApart(places).map(({ folder }) => folder), [
+  assert.equal(locationFor(places, "#innodb_redo").folder, "/fast/redo");
+  assert.equal(locationFor(places, "undo_002").folder, `${data}/undo`);
+  assert.equal(locationFor(places, "undo001").folder, `${data}/undo`, "MySQL 5.7");
+  assert.equal(locationFor(places, "bin.log.000042").folder, "/logs");
+  assert.equal(locationFor(places, "bin.index").folder, "/index");
+  assert.equal(locationFor(places, "mysql.ibd").folder, data);
+  assert.deepEqual(separateLocations(places).map(({ folder }) => folder), [
     data,
     "/fast/redo",
     "/logs",
@@ -41,14 +48,14 @@ Deno.test("placesOf() sends each file of a copy to the folder that the server re
 });
 
 Deno.test("belongs() leaves alone what a shared folder holds of others, and folders of our own", () => {
-  const logs = placesOf({
+  const logs = locationsOf({
     ...plain,
     binaryLog: { folder: "/logs", base: "bin", index: "/logs/bin.index" },
   }).find(({ role }) => role === "binaryLog");
   assert.ok(logs !== undefined);
   const names = ["bin.000001", "bin.index", "bin.000001.gz", "xbin.000001", "syslog", "bin.1"];
   assert.deepEqual(names.filter((name) => belongs(logs, name)), ["bin.000001", "bin.index"]);
-  const [all] = placesOf(plain);
+  const [all] = locationsOf(plain);
   assert.ok(all !== undefined);
   assert.equal(belongs(all, "shop"), true);
   assert.equal(belongs(all, ".xenon-old-3"), false);

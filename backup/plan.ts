@@ -114,7 +114,7 @@ export function afterRestart(phase: Phase): "nothing" | "rollBack" | "goOn" {
 }
 
 /** What a cancel or a failure may do. */
-export function wayBack(phase: Phase): "nothing" | "rollBack" | "none" {
+export function rollbackPlan(phase: Phase): "nothing" | "rollBack" | "none" {
   if (phase === "checking") return "nothing";
   return phase === "following" ? "none" : "rollBack";
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { phases } from "./memo.ts";
-import { afterRestart, type PlanFacts, rebuildPlan, stepNames, wayBack } from "./plan.ts";
+import { afterRestart, type PlanFacts, rebuildPlan, rollbackPlan, stepNames } from "./plan.ts";
 
 const facts: PlanFacts = {
   method: "clone",
@@ -30,7 +30,7 @@ Deno.test("rebuildPlan() takes nothing away before the new server is verified", 
 });
 
 Deno.test("a rebuild is undone until the new server may have acknowledged something, then never", () => {
-  assert.deepEqual(phases.map(wayBack), [
+  assert.deepEqual(phases.map(rollbackPlan), [
     "nothing",
     "rollBack",
     "rollBack",

@@ -19,20 +19,20 @@ export interface Task {
   progress(progress: CopyProgress): void;
   remember(step: {
     readonly step: string;
-    readonly memo: Memo;
+    readonly memo: Checkpoint;
     readonly word?: "NONE" | "BACKUPING" | "APPLYLOGGING";
     readonly apart?: string | null;
   }): Promise<void>;
 }
 
 /** JSON without functions; the shape belongs to whoever remembers it. */
-export type Memo =
+export type Checkpoint =
   | null
   | boolean
   | number
   | string
-  | readonly Memo[]
-  | { readonly [key: string]: Memo };
+  | readonly Checkpoint[]
+  | { readonly [key: string]: Checkpoint };
 
 /** The cluster as its members tell it now. */
 export interface Survey {
@@ -126,7 +126,7 @@ export interface Owner {
 }
 
 /** Folders and files of the server. Nothing is removed whose path names no folder of a job. */
-export interface Folders {
+export interface Directories {
   /** Names of all entries; null where there is no such folder. */
   list(folder: string): Promise<readonly string[] | null>;
   /** With all links resolved; null where there is nothing. */

@@ -5,9 +5,9 @@
 import { lchown } from "node:fs/promises";
 import { describeResult, run, succeeded } from "../mysql/process.ts";
 import { freeBytes } from "../mysql/server/data_folder.ts";
-import { syncFolder } from "./folder.ts";
+import { syncDirectory } from "./folder.ts";
 import { ownPrefix } from "./places.ts";
-import type { Folders, Owner } from "./ports.ts";
+import type { Directories, Owner } from "./ports.ts";
 import { messageOf } from "../mysql/message_of.ts";
 
 const folderMode = 0o750;
@@ -15,7 +15,7 @@ const fileMode = 0o640;
 const copyMs = 6 * 3_600_000;
 
 /** The real folders of this host. */
-export const realFolders: Folders = {
+export const realDirectories: Directories = {
   async list(folder) {
     try {
       const names: string[] = [];
@@ -45,18 +45,18 @@ export const realFolders: Folders = {
     if (!succeeded(result)) {
       throw new Error(`Cannot copy "${name}" to "${to}": ${describeResult(result)}`);
     }
-    await syncFolder(to, { deep: true });
+    await syncDirectory(to, { deep: true });
   },
   async sync(folder) {
     try {
-      await orNull(syncFolder(folder, { deep: false }));
+      await orNull(syncDirectory(folder, { deep: false }));
     } catch (error) {
       throw failure(`put the folder ${JSON.stringify(folder)} on disk`, error);
     }
   },
   async make(folder, owner) {
     if (await orNull(Deno.stat(folder)) !== null) return;
-    await realFolders.makeNew(folder, owner);
+    await realDirectories.makeNew(folder, owner);
   },
   async makeNew(folder, owner) {
     try {
@@ -85,7 +85,7 @@ export const realFolders: Folders = {
     if (Deno.uid() !== 0) return;
     await own(folder, owner);
     for await (const { name, isDirectory } of Deno.readDir(folder)) {
-      if (isDirectory) await realFolders.give(`${folder}/${name}`, owner);
+      if (isDirectory) await realDirectories.give(`${folder}/${name}`, owner);
       else await own(`${folder}/${name}`, owner);
     }
   },

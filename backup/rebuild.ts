@@ -9,13 +9,24 @@
 import { formatLine, isEmpty } from "../mysql/gtid.ts";
 import { messageOf } from "../mysql/message_of.ts";
 import type { CopyMethod } from "./copy_method.ts";
-import { decodeMemo, type RebuildMemo } from "./memo.ts";
-import { dataOf, oldFolders, putBack, removeWork, takeOut, workOf } from "./moves.ts";
-import { afterRestart, rebuildPlan, wayBack } from "./plan.ts";
+import { decodeCheckpoint, type RebuildCheckpoint } from "./memo.ts";
+import { dataOf, oldDirectories, putBack, removeWork, takeOut, workOf } from "./moves.ts";
+import { afterRestart, rebuildPlan, rollbackPlan } from "./plan.ts";
 import type { Task } from "./ports.ts";
-import { type Checked, checkRebuild, copyWishOf, type RebuildWish } from "./rebuild_checks.ts";
-import { RebuildRecord, wordOf } from "./rebuild_record.ts";
-import { controlOf, goOn, type RebuildOptions, replace, type Run } from "./rebuild_steps.ts";
+import {
+  type Checked,
+  checkRebuild,
+  copyRequestOf,
+  type RebuildRequest,
+} from "./rebuild_checks.ts";
+import { busyStateOf, RebuildJournal } from "./rebuild_record.ts";
+import {
+  continueRebuild,
+  controlOf,
+  type RebuildOptions,
+  replace,
+  type Run,
+} from "./rebuild_steps.ts";
 import { hasTablespaces } from "./tablespaces.ts";
 
 export type { RebuildOptions } from "./rebuild_steps.ts";
@@ -24,19 +35,19 @@ export type { RebuildOptions } from "./rebuild_steps.ts";
 export async function rebuild(
   options: RebuildOptions,
   task: Task,
-  wish: RebuildWish,
+  wish: RebuildRequest,
 ): Promise<string> {
   const startedAt = options.ticker.now();
-  const run: Run = { options, task, record: new RebuildRecord(task), startedAt };
-  return task.resumed ? await resume(run, decodeMemo(task.memo)) : await begin(run, wish);
+  const run: Run = { options, task, record: new RebuildJournal(task), startedAt };
+  return task.resumed ? await resume(run, decodeCheckpoint(task.memo)) : await begin(run, wish);
 }
 
 /** All steps from the first on. */
-async function begin(run: Run, wish: RebuildWish): Promise<string> {
+async function begin(run: Run, wish: RebuildRequest): Promise<string> {
   const { options, task } = run;
   const control = controlOf(task);
   // Before anybody else is looked at: of two nodes that begin at once, one sees the other.
-  if (!wish.dryRun) await task.remember({ step: "S1", memo: null, word: wordOf("S1") });
+  if (!wish.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
   const result = await checkRebuild({ ...options, wish, job: task.number, control });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { memo, method } = result.checked;
@@ -47,7 +58,7 @@ async function begin(run: Run, wish: RebuildWish): Promise<string> {
 }
 
 /** What an earlier agent had begun. */
-async function resume(run: Run, begun: RebuildMemo | null): Promise<string> {
+async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string> {
   const { task } = run;
   const next = begun === null ? "nothing" : afterRestart(begun.phase);
   if (begun === null || next === "nothing") {
@@ -58,7 +69,7 @@ async function resume(run: Run, begun: RebuildMemo | null): Promise<string> {
   const { phase } = begun;
   if (next === "goOn") {
     task.say(`The agent was restarted while the rebuild was at "${phase}": going on`);
-    return await guarded(run, begun, () => goOn(run, begun));
+    return await guarded(run, begun, () => continueRebuild(run, begun));
   }
   task.say(`The agent was restarted while the rebuild was at "${phase}": rolling back`);
   const because = "The agent was restarted during the copy";
@@ -97,7 +108,7 @@ function tellPlan(task: Task, { memo, oldData, method }: Checked): string {
 }
 
 /** Transactions that exist only here go into files while their server still runs. */
-async function save({ options, task, record }: Run, checked: Checked): Promise<RebuildMemo> {
+async function save({ options, task, record }: Run, checked: Checked): Promise<RebuildCheckpoint> {
   const { extra, memo } = checked;
   if (extra === null || isEmpty(extra)) return memo;
   const saved = await options.host.saveTransactions(formatLine(extra), task.number);
@@ -108,7 +119,7 @@ async function save({ options, task, record }: Run, checked: Checked): Promise<R
 /** Runs the rest of the steps; whatever ends them early is undone as far as it can be. */
 async function guarded(
   run: Run,
-  memo: RebuildMemo,
+  memo: RebuildCheckpoint,
   work: () => Promise<string>,
 ): Promise<string> {
   try {
@@ -117,7 +128,7 @@ async function guarded(
     if (run.task.agentEnds()) throw error;
     const now = run.record.last ?? memo;
     const because = messageOf(error);
-    switch (wayBack(now.phase)) {
+    switch (rollbackPlan(now.phase)) {
       case "nothing":
         throw error;
       case "none":
@@ -130,12 +141,12 @@ async function guarded(
   }
 }
 
-async function undo(run: Run, memo: RebuildMemo, because: string): Promise<void> {
+async function undo(run: Run, memo: RebuildCheckpoint, because: string): Promise<void> {
   try {
     const { methods, limits } = run.options;
     const method: CopyMethod | undefined = methods.find(({ name }) => name === memo.method);
     const at = await turnBack(run, memo);
-    await method?.abandon?.(copyWishOf(at, limits));
+    await method?.abandon?.(copyRequestOf(at, limits));
     await rollBack(run, at);
   } catch (error) {
     const why = messageOf(error);
@@ -149,7 +160,7 @@ async function undo(run: Run, memo: RebuildMemo, because: string): Promise<void>
 }
 
 /** The next agent would go on with a copy that is complete: it must know better before that is untrue. */
-async function turnBack({ record }: Run, memo: RebuildMemo): Promise<RebuildMemo> {
+async function turnBack({ record }: Run, memo: RebuildCheckpoint): Promise<RebuildCheckpoint> {
   const { phase } = memo;
   const complete = phase === "placing" || phase === "starting";
   // External tablespaces of the copy are in place from its beginning on.
@@ -158,13 +169,13 @@ async function turnBack({ record }: Run, memo: RebuildMemo): Promise<RebuildMemo
 }
 
 /** The old data is in place when this ends, and the server is the agent's again. */
-async function rollBack(run: Run, memo: RebuildMemo): Promise<void> {
+async function rollBack(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { options, record } = run;
   const { host, folders } = options;
   const { phase } = memo;
   let at = memo;
   // Nothing is moved under a server, whoever started it; one that has all its data runs on.
-  const isAside = (await oldFolders(folders, memo)).length > 0;
+  const isAside = (await oldDirectories(folders, memo)).length > 0;
   if (isAside && await host.serverRuns()) await host.stopServer();
   if (phase === "undoing") {
     await host.stopServer();
@@ -186,8 +197,12 @@ async function startOld({ options, task }: Run): Promise<void> {
   }
 }
 
-async function noWayBack({ options }: Run, memo: RebuildMemo, because: string): Promise<string> {
-  const old = await oldFolders(options.folders, memo);
+async function noWayBack(
+  { options }: Run,
+  memo: RebuildCheckpoint,
+  because: string,
+): Promise<string> {
+  const old = await oldDirectories(options.folders, memo);
   const kept = old.length === 0 ? "" : `; the old data is kept in ${old.join(", ")}`;
   return `${because}; the new server runs and may have acknowledged transactions, so it stays` +
     `${kept}. See what it waits for with xenon cluster status`;

@@ -12,23 +12,29 @@ import {
   subtract,
   union,
 } from "../mysql/gtid.ts";
-import { foldersOf } from "../mysql/server/server_variables.ts";
-import type { CopyChoice, CopyControl, CopyLimits, CopyMethod, CopyWish } from "./copy_method.ts";
+import { directoriesOf } from "../mysql/server/server_variables.ts";
+import type {
+  CopyChoice,
+  CopyControl,
+  CopyLimits,
+  CopyMethod,
+  CopyRequest,
+} from "./copy_method.ts";
 import { chooseDonor, type DonorCandidate, type DonorChoice } from "./donor.ts";
 import { fixedProblems } from "./fixed_settings.ts";
 import type { Inventory } from "./inventory.ts";
 import { inventoryProblems } from "./inventory_checks.ts";
-import { type JobFolders, jobFolders } from "./job_folders.ts";
-import type { RebuildMemo } from "./memo.ts";
+import { type JobDirectories, jobDirectories } from "./job_folders.ts";
+import type { RebuildCheckpoint } from "./memo.ts";
 import { targetOf, workOf } from "./moves.ts";
-import { whyOpen } from "./persisted.ts";
-import type { Folders, Host, LocalNode, Survey } from "./ports.ts";
-import { findPlaces, type FoundPlaces } from "./rebuild_places.ts";
-import { hasTablespaces, tablespacePlaces } from "./tablespaces.ts";
-import { counted } from "../mysql/counted.ts";
+import { whyWritable } from "./persisted.ts";
+import type { Directories, Host, LocalNode, Survey } from "./ports.ts";
+import { findLocations, type FoundLocations } from "./rebuild_places.ts";
+import { hasTablespaces, tablespaceLocations } from "./tablespaces.ts";
+import { plural } from "../mysql/counted.ts";
 
 /** What the operator asked for. */
-export interface RebuildWish {
+export interface RebuildRequest {
   readonly from: string | null;
   readonly method: CopyChoice;
   /** Goes on although transactions would be lost, cannot be counted, or the quorum is at stake. */
@@ -40,11 +46,11 @@ export interface RebuildWish {
 
 export interface CheckOptions {
   readonly host: Host;
-  readonly folders: Folders;
+  readonly folders: Directories;
   /** The methods of this host, the one that is preferred first. */
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
-  readonly wish: RebuildWish;
+  readonly wish: RebuildRequest;
   readonly job: number;
   /** A rebuild by hand throws away at most so many transactions that exist only here. */
   readonly localTransactionsMax: number;
@@ -55,7 +61,7 @@ export interface CheckOptions {
 }
 
 export interface Checked {
-  readonly memo: RebuildMemo;
+  readonly memo: RebuildCheckpoint;
   readonly method: CopyMethod;
   /** Transactions that exist only here; empty, or null while nobody can count them. */
   readonly extra: GtidSet | null;
@@ -73,7 +79,10 @@ const spareBytes = 512 * 1024 * 1024;
 /** Looks at everything. A problem never hides another, as far as they can be seen apart. */
 export async function checkRebuild(options: CheckOptions): Promise<CheckResult> {
   const { host, wish, control } = options;
-  const [{ local, survey }, found] = await Promise.all([lookAround(options), findPlaces(options)]);
+  const [{ local, survey }, found] = await Promise.all([
+    lookAround(options),
+    findLocations(options),
+  ]);
   control.say(`S1 ${survey.leader === null ? "nobody leads now" : `${survey.leader.id} leads`}`);
   const choice = chooseDonor(survey.members, { self: host.self, from: wish.from });
   if (choice.kind === "donor") control.say(`S2 the donor is ${choice.donor.id}: ${choice.why}`);
@@ -92,9 +101,9 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     host.inventory(id),
   ]);
   problems.push(...fixedProblems({ of: id, settings }, found.variables));
-  const open = whyOpen(choice.donor.seen?.version ?? "", found.variables);
+  const open = whyWritable(choice.donor.seen?.version ?? "", found.variables);
   if (open !== null) problems.push(open);
-  const external = await tablespacePlaces(options.folders, {
+  const external = await tablespaceLocations(options.folders, {
     variables: found.variables,
     data: found.places[0]?.folder ?? "",
     donorFiles: inventory?.externalFiles ?? [],
@@ -102,7 +111,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   problems.push(...external.problems);
   if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, survey));
   const places = [...found.places, ...external.places];
-  const named = await jobFolders(options.folders, places, options.job);
+  const named = await jobDirectories(options.folders, places, options.job);
   const seen = { choice, survey, found: { ...found, places }, local, extra, dataBytes, named };
   const draft = memoOf(options, seen);
   const copying = await copyProblems(options, draft, inventory);
@@ -150,7 +159,7 @@ async function freshLocal(host: Host): Promise<LocalNode> {
 }
 
 /** The wish that goes to the copy method. */
-export function copyWishOf(memo: RebuildMemo, limits: CopyLimits): CopyWish {
+export function copyRequestOf(memo: RebuildCheckpoint, limits: CopyLimits): CopyRequest {
   const { donor, owner } = memo;
   const rebuild = { inPlace: true, externalTablespaces: hasTablespaces(memo) };
   return { donor, target: targetOf(memo), workFolder: workOf(memo), owner, limits, ...rebuild };
@@ -179,7 +188,7 @@ function clusterProblems(
   const matters = wish.automatic || (local.follows && voters.includes(host.self) && !wish.force);
   if (matters && others.length < quorum) {
     problems.push(
-      `Only ${counted(others.length, "other voter is", "other voters are")} healthy and ` +
+      `Only ${plural(others.length, "other voter is", "other voters are")} healthy and ` +
         `${quorum} are needed to elect a leader: ` +
         "bring the others back first, or use --force",
     );
@@ -223,7 +232,7 @@ async function extraProblems(
   }
   if (isEmpty(extra)) return [];
   const number = count(extra);
-  const here = counted(number, "transaction exists only here", "transactions exist only here");
+  const here = plural(number, "transaction exists only here", "transactions exist only here");
   control.say(`${here}: ${formatLine(extra)}`);
   const problems: string[] = [];
   if (local.onlyCopy !== null && !wish.force) problems.push(`${local.onlyCopy}, or use --force`);
@@ -248,13 +257,13 @@ function memoOf(
   seen: {
     readonly choice: DonorChoice & { readonly kind: "donor" };
     readonly survey: Survey;
-    readonly found: FoundPlaces;
+    readonly found: FoundLocations;
     readonly local: LocalNode;
     readonly extra: GtidSet | null;
     readonly dataBytes: number | null;
-    readonly named: JobFolders;
+    readonly named: JobDirectories;
   },
-): RebuildMemo {
+): RebuildCheckpoint {
   const { choice, survey, found, local, extra, dataBytes, named } = seen;
   const { id } = choice.donor;
   const { mysql = { host: "", port: 0 }, version = "", executed = "" } = choice.donor.seen ?? {};
@@ -265,7 +274,7 @@ function memoOf(
     // A commit that waits for an acknowledgement is in no copy of the leader; it follows by replication.
     wanted: survey.leader === null || survey.leader.id === id ? executed : survey.leader.executed,
     places: found.places,
-    binaryLog: foldersOf(found.variables)?.binaryLog ?? null,
+    binaryLog: directoriesOf(found.variables)?.binaryLog ?? null,
     owner: found.owner,
     ...named,
     ran: local.running,
@@ -283,7 +292,7 @@ type Copying =
 /** The first method that nothing speaks against; else what speaks against each of them. */
 async function copyProblems(
   options: CheckOptions,
-  memo: RebuildMemo,
+  memo: RebuildCheckpoint,
   inventory: Inventory | null,
 ): Promise<Copying> {
   const { methods, wish, control, limits } = options;
@@ -294,7 +303,7 @@ async function copyProblems(
     const kind = { method: method.name, purpose: "rebuild" } as const;
     const found = [
       ...inventory === null ? [] : inventoryProblems(inventory, kind),
-      ...await method.check(copyWishOf(memo, limits), control),
+      ...await method.check(copyRequestOf(memo, limits), control),
     ];
     if (found.length === 0) {
       return space.length === 0
@@ -310,7 +319,7 @@ async function copyProblems(
 /** The old data stays until the new server is verified, so the copy needs all its room besides. */
 async function spaceProblems(
   { folders }: CheckOptions,
-  memo: RebuildMemo,
+  memo: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const { dataBytes, id } = memo.donor;
   const folder = memo.places[0]?.folder ?? "";

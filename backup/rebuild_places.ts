@@ -1,20 +1,20 @@
 /** Finds the directories that a rebuild replaces on this host. Nothing is touched. */
-import { foldersOf, type ServerVariables } from "../mysql/server/server_variables.ts";
+import { directoriesOf, type ServerVariables } from "../mysql/server/server_variables.ts";
 import { whyNotAside } from "./file_systems.ts";
 import { findHostFiles, keeping } from "./host_files.ts";
 import {
   belongs,
   contentProblem,
+  type DataLocation,
+  locationsOf,
   mayHoldData,
   pathProblem,
-  type Place,
-  placesOf,
 } from "./places.ts";
-import type { Folders, Host, Owner } from "./ports.ts";
+import type { Directories, Host, Owner } from "./ports.ts";
 import { realPathOf } from "./tablespaces.ts";
 
-export interface FoundPlaces {
-  readonly places: readonly Place[];
+export interface FoundLocations {
+  readonly places: readonly DataLocation[];
   /** Folders that hold something of the server. */
   readonly oldData: readonly string[];
   /** False when no transaction can be in any of them. */
@@ -27,21 +27,21 @@ export interface FoundPlaces {
 }
 
 /** Where the server's files are; every path is what it says, after all links. */
-export async function findPlaces(
+export async function findLocations(
   { host, folders, configuredFolder }: {
     readonly host: Pick<Host, "variables">;
-    readonly folders: Folders;
+    readonly folders: Directories;
     readonly configuredFolder: string | null;
   },
-): Promise<FoundPlaces> {
+): Promise<FoundLocations> {
   const variables = await host.variables().catch((error) => error as Error);
   if (variables instanceof Error) return noPlaces(variables.message);
   const owner = await folders.ownerNamed(variables.get("user"));
-  const named = foldersOf(variables);
+  const named = directoriesOf(variables);
   if (named === null) {
     return noPlaces("The data folder is not known: write datadir into the server's option file");
   }
-  const real = await realPlaces(folders, placesOf(named));
+  const real = await realLocations(folders, locationsOf(named));
   const data = real[0]?.folder ?? named.data;
   const problems: (string | null)[] = [];
   if (configuredFolder !== null && await realPathOf(folders, configuredFolder) !== data) {
@@ -79,11 +79,11 @@ export async function findPlaces(
 }
 
 /** The places after all links. One that turns out to be the data directory is part of it. */
-export async function realPlaces(
-  folders: Folders,
-  places: readonly Place[],
-): Promise<readonly Place[]> {
-  const real: Place[] = [];
+export async function realLocations(
+  folders: Directories,
+  places: readonly DataLocation[],
+): Promise<readonly DataLocation[]> {
+  const real: DataLocation[] = [];
   for (const place of places) {
     const folder = await realPathOf(folders, place.folder);
     if (folder !== real[0]?.folder) real.push({ ...place, folder });
@@ -91,7 +91,7 @@ export async function realPlaces(
   return real;
 }
 
-function noPlaces(problem: string): FoundPlaces {
+function noPlaces(problem: string): FoundLocations {
   const none = { places: [], oldData: [], holdsData: false, links: [] };
   return { ...none, owner: { uid: 0, gid: 0 }, variables: new Map(), problems: [problem] };
 }

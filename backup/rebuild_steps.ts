@@ -8,11 +8,11 @@ import { adoptBinaryLog } from "./copied_log.ts";
 import type { CopyControl, CopyLimits, CopyMethod } from "./copy_method.ts";
 import { problemOf } from "./donor.ts";
 import { inventoryProblems, listed } from "./inventory_checks.ts";
-import type { RebuildMemo } from "./memo.ts";
+import type { RebuildCheckpoint } from "./memo.ts";
 import {
   dataOf,
   moveAside,
-  oldFolders,
+  oldDirectories,
   putInPlace,
   removeOld,
   removeWork,
@@ -21,15 +21,15 @@ import {
   workOf,
 } from "./moves.ts";
 import { persistedSettings } from "./persisted.ts";
-import type { Folders, Host, LocalNode, Task, Ticker } from "./ports.ts";
-import { copyWishOf, missingFrom } from "./rebuild_checks.ts";
-import type { RebuildRecord } from "./rebuild_record.ts";
+import type { Directories, Host, LocalNode, Task, Ticker } from "./ports.ts";
+import { copyRequestOf, missingFrom } from "./rebuild_checks.ts";
+import type { RebuildJournal } from "./rebuild_record.ts";
 import { hasTablespaces } from "./tablespaces.ts";
 import { untilAnswers } from "./wait_for_server.ts";
 
 export interface RebuildOptions {
   readonly host: Host;
-  readonly folders: Folders;
+  readonly folders: Directories;
   readonly ticker: Ticker;
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
@@ -52,13 +52,17 @@ const completed = "completed OK!";
 export interface Run {
   readonly options: RebuildOptions;
   readonly task: Task;
-  readonly record: RebuildRecord;
+  readonly record: RebuildJournal;
   /** When it began in this agent. */
   readonly startedAt: number;
 }
 
 /** S4 to S10. */
-export async function replace(run: Run, memo: RebuildMemo, method: CopyMethod): Promise<string> {
+export async function replace(
+  run: Run,
+  memo: RebuildCheckpoint,
+  method: CopyMethod,
+): Promise<string> {
   const { host, folders } = run.options;
   const { task } = run;
   let at = await run.record.enter(memo, "stopping", "S4");
@@ -85,7 +89,7 @@ export async function replace(run: Run, memo: RebuildMemo, method: CopyMethod): 
       : `S8 old data moved aside to ${moved.join(", ")}`,
   );
   at = await copy(run, at, { method, begunAt: early.begunAt });
-  return await goOn(run, at);
+  return await continueRebuild(run, at);
 }
 
 /** S7 may wait for minutes, and a person or a service manager knows nothing of this job. */
@@ -110,7 +114,7 @@ interface Early extends Disposable {
 }
 
 /** A method that can copies while the server stops. */
-function beginCopy(run: Run, memo: RebuildMemo, method: CopyMethod): Early {
+function beginCopy(run: Run, memo: RebuildCheckpoint, method: CopyMethod): Early {
   const over = new AbortController();
   const later = Promise.withResolvers<void>();
   const { signal } = run.task;
@@ -121,7 +125,7 @@ function beginCopy(run: Run, memo: RebuildMemo, method: CopyMethod): Early {
     const until = { maySend: false, signal: AbortSignal.any([signal, over.signal]) };
     const donorReady = untilDonorReady(run, memo, until)
       .catch(() => later.promise);
-    begin(copyWishOf(memo, run.options.limits), { donorReady, signal });
+    begin(copyRequestOf(memo, run.options.limits), { donorReady, signal });
   }
   return {
     begunAt: begin === undefined ? null : run.options.ticker.now(),
@@ -132,7 +136,7 @@ function beginCopy(run: Run, memo: RebuildMemo, method: CopyMethod): Early {
 
 async function checkDonorAgain(
   run: Run,
-  memo: RebuildMemo,
+  memo: RebuildCheckpoint,
   how: { readonly maySend: boolean },
 ): Promise<void> {
   await untilDonorReady(run, memo, { ...how, signal: run.task.signal });
@@ -142,7 +146,7 @@ async function checkDonorAgain(
 /** It must be well, and have what the copy must hold. Where the copy may have begun, it may be busy with it. */
 async function untilDonorReady(
   { options: { host, ticker } }: Run,
-  memo: RebuildMemo,
+  memo: RebuildCheckpoint,
   { maySend, signal }: { readonly maySend: boolean; readonly signal: AbortSignal },
 ): Promise<void> {
   const { id } = memo.donor;
@@ -164,13 +168,13 @@ async function untilDonorReady(
 /** S9, and the first half of S10. */
 async function copy(
   run: Run,
-  memo: RebuildMemo,
+  memo: RebuildCheckpoint,
   { method, begunAt }: { readonly method: CopyMethod; readonly begunAt: number | null },
-): Promise<RebuildMemo> {
+): Promise<RebuildCheckpoint> {
   const { folders, limits, ticker } = run.options;
   const { task } = run;
   let at = await run.record.enter(memo, "copying", "S9");
-  const wish = copyWishOf(at, limits);
+  const wish = copyRequestOf(at, limits);
   task.say(`S9 copying ${at.donor.id} by ${method.name}`);
   const startedAt = begunAt ?? ticker.now();
   const copied = await method.copy(wish, controlOf(run.task));
@@ -191,7 +195,7 @@ async function copy(
 }
 
 /** A new identity, and closed and quiet whoever starts it. */
-async function closeFirstStart(run: Run, memo: RebuildMemo): Promise<void> {
+async function closeFirstStart(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { folders, date } = run.options;
   const target = targetOf(memo);
   await folders.removeFile(`${target}/auto.cnf`);
@@ -204,7 +208,7 @@ async function closeFirstStart(run: Run, memo: RebuildMemo): Promise<void> {
 }
 
 /** From the complete copy to the end; also what the next agent goes on with. */
-export async function goOn(run: Run, memo: RebuildMemo): Promise<string> {
+export async function continueRebuild(run: Run, memo: RebuildCheckpoint): Promise<string> {
   const { folders, host } = run.options;
   let at = memo;
   if (at.phase === "placing") {
@@ -227,7 +231,7 @@ export async function goOn(run: Run, memo: RebuildMemo): Promise<string> {
 }
 
 /** S11 to S15. */
-async function start(run: Run, memo: RebuildMemo): Promise<void> {
+async function start(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { host } = run.options;
   const { task } = run;
   await host.startServer();
@@ -252,7 +256,7 @@ async function start(run: Run, memo: RebuildMemo): Promise<void> {
 }
 
 /** The donor may have changed since S3, and an older donor was not asked at all. */
-async function refuseIncomplete(host: Host, { method }: RebuildMemo): Promise<void> {
+async function refuseIncomplete(host: Host, { method }: RebuildCheckpoint): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
   const problems = [
     ...inventoryProblems(inventory, { method, purpose: "rebuild" }),
@@ -264,7 +268,7 @@ async function refuseIncomplete(host: Host, { method }: RebuildMemo): Promise<vo
 }
 
 /** S17 and S18: the agent itself points the server at the leader. */
-async function follow(run: Run, memo: RebuildMemo): Promise<void> {
+async function follow(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { task } = run;
   if (!memo.member) {
     task.say("S17 not needed: this node is in no cluster yet");
@@ -299,11 +303,11 @@ async function until(
   }
 }
 
-async function finish(run: Run, memo: RebuildMemo): Promise<string> {
+async function finish(run: Run, memo: RebuildCheckpoint): Promise<string> {
   const { folders, ticker } = run.options;
   const { task } = run;
   if (memo.keepOld) {
-    const kept = await oldFolders(folders, memo);
+    const kept = await oldDirectories(folders, memo);
     if (kept.length > 0) {
       task.say(`The old data is kept in ${kept.join(", ")}: remove it by hand`);
     }

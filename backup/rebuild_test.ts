@@ -7,9 +7,9 @@ import {
   optionsOf,
   others,
   own,
+  rebuildRequest,
   surveyOf,
   taskOf,
-  wish,
 } from "./fake_node.ts";
 import { rebuild } from "./rebuild.ts";
 
@@ -18,7 +18,7 @@ const newFiles = ["/db/data/ibdata1", "/db/data/mysqld-auto.cnf"];
 Deno.test("rebuild() goes through all numbered steps in their order", async () => {
   const node = new FakeNode();
   const { task, lines, journal } = taskOf();
-  assert.equal(await rebuild(optionsOf(node), task, wish), "completed OK!");
+  assert.equal(await rebuild(optionsOf(node), task, rebuildRequest), "completed OK!");
   const numbers = lines.map((line) => /^S(\d+)/.exec(line)?.[1]).filter((one) => one !== undefined)
     .map(Number);
   assert.deepEqual([...new Set(numbers)], Array.from({ length: 18 }, (_, index) => index + 1));
@@ -39,7 +39,7 @@ Deno.test("whatever fails before the server is given back, the old data serves a
     const method = methodOf(node, fault === "copy" ? "fails" : "works");
     const { task, journal } = taskOf();
     await assert.rejects(
-      rebuild(optionsOf(node, method), task, wish),
+      rebuild(optionsOf(node, method), task, rebuildRequest),
       /the old data is in place again and nothing was lost/,
       fault,
     );
@@ -51,11 +51,11 @@ Deno.test("whatever fails before the server is given back, the old data serves a
 
 Deno.test("what the copy needs is begun before the server stops, and goes with a rebuild that ends there", async () => {
   const node = new FakeNode();
-  await rebuild(optionsOf(node), taskOf().task, wish);
+  await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
   assert.ok(node.calls.indexOf("begin") < node.calls.indexOf("stopServer"));
   const failing = new FakeNode();
   failing.failing = "stopServer";
-  await assert.rejects(rebuild(optionsOf(failing), taskOf().task, wish), /as it rains/);
+  await assert.rejects(rebuild(optionsOf(failing), taskOf().task, rebuildRequest), /as it rains/);
   assert.deepEqual(failing.calls.slice(-3), ["stopServer", "abandon", "startServer"]);
   assert.deepEqual(Object.fromEntries(failing.disk.files), oldFiles);
 });
@@ -74,14 +74,14 @@ Deno.test("a donor that is missed once while the server stops is copied after S7
   };
   const say = (line: string) => void (line.startsWith("S5 ") && (node.failing = "survey"));
   const task = { ...taskOf().task, say };
-  assert.equal(await rebuild(optionsOf(node, waiting), task, wish), "completed OK!");
+  assert.equal(await rebuild(optionsOf(node, waiting), task, rebuildRequest), "completed OK!");
   assert.equal(node.failing, "", "it was missed");
 });
 
 Deno.test("a cancel during the copy puts the old data back", async () => {
   const node = new FakeNode();
   const { task, abort } = taskOf();
-  const running = rebuild(optionsOf(node, methodOf(node, "hangs")), task, wish);
+  const running = rebuild(optionsOf(node, methodOf(node, "hangs")), task, rebuildRequest);
   while (!node.calls.includes("copy")) await Promise.resolve();
   abort.abort(new Error("An operator canceled the job"));
   await assert.rejects(running, /canceled the job; the old data is in place again/);
@@ -95,7 +95,7 @@ Deno.test("a cancel at any step before S16 puts the old data back; later the job
     const say = (line: string) => {
       if (line.startsWith(`S${step} `)) abort.abort(new Error("An operator canceled the job"));
     };
-    const ended = await rebuild(optionsOf(node), { ...task, say }, wish).catch(String);
+    const ended = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
     if (step < 16) {
       assert.match(ended, /An operator canceled the job/, `S${step}`);
       assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, `S${step}`);
@@ -112,14 +112,14 @@ Deno.test("a cancel at any step before S16 puts the old data back; later the job
 Deno.test("the next agent rolls back a copy that was under way, and ends what was left running", async () => {
   const node = new FakeNode();
   const first = taskOf();
-  const running = rebuild(optionsOf(node, methodOf(node, "hangs")), first.task, wish);
+  const running = rebuild(optionsOf(node, methodOf(node, "hangs")), first.task, rebuildRequest);
   while (!node.calls.includes("copy")) await Promise.resolve();
   first.abort.abort("agentEnds");
   await assert.rejects(running);
   assert.notEqual(node.data, "old", "the agent that ends leaves everything as it is");
   assert.match(first.journal.apart ?? "", /job 7 rebuilds it/);
   const next = taskOf(undefined, first.journal.memo, true);
-  await assert.rejects(rebuild(optionsOf(node), next.task, wish), /rolled back/);
+  await assert.rejects(rebuild(optionsOf(node), next.task, rebuildRequest), /rolled back/);
   assert.ok(node.calls.includes("abandon"));
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
   assert.match(next.lines[0] ?? "", /restarted while the rebuild was at "copying": rolling back/);
@@ -136,9 +136,9 @@ Deno.test("the next agent goes on with a copy that is in place", async () => {
     return Promise.reject(new Error("the agent is gone"));
   };
   const dying = { ...options, host: { ...options.host, executed } };
-  await assert.rejects(rebuild(dying, first.task, wish));
+  await assert.rejects(rebuild(dying, first.task, rebuildRequest));
   const next = taskOf(undefined, first.journal.memo, true);
-  assert.equal(await rebuild(optionsOf(node), next.task, wish), "completed OK!");
+  assert.equal(await rebuild(optionsOf(node), next.task, rebuildRequest), "completed OK!");
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
 });
 
@@ -156,7 +156,10 @@ Deno.test("once the server is given back nothing goes back, and the old data is 
     host: { ...options.host, local },
     ticker: { ...options.ticker, wait },
   };
-  await assert.rejects(rebuild(stuck, task, wish), /the old data is kept in .*\.xenon-old-7/);
+  await assert.rejects(
+    rebuild(stuck, task, rebuildRequest),
+    /the old data is kept in .*\.xenon-old-7/,
+  );
   assert.equal(node.data, "new");
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
@@ -166,7 +169,7 @@ Deno.test("all problems are told at once, and nothing is touched", async () => {
   node.role = "LEADER";
   node.survey = { ...node.survey, members: node.survey.members.slice(0, 1) };
   const { task, lines } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, wish), /4 things speak against it/);
+  await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /4 things speak against it/);
   const problems = lines.filter((line) => line.startsWith("problem: ")).join("\n");
   assert.match(problems, /This node leads/);
   assert.match(problems, /Only 0 other voters/);
@@ -179,7 +182,7 @@ Deno.test("settings that no data folder can change are compared before anything 
   const node = new FakeNode();
   node.donorSettings = { lower_case_table_names: "1", innodb_page_size: "16384" };
   const { task, lines } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, { ...wish, dryRun: true }));
+  await assert.rejects(rebuild(optionsOf(node), task, { ...rebuildRequest, dryRun: true }));
   const problems = lines.filter((line) => line.startsWith("problem: "));
   assert.equal(problems.length, 1);
   assert.match(
@@ -193,10 +196,13 @@ Deno.test("transactions that exist only here stop a rebuild, and are saved befor
   const node = new FakeNode();
   node.held = `${others}:1-10,${own}:1-3`;
   const { task } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, wish), /3 transactions exist only here/);
+  await assert.rejects(
+    rebuild(optionsOf(node), task, rebuildRequest),
+    /3 transactions exist only here/,
+  );
   assert.deepEqual(node.calls, ["executed", "survey"]);
   const forced = taskOf();
-  await rebuild(optionsOf(node), forced.task, { ...wish, force: true });
+  await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   const { calls } = node;
   assert.ok(calls.indexOf("saveTransactions") < calls.indexOf("stopServer"));
   assert.ok(forced.lines.includes(`Saved what exists only here to /state/saved: ${own}:1-3`));
@@ -207,7 +213,10 @@ Deno.test("transactions that were born since the agent's last look are counted t
   const options = optionsOf(node);
   const executed = () => Promise.resolve(`${others}:1-10,${own}:1-2`);
   const fresh = { ...options, host: { ...options.host, executed } };
-  await assert.rejects(rebuild(fresh, taskOf().task, wish), /2 transactions exist only here/);
+  await assert.rejects(
+    rebuild(fresh, taskOf().task, rebuildRequest),
+    /2 transactions exist only here/,
+  );
   assert.deepEqual(node.calls, ["survey"]);
 });
 
@@ -215,16 +224,16 @@ Deno.test("a dead server's data, whose transactions nobody can count, is kept af
   const node = new FakeNode();
   node.running = false;
   const { task } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, wish), /cannot be counted/);
+  await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /cannot be counted/);
   const forced = taskOf();
-  await rebuild(optionsOf(node), forced.task, { ...wish, force: true });
+  await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
 Deno.test("deleted data has nothing to count, whatever failed starts left in its folder", async () => {
   const node = new FakeNode({ "/db/data/auto.cnf": "old", "/db/data/binlog.index": "" });
   node.running = false;
-  await rebuild(optionsOf(node), taskOf().task, wish);
+  await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
   assert.equal(node.data, "new");
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/auto.cnf"), undefined);
 });
@@ -234,7 +243,10 @@ Deno.test("an empty host that is in no cluster is told to join next", async () =
   node.running = false;
   node.survey = { ...node.survey, member: false, voters: [] };
   const { task, lines } = taskOf();
-  assert.equal(await rebuild(optionsOf(node), task, { ...wish, from: "b:1" }), "completed OK!");
+  assert.equal(
+    await rebuild(optionsOf(node), task, { ...rebuildRequest, from: "b:1" }),
+    "completed OK!",
+  );
   assert.ok(lines.some((line) => line.includes("xenon cluster add a:1")));
   assert.ok(lines.includes("S8 not needed: there is no old data"));
 });
@@ -242,7 +254,7 @@ Deno.test("an empty host that is in no cluster is told to join next", async () =
 Deno.test("a dry run shows the steps and touches nothing", async () => {
   const node = new FakeNode();
   const { task, lines } = taskOf();
-  const end = await rebuild(optionsOf(node), task, { ...wish, dryRun: true });
+  const end = await rebuild(optionsOf(node), task, { ...rebuildRequest, dryRun: true });
   assert.equal(end, "dry run: nothing on this node was touched");
   assert.ok(lines.includes("would do S8 move the old data aside to /db/data/.xenon-old-7"));
   assert.deepEqual(node.calls, ["executed", "survey"]);
@@ -254,11 +266,11 @@ Deno.test("a rebuild is refused while it would leave too few healthy voters, unl
   const gone = { ...node.survey, members: members.filter(({ id }) => id !== "c:1") };
   for (const survey of [gone, surveyOf(`${others}:1-10`, false)]) {
     node.survey = survey;
-    const refused = rebuild(optionsOf(node), taskOf().task, wish);
+    const refused = rebuild(optionsOf(node), taskOf().task, rebuildRequest);
     await assert.rejects(refused, /Only 1 other voter is healthy/);
   }
   node.running = false; // It acknowledges nothing itself, and b votes all the same.
-  const forced = { ...wish, automatic: true, force: true };
+  const forced = { ...rebuildRequest, automatic: true, force: true };
   assert.equal(await rebuild(optionsOf(node), taskOf().task, forced), "completed OK!");
 });
 
@@ -271,10 +283,10 @@ Deno.test("a node is busy from before its first look at the others to the end of
     seen.push(words.at(-1));
     return options.host.survey(from);
   };
-  await rebuild({ ...options, host: { ...options.host, survey } }, task, wish);
+  await rebuild({ ...options, host: { ...options.host, survey } }, task, rebuildRequest);
   assert.ok(seen.every((word) => word === "BACKUPING"), seen.join(" "));
   assert.ok(words.length > 5 && !words.includes("NONE"), words.join(" "));
   const dry = taskOf();
-  await rebuild(options, dry.task, { ...wish, dryRun: true });
+  await rebuild(options, dry.task, { ...rebuildRequest, dryRun: true });
   assert.deepEqual(dry.words, []);
 });

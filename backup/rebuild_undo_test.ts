@@ -1,8 +1,8 @@
 /** The way back of a rebuild, interrupted and blocked. */
 import assert from "node:assert/strict";
 import type { CopyMethod } from "./copy_method.ts";
-import { FakeNode, methodOf, optionsOf, taskOf, wish } from "./fake_node.ts";
-import type { Folders } from "./ports.ts";
+import { FakeNode, methodOf, optionsOf, rebuildRequest, taskOf } from "./fake_node.ts";
+import type { Directories } from "./ports.ts";
 import { rebuild, type RebuildOptions } from "./rebuild.ts";
 
 const oldFiles = {
@@ -32,13 +32,13 @@ async function killedInUndo(node: FakeNode, killedAt: number) {
   const say = (line: string) => {
     if (line.startsWith("S12 ")) abort.abort(new Error("An operator canceled the job"));
   };
-  const move: Folders["move"] = (name, from, to) => {
+  const move: Directories["move"] = (name, from, to) => {
     if (!abort.signal.aborted || ++moves < killedAt) return node.disk.move(name, from, to);
     killed.resolve();
     return new Promise(() => {});
   };
   const folders = { ...node.disk, move };
-  rebuild({ ...options, folders }, { ...task, say }, wish).catch(() => killed.resolve());
+  rebuild({ ...options, folders }, { ...task, say }, rebuildRequest).catch(() => killed.resolve());
   await killed.promise;
   return journal;
 }
@@ -48,7 +48,7 @@ Deno.test("an agent that is killed anywhere on the way back leaves the next one 
     const node = new FakeNode(oldFiles);
     const { memo } = await killedInUndo(node, killedAt);
     const next = taskOf(undefined, memo, true);
-    await assert.rejects(rebuild(optionsWith(node), next.task, wish), /rolled back/);
+    await assert.rejects(rebuild(optionsWith(node), next.task, rebuildRequest), /rolled back/);
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, `move ${killedAt}`);
     assert.equal(next.journal.apart, null);
   }
@@ -58,15 +58,21 @@ Deno.test("a rebuild that cannot be undone keeps the server apart, and the next 
   const node = new FakeNode(oldFiles);
   const { task, journal } = taskOf();
   const options = optionsOf(node, methodOf(node, "fails"));
-  const move: Folders["move"] = (name, from, to) =>
+  const move: Directories["move"] = (name, from, to) =>
     from.endsWith(".xenon-old-7")
       ? Promise.reject(new Error("Cannot move: disk trouble"))
       : node.disk.move(name, from, to);
   const broken = { ...options, folders: { ...node.disk, move } };
-  await assert.rejects(rebuild(broken, task, wish), /restart the agent, which tries again/);
+  await assert.rejects(
+    rebuild(broken, task, rebuildRequest),
+    /restart the agent, which tries again/,
+  );
   assert.match(journal.apart ?? "", /job 7 rebuilds it/);
   const next = taskOf(undefined, journal.memo, true);
-  await assert.rejects(rebuild(options, next.task, wish), /the old data is in place again/);
+  await assert.rejects(
+    rebuild(options, next.task, rebuildRequest),
+    /the old data is in place again/,
+  );
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
   assert.equal(next.journal.apart, null);
 });

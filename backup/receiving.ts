@@ -1,9 +1,9 @@
 /** The joiner's tools of a copy over ssh: the folder it comes into, its completeness, its preparation. */
 import { run, succeeded } from "../mysql/process.ts";
 import { describeEnd } from "../mysql/process_end.ts";
-import type { Copied, CopyWish } from "./copy_method.ts";
-import { giveAway, sizeOf } from "./folder.ts";
-import { endLeft } from "./left_processes.ts";
+import type { Copied, CopyRequest } from "./copy_method.ts";
+import { chownTree, sizeOf } from "./folder.ts";
+import { killOrphans } from "./left_processes.ts";
 import { toolVersionIn } from "./sending.ts";
 import {
   infoFileNames,
@@ -33,7 +33,7 @@ export class Receiving {
     return toolVersionIn(this.#toolFolder);
   }
 
-  async makeTarget({ target, owner }: CopyWish): Promise<void> {
+  async makeTarget({ target, owner }: CopyRequest): Promise<void> {
     await Deno.mkdir(target, { mode: 0o750 });
     await Deno.chmod(target, 0o750);
     if (Deno.uid() === 0) await Deno.chown(target, owner.uid, owner.gid);
@@ -42,7 +42,7 @@ export class Receiving {
   /** An sshd that lost its client without a word would keep unpacking for hours. */
   endReceivers(target: string): Promise<void> {
     const are = (words: readonly string[]) => unpacks(words, target);
-    return endLeft({ are, doing: `unpack into "${target}"`, endMs });
+    return killOrphans({ are, doing: `unpack into "${target}"`, endMs });
   }
 
   async judge(target: string): Promise<Copied> {
@@ -60,7 +60,7 @@ export class Receiving {
     return { gtids: position, bytes: await sizeOf(target) };
   }
 
-  async prepare({ target, limits, owner }: CopyWish, signal: AbortSignal): Promise<void> {
+  async prepare({ target, limits, owner }: CopyRequest, signal: AbortSignal): Promise<void> {
     for await (const { name } of Deno.readDir(target)) {
       if (keyringConfigName.test(name)) await Deno.remove(`${target}/${name}`);
     }
@@ -77,7 +77,7 @@ export class Receiving {
     if (!succeeded(result) || unfinished !== null) {
       throw new Error(`xtrabackup --prepare ${describeEnd(result)}: ${unfinished ?? "see above"}`);
     }
-    await giveAway(target, owner);
+    await chownTree(target, owner);
   }
 }
 

@@ -6,20 +6,20 @@
 import * as v from "valibot";
 import { describeTable } from "../mysql/engines.ts";
 import { messageOf } from "../mysql/message_of.ts";
-import { foldersOf } from "../mysql/server/server_variables.ts";
+import { directoriesOf } from "../mysql/server/server_variables.ts";
 import { parseVersion } from "../mysql/version.ts";
 import { backupsIn } from "./backup_folders.ts";
-import { decodeRestoreWish } from "./backup_plan.ts";
+import { decodeRestoreRequest } from "./backup_plan.ts";
 import { contentsOf } from "./checksums.ts";
 import { gtidsOfCopy } from "./copied_gtids.ts";
 import { adoptBinaryLog } from "./copied_log.ts";
 import { copyMethodNames } from "./copy_method.ts";
 import { copyFiles } from "./copy_files.ts";
 import { fixedProblems } from "./fixed_settings.ts";
-import { syncFolder } from "./folder.ts";
+import { syncDirectory } from "./folder.ts";
 import { findHostFiles, keeping } from "./host_files.ts";
 import { listed, uncopiedTables } from "./inventory_checks.ts";
-import { jobFolders } from "./job_folders.ts";
+import { jobDirectories } from "./job_folders.ts";
 import {
   dataName,
   decodeManifest,
@@ -31,16 +31,22 @@ import {
 } from "./manifest.ts";
 import { placeSchema } from "./memo.ts";
 import { dataOf, putInPlace, removeWork, stageCopy, targetOf, workOf } from "./moves.ts";
-import { persistedSettings, whyOpen } from "./persisted.ts";
-import { belongs, pathProblem, type Place, placesApart, placesOf } from "./places.ts";
-import type { Folders, Host, Task, Ticker } from "./ports.ts";
-import { realPlaces } from "./rebuild_places.ts";
+import { persistedSettings, whyWritable } from "./persisted.ts";
+import {
+  belongs,
+  type DataLocation,
+  locationsOf,
+  pathProblem,
+  separateLocations,
+} from "./places.ts";
+import type { Directories, Host, Task, Ticker } from "./ports.ts";
+import { realLocations } from "./rebuild_places.ts";
 import { untilAnswers } from "./wait_for_server.ts";
-import { counted } from "../mysql/counted.ts";
+import { plural } from "../mysql/counted.ts";
 
 export interface RestoreOptions {
   readonly host: Host;
-  readonly folders: Folders;
+  readonly folders: Directories;
   readonly ticker: Ticker;
   /** The version of the server program of this host. */
   readonly serverVersion: () => Promise<string>;
@@ -132,17 +138,20 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
 }> {
   const { host, folders } = options;
   await task.remember({ step: "R1", memo: null });
-  const { backup, manifest, sealed } = await findBackup(folders, decodeRestoreWish(task.wish).from);
+  const { backup, manifest, sealed } = await findBackup(
+    folders,
+    decodeRestoreRequest(task.wish).from,
+  );
   task.say(`R1 the backup is ${backup}, taken of ${manifest.source} at ${manifest.endedAt}`);
   if (!sealed) task.say("R1 its manifest is of an earlier version, without a checksum of its own");
   const variables = await host.variables();
-  const named = foldersOf(variables);
-  const real = named === null ? [] : await realPlaces(folders, placesOf(named));
+  const named = directoriesOf(variables);
+  const real = named === null ? [] : await realLocations(folders, locationsOf(named));
   const places = keeping(real, (await findHostFiles(folders, real, variables)).expected);
   const problems = [
     whyNotRestorable(manifest, await options.serverVersion()),
     ...fixedProblems({ of: "the backup", settings: manifest.settings ?? null }, variables),
-    whyOpen(manifest.serverVersion, variables),
+    whyWritable(manifest.serverVersion, variables),
     ...await nodeProblems(host),
     named === null ? "the data folder is not known: write datadir into the option file" : null,
     ...await placeProblems(folders, places, manifest),
@@ -152,14 +161,14 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
   }
   const data = places[0]?.folder ?? "";
   const owner = await folders.owner(data) ?? await folders.ownerNamed(variables.get("user"));
-  const { work } = await jobFolders(folders, places, task.number);
+  const { work } = await jobDirectories(folders, places, task.number);
   const { gtids, method } = manifest;
   task.say(`R2 nothing speaks against a restore into ${data}`);
   return { memo: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
 }
 
 /** The folder of a backup, or one of several, of which the newest counts. */
-async function findBackup(folders: Folders, from: string) {
+async function findBackup(folders: Directories, from: string) {
   const newest = backupsIn(await folders.list(from) ?? []).at(-1);
   const candidates = [from, ...newest === undefined ? [] : [`${from}/${newest}`]];
   for (const backup of candidates) {
@@ -190,8 +199,8 @@ async function nodeProblems(host: Host): Promise<readonly string[]> {
 
 /** Every folder of the server must be there for the taking: empty, allowed and large enough. */
 async function placeProblems(
-  folders: Folders,
-  places: readonly Place[],
+  folders: Directories,
+  places: readonly DataLocation[],
   { bytes }: Manifest,
 ): Promise<readonly string[]> {
   const problems: string[] = [];
@@ -243,12 +252,12 @@ async function bringOver(
   await folders.make(work, owner);
   await folders.make(target, owner);
   await copyFiles({ from: `${backup}/${dataName}`, to: target, manifest }, task);
-  task.say(`R3 ${counted(manifest.files.length, "file is", "files are")} copied`);
+  task.say(`R3 ${plural(manifest.files.length, "file is", "files are")} copied`);
   const { files } = await contentsOf(target, { signal: task.signal, progress: () => {} });
   const wrong = differences(manifest, files);
   if (wrong.length > 0) {
     const shown = wrong.slice(0, shownMax).join(", ");
-    const found = counted(wrong.length, "file differs", "files differ");
+    const found = plural(wrong.length, "file differs", "files differ");
     throw new Error(`The backup "${backup}" is damaged, ${found}: ${shown}`);
   }
   task.say("R4 all checksums are right");
@@ -257,10 +266,10 @@ async function bringOver(
     ? persistedSettings(null, { version: version.version, timestampMs: date() })
     : null;
   if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, owner);
-  const log = foldersOf(await host.variables())?.binaryLog ?? null;
+  const log = directoriesOf(await host.variables())?.binaryLog ?? null;
   await adoptBinaryLog(folders, { target, log, owner });
   await folders.give(target, owner);
-  await syncFolder(target, { deep: true });
+  await syncDirectory(target, { deep: true });
   await stageCopy(folders, memo);
   task.say("R5 the files belong to the server, which will start closed");
 }
@@ -302,7 +311,7 @@ async function refuseIncomplete(host: Host, task: RestoreTask, memo: RestoreMemo
     inventory.missingGrant !== null && "the agent's account cannot see all of its tables",
   ].filter((problem) => problem !== false).join("; ");
   if (problems === "") return;
-  if (decodeRestoreWish(task.wish).force) {
+  if (decodeRestoreRequest(task.wish).force) {
     return task.say(`warning: incomplete backup: ${problems}`);
   }
   throw new Error(
@@ -349,8 +358,8 @@ async function undo(
 }
 
 /** Moves what is in the places into the job's own folder, which goes at its end. */
-async function takeAway(folders: Folders, memo: RestoreMemo, into: string): Promise<void> {
-  for (const place of placesApart(memo.places)) {
+async function takeAway(folders: Directories, memo: RestoreMemo, into: string): Promise<void> {
+  for (const place of separateLocations(memo.places)) {
     const entries = await entriesOf(folders, place);
     if (entries.length === 0) continue;
     const work = `${place.folder}/${memo.work}`;
@@ -362,7 +371,7 @@ async function takeAway(folders: Folders, memo: RestoreMemo, into: string): Prom
   }
 }
 
-async function entriesOf(folders: Folders, place: Place): Promise<readonly string[]> {
+async function entriesOf(folders: Directories, place: DataLocation): Promise<readonly string[]> {
   const names = await folders.list(place.folder) ?? [];
   return names.filter((name) => belongs(place, name) && !harmless.test(name));
 }

@@ -16,9 +16,9 @@ import type { Connection } from "../mysql/client/client.ts";
 import { run, succeeded } from "../mysql/process.ts";
 import { rowsOf, text } from "../mysql/rows.ts";
 import { quoteString } from "../mysql/text.ts";
-import { makeFolder, syncFolder } from "./folder.ts";
+import { makeDirectory, syncDirectory } from "./folder.ts";
 import type { SavedTransactions } from "./ports.ts";
-import { counted } from "../mysql/counted.ts";
+import { plural } from "../mysql/counted.ts";
 
 export interface SaveOptions {
   readonly connection: Connection;
@@ -43,7 +43,7 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
   const logged = intersect(gtids, executed);
   const paths = await filesWith(connection, { gtids: logged, executed });
   // What an earlier job of this number saved stays.
-  const folder = await makeFolder(wanted.folder);
+  const folder = await makeDirectory(wanted.folder);
   const sql = paths.length === 0
     ? null
     : await asSql({ ...wanted, folder }, { paths, gtids: logged });
@@ -53,12 +53,12 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
   const names = sql === null ? paths.map((path) => path.split("/").at(-1) ?? "") : ["extra.sql"];
   await Deno.writeTextFile(`${folder}/README`, readme({ gtids, missing, names }), { mode: 0o600 });
   // Only then may the server's data go.
-  await syncFolder(folder, { deep: true });
-  await syncFolder(folder.slice(0, folder.lastIndexOf("/")), { deep: false });
+  await syncDirectory(folder, { deep: true });
+  await syncDirectory(folder.slice(0, folder.lastIndexOf("/")), { deep: false });
   const whole = sql === null && names.length > 0
     ? " (whole binary logs, as no mysqlbinlog here reads them)"
     : "";
-  const number = `${count(found)} of ${counted(count(gtids), "transaction")} in ${
+  const number = `${count(found)} of ${plural(count(gtids), "transaction")} in ${
     names.join(", ") || "no file"
   }${whole}`;
   const rest = isEmpty(missing) ? "" : "; the others are only in the old data, which is kept";

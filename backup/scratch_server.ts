@@ -8,8 +8,8 @@ import { describeResult, run, succeeded } from "../mysql/process.ts";
 import { look, MysqlServer } from "../mysql/server/server.ts";
 import type { CloneOffer } from "./clone_offer.ts";
 import type { Isolation } from "./isolation.ts";
-import { endLeft } from "./left_processes.ts";
-import type { Folders, Owner } from "./ports.ts";
+import { killOrphans } from "./left_processes.ts";
+import type { Directories, Owner } from "./ports.ts";
 import { scratchOptionFile } from "./scratch_options.ts";
 import type { ScratchTemplate } from "./scratch_template.ts";
 import { pause } from "../mysql/time_left.ts";
@@ -19,7 +19,7 @@ export interface ScratchOptions {
   /** Exists; everything of the server lies below. */
   readonly folder: string;
   readonly owner: Owner;
-  readonly folders: Folders;
+  readonly folders: Directories;
   readonly offer: CloneOffer;
   readonly isolation: Pick<Isolation, "options" | "manifest">;
   /** Spares the initialisation where an earlier copy left one. */
@@ -133,7 +133,7 @@ export async function endScratch(folder: string, mysqld: string): Promise<void> 
   // An initialisation outlives its agent too.
   const option = `--defaults-file=${folder}/scratch.cnf`;
   const are = (words: readonly string[]) => words.includes(option);
-  await endLeft({ are, doing: `write to "${folder}"`, endMs: goneMs });
+  await killOrphans({ are, doing: `write to "${folder}"`, endMs: goneMs });
 }
 
 async function end(server: MysqlServer): Promise<void> {

@@ -4,12 +4,12 @@
  */
 import { run, succeeded } from "../mysql/process.ts";
 import type { CloneOffer } from "./clone_offer.ts";
-import type { Folders, Owner } from "./ports.ts";
+import type { Directories, Owner } from "./ports.ts";
 
 export interface TemplateOptions {
   /** The agent's own folder. */
   readonly parent: string;
-  readonly folders: Folders;
+  readonly folders: Directories;
   /** The version of the server program here. */
   readonly version: string;
   readonly owner: Owner;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { realFolders } from "./real_folders.ts";
+import { realDirectories } from "./real_folders.ts";
 import { ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
 
@@ -21,7 +21,7 @@ function temporaryFolder() {
 }
 
 function templateIn(parent: string, version: string): ScratchTemplate {
-  return new ScratchTemplate({ parent, folders: realFolders, version, owner, offer });
+  return new ScratchTemplate({ parent, folders: realDirectories, version, owner, offer });
 }
 
 Deno.test("what was initialised once is taken again, by the same kind of server only", async () => {
@@ -58,7 +58,7 @@ Deno.test("one that no server starts on is forgotten, and another one is made", 
     mysqld,
     folder,
     owner,
-    folders: realFolders,
+    folders: realDirectories,
     offer,
     template,
     donor: "127.0.0.1:3306",

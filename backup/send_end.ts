@@ -1,7 +1,7 @@
 /** Why a copy did not arrive: judged from how both ends of the pipeline ended. Pure. */
 import type { ProcessResult } from "../mysql/process.ts";
 import { describeEnd } from "../mysql/process_end.ts";
-import { explainSsh, type SshIdentity, type SshPlace } from "./ssh.ts";
+import { explainSsh, type SshIdentity, type SshTarget } from "./ssh.ts";
 import { whyUnfinished } from "./xtrabackup.ts";
 
 /** Both programs of a pipeline after their end. */
@@ -25,7 +25,7 @@ const shownMax = 400;
  */
 export function whyNotSent(
   ends: SendEnds,
-  place: SshPlace,
+  place: SshTarget,
   identity: SshIdentity,
 ): string | null {
   const source = sourceFault(ends.source);
@@ -48,7 +48,7 @@ function sourceFault(result: ProcessResult): string | null {
 
 function sinkFault(
   result: ProcessResult,
-  place: SshPlace,
+  place: SshTarget,
   identity: SshIdentity,
 ): string | null {
   if (isGood(result)) return null;

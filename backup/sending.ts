@@ -8,7 +8,13 @@ import { flag, rowsOf, text } from "../mysql/rows.ts";
 import type { SourceTransport } from "../mysql/source_tls.ts";
 import { parseVersion } from "../mysql/version.ts";
 import { sendPrefix } from "./old_sends.ts";
-import { explainSsh, sshCommand, type SshIdentity, type SshPlace, whyNoPlace } from "./ssh.ts";
+import {
+  explainSsh,
+  sshCommand,
+  type SshIdentity,
+  type SshTarget,
+  sshTargetProblem,
+} from "./ssh.ts";
 import { sendCopy } from "./stream.ts";
 import { missingGrants } from "./tool_grants.ts";
 import {
@@ -17,14 +23,14 @@ import {
   optionFile,
   readToolVersion,
   receiveCommand,
-  type ServerPlace,
+  type ServerLocation,
 } from "./xtrabackup.ts";
 
 export interface SendingSettings {
   /** Folder of xtrabackup on this host. */
   readonly toolFolder: string;
   readonly identity: SshIdentity;
-  readonly server: ServerPlace;
+  readonly server: ServerLocation;
   /** Gives the server's password. It is written only into a file that goes with the copy. */
   readonly password: () => string;
   /** How the tool reaches the server; it prefers TLS unless it is told. */
@@ -36,7 +42,7 @@ export interface SendingSettings {
 }
 
 /** A login and the folder of xbstream behind it. */
-export interface SendDestination extends SshPlace {
+export interface SendDestination extends SshTarget {
   readonly toolFolder: string;
 }
 
@@ -69,7 +75,7 @@ export class Sending {
     readonly problems: readonly string[];
     readonly toolVersion: string | null;
   }> {
-    const place = whyNoPlace(destination);
+    const place = sshTargetProblem(destination);
     if (place !== null) return { problems: [place], toolVersion: null };
     const { toolFolder } = this.#settings;
     const [toolVersion, login, grants] = await Promise.all([
@@ -91,7 +97,7 @@ export class Sending {
     const { destination, target, parallel, throttle } = order;
     const { toolFolder, identity, server, password, transport } = this.#settings;
     const { defaultsFile, parentFolder } = this.#settings;
-    const wrong = whyNoPlace(destination);
+    const wrong = sshTargetProblem(destination);
     if (wrong !== null) return { because: wrong, bytes: 0 };
     const workFolder = Deno.makeTempDirSync({ dir: parentFolder, prefix: sendPrefix });
     try {

@@ -4,7 +4,7 @@
  */
 
 /** A login on another host. */
-export interface SshPlace {
+export interface SshTarget {
   readonly user: string;
   readonly host: string;
   readonly port: number;
@@ -27,7 +27,7 @@ const aliveCountMax = 3;
 
 /** Runs a command on another host. Values are quoted for the shell that sshd gives every command to. */
 export function sshCommand(
-  place: SshPlace,
+  place: SshTarget,
   identity: SshIdentity,
   remote: readonly string[],
 ): readonly string[] {
@@ -63,7 +63,7 @@ export function sshCommand(
 }
 
 /** Why a value cannot name a login; null when it can. A dash in front would be read as an option. */
-export function whyNoPlace({ user, host, port }: SshPlace): string | null {
+export function sshTargetProblem({ user, host, port }: SshTarget): string | null {
   if (!/^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/.test(user)) return `${JSON.stringify(user)} is no user`;
   if (!/^[A-Za-z0-9:][A-Za-z0-9.:%_-]{0,254}$/.test(host)) {
     return `${JSON.stringify(host)} is no host`;
@@ -74,7 +74,7 @@ export function whyNoPlace({ user, host, port }: SshPlace): string | null {
 /** What a complaint of ssh means and what helps; null where ssh does not complain. */
 export function explainSsh(
   stderr: string,
-  place: SshPlace,
+  place: SshTarget,
   identity: SshIdentity,
 ): string | null {
   const known = complaints.find(({ words }) => words.test(stderr));
@@ -83,7 +83,7 @@ export function explainSsh(
 
 interface Complaint {
   readonly words: RegExp;
-  readonly say: (place: SshPlace, identity: SshIdentity) => string;
+  readonly say: (place: SshTarget, identity: SshIdentity) => string;
 }
 
 /** The first that matches counts. */
@@ -147,7 +147,7 @@ const complaints: readonly Complaint[] = [
   },
 ];
 
-function learnKey(place: SshPlace, identity: SshIdentity): string {
+function learnKey(place: SshTarget, identity: SshIdentity): string {
   const file = identity.knownHosts ?? "~/.ssh/known_hosts";
   const port = place.port === 22 ? "" : `-p ${place.port} `;
   return `run "ssh-keyscan ${port}${place.host} >> ${file}" as the agent's user, and compare with ` +
@@ -159,11 +159,11 @@ function knownHostsOption({ knownHosts }: SshIdentity): string {
 }
 
 /** How known_hosts writes a host. */
-function knownName({ host, port }: SshPlace): string {
+function knownName({ host, port }: SshTarget): string {
   return port === 22 ? host : `[${host}]:${port}`;
 }
 
-function at({ host, port }: SshPlace): string {
+function at({ host, port }: SshTarget): string {
   return `${host} port ${port}`;
 }
 

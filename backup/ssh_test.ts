@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
-import { explainSsh, sshCommand, type SshIdentity, type SshPlace, whyNoPlace } from "./ssh.ts";
+import {
+  explainSsh,
+  sshCommand,
+  type SshIdentity,
+  type SshTarget,
+  sshTargetProblem,
+} from "./ssh.ts";
 
-const place: SshPlace = { user: "mysql", host: "192.168.0.2", port: 22 };
+const place: SshTarget = { user: "mysql", host: "192.168.0.2", port: 22 };
 const identity: SshIdentity = { key: null, knownHosts: null, compress: false };
 
 Deno.test("sshCommand() asks nobody, accepts known host keys only, and ends a dead link", () => {
@@ -34,15 +40,15 @@ Deno.test("sshCommand() takes a key and known hosts of its own", () => {
 });
 
 Deno.test("whyNoPlace() refuses what ssh would read as an option or a command", () => {
-  assert.equal(whyNoPlace(place), null);
-  assert.equal(whyNoPlace({ ...place, host: "fd21::2" }), null);
+  assert.equal(sshTargetProblem(place), null);
+  assert.equal(sshTargetProblem({ ...place, host: "fd21::2" }), null);
   for (const host of ["", "-oProxyCommand=x", "a b", "a;b", "$(x)"]) {
-    assert.match(whyNoPlace({ ...place, host }) ?? "", /is no host/, host);
+    assert.match(sshTargetProblem({ ...place, host }) ?? "", /is no host/, host);
   }
   for (const user of ["", "-l", "a b", "a@b"]) {
-    assert.match(whyNoPlace({ ...place, user }) ?? "", /is no user/, user);
+    assert.match(sshTargetProblem({ ...place, user }) ?? "", /is no user/, user);
   }
-  assert.match(whyNoPlace({ ...place, port: 0 }) ?? "", /is no port/);
+  assert.match(sshTargetProblem({ ...place, port: 0 }) ?? "", /is no port/);
 });
 
 Deno.test("explainSsh() names the next command for each complaint", () => {

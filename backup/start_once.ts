@@ -5,7 +5,7 @@
  */
 import { describeResult, run, succeeded } from "../mysql/process.ts";
 import { versionOf } from "../mysql/server/server.ts";
-import { closedStartOptions } from "../mysql/server/start_options.ts";
+import { readOnlyStartOptions } from "../mysql/server/start_options.ts";
 import { quoteString } from "../mysql/text.ts";
 import type { Version } from "../mysql/version.ts";
 import { dictionaryQueries, type Inventory, inventoryOf } from "./inventory.ts";
@@ -85,7 +85,7 @@ function commandOf(
     // It must write nothing that a backup would then hold.
     "--skip-log-bin",
     `--relay-log=${workFolder}/relay`,
-    ...closedStartOptions(version),
+    ...readOnlyStartOptions(version),
     "--event-scheduler=OFF",
     "--loose-auto-generate-certs=OFF",
     "--loose-sha256-password-auto-generate-rsa-keys=OFF",

@@ -5,14 +5,14 @@
  */
 import { run, type RunOptions } from "../mysql/process.ts";
 import { whyNotSent } from "./send_end.ts";
-import { type SshIdentity, type SshPlace } from "./ssh.ts";
+import { type SshIdentity, type SshTarget } from "./ssh.ts";
 
-export interface SendWish {
+export interface StreamRequest {
   /** See backupCommand in xtrabackup.ts. */
   readonly source: readonly string[];
   /** See sshCommand in ssh.ts. */
   readonly sink: readonly string[];
-  readonly place: SshPlace;
+  readonly place: SshTarget;
   readonly identity: SshIdentity;
   /** A private folder that exists. */
   readonly workFolder: string;
@@ -52,7 +52,7 @@ const redirected: Readonly<Record<Side, readonly string[]>> = {
 };
 
 /** Runs the pipeline to its end. It never throws for what its programs do. */
-export async function sendCopy(wish: SendWish, limits: SendLimits): Promise<SendResult> {
+export async function sendCopy(wish: StreamRequest, limits: SendLimits): Promise<SendResult> {
   const startedAt = performance.now();
   const pipeline = new Pipeline(wish, limits);
   const because = await pipeline.run();
@@ -61,7 +61,7 @@ export async function sendCopy(wish: SendWish, limits: SendLimits): Promise<Send
 }
 
 class Pipeline {
-  readonly #wish: SendWish;
+  readonly #wish: StreamRequest;
   readonly #limits: SendLimits;
   readonly #stop = new AbortController();
   readonly #groups = new Map<Side, number>();
@@ -71,7 +71,7 @@ class Pipeline {
   #bytes = 0;
   #movedAt = performance.now();
 
-  constructor(wish: SendWish, limits: SendLimits) {
+  constructor(wish: StreamRequest, limits: SendLimits) {
     this.#wish = wish;
     this.#limits = limits;
   }

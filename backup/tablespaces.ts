@@ -5,21 +5,21 @@
  */
 import type { ServerVariables } from "../mysql/server/server_variables.ts";
 import { directoryOf } from "./inventory.ts";
-import type { Place } from "./places.ts";
-import type { Folders } from "./ports.ts";
+import type { DataLocation } from "./places.ts";
+import type { Directories } from "./ports.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
 
 /** The directories with old or new external tablespaces, and why a file of the donor has no place here. */
-export async function tablespacePlaces(
-  folders: Folders,
+export async function tablespaceLocations(
+  folders: Directories,
   { variables, data, donorFiles }: {
     readonly variables: ServerVariables;
     /** Real path of the data directory. */
     readonly data: string;
     readonly donorFiles: readonly string[];
   },
-): Promise<{ readonly places: readonly Place[]; readonly problems: readonly string[] }> {
+): Promise<{ readonly places: readonly DataLocation[]; readonly problems: readonly string[] }> {
   const roots = tablespaceRoots(variables);
   const realRoots = await Promise.all(roots.map((root) => realPathOf(folders, root)));
   const found = new Set<string>();
@@ -38,7 +38,7 @@ export async function tablespacePlaces(
       );
     }
   }
-  const places = [...found].map((folder): Place => ({
+  const places = [...found].map((folder): DataLocation => ({
     role: "tablespace",
     folder,
     names: [tablespaceFile],
@@ -54,12 +54,12 @@ export function tablespaceRoots(variables: ServerVariables): readonly string[] {
 }
 
 /** Does the rebuild replace tablespaces outside the data directory? */
-export function hasTablespaces({ places }: { readonly places: readonly Place[] }): boolean {
+export function hasTablespaces({ places }: { readonly places: readonly DataLocation[] }): boolean {
   return places.some(({ role }) => role === "tablespace");
 }
 
 /** Where a path is, or will be when it is created: a link above it may lead elsewhere. */
-export async function realPathOf(folders: Folders, path: string): Promise<string> {
+export async function realPathOf(folders: Directories, path: string): Promise<string> {
   const real = await folders.realPath(path);
   if (real !== null || path === "") return real ?? path;
   const slash = path.lastIndexOf("/");
@@ -68,7 +68,7 @@ export async function realPathOf(folders: Folders, path: string): Promise<string
 
 /** InnoDB searches recursively and skips hidden directories. */
 async function withTablespaces(
-  folders: Folders,
+  folders: Directories,
   directory: string,
   data: string,
 ): Promise<readonly string[]> {

@@ -3,27 +3,27 @@
  * listed with its checksums; only then it gets its name. Nothing that was there before is touched, but
  * for older backups whose time is over, after all of that.
  */
-import { foldersOf } from "../mysql/server/server_variables.ts";
+import { directoriesOf } from "../mysql/server/server_variables.ts";
 import {
+  backupDirectoryProblem,
   backupName,
   backupsIn,
-  outdated,
+  expiredBackups,
   partName,
-  whyNoBackupFolder,
   whyOverlaps,
 } from "./backup_folders.ts";
 import {
   type BackupOptions,
+  type BackupRequest,
   type BackupTask,
-  type BackupWish,
-  decodeBackupWish,
+  decodeBackupRequest,
   decodePart,
 } from "./backup_plan.ts";
 import { contentsOf } from "./checksums.ts";
 import { gtidsOfCopy } from "./copied_gtids.ts";
-import type { CopyDonor, CopyMethod, CopyWish } from "./copy_method.ts";
+import type { CopyDonor, CopyMethod, CopyRequest } from "./copy_method.ts";
 import { chooseDonor } from "./donor.ts";
-import { syncFolder } from "./folder.ts";
+import { syncDirectory } from "./folder.ts";
 import type { FixedSettings } from "./fixed_settings.ts";
 import type { Inventory } from "./inventory.ts";
 import { inventoryProblems } from "./inventory_checks.ts";
@@ -37,7 +37,7 @@ import {
 import type { Owner } from "./ports.ts";
 import { missingFrom } from "./rebuild_checks.ts";
 import { realPathOf } from "./tablespaces.ts";
-import { counted } from "../mysql/counted.ts";
+import { plural } from "../mysql/counted.ts";
 
 /** Logs and temporary files of a copy. */
 const roomFactor = 1.1;
@@ -45,12 +45,12 @@ const roomFactor = 1.1;
 const namesMax = 60;
 
 interface Backup {
-  readonly wish: BackupWish;
+  readonly wish: BackupRequest;
   readonly name: string;
   /** The unfinished folder. */
   readonly part: string;
   readonly method: CopyMethod;
-  readonly copy: CopyWish;
+  readonly copy: CopyRequest;
   readonly startedAt: Date;
   /** Of the server program of this host. */
   readonly serverVersion: string;
@@ -114,7 +114,7 @@ async function giveUp(
 /** S1: whom to copy, how, and whether there is anything against it. Nothing is changed yet. */
 async function choose(options: BackupOptions, task: BackupTask): Promise<Backup> {
   const { host, folders, limits } = options;
-  const wish = decodeBackupWish(task.wish);
+  const wish = decodeBackupRequest(task.wish);
   await task.remember({ step: "S1", memo: null });
   const survey = await host.survey(wish.from);
   const choice = chooseDonor(survey.members, { self: host.self, from: wish.from });
@@ -131,7 +131,7 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const serverVersion = await options.serverVersion();
   const donor: CopyDonor = { id, mysql, version, dataBytes };
   const startedAt = options.now();
-  const copy: CopyWish = { donor, target: "", workFolder: "", owner, limits };
+  const copy: CopyRequest = { donor, target: "", workFolder: "", owner, limits };
   const draft = named(
     { wish, copy, startedAt, serverVersion, settings, wanted: executed },
     startedAt,
@@ -151,7 +151,7 @@ async function placeFor(
   to: string,
 ): Promise<{ readonly owner: Owner; readonly problems: readonly string[] }> {
   const variables = await host.variables();
-  const data = foldersOf(variables)?.data ?? null;
+  const data = directoriesOf(variables)?.data ?? null;
   const owner = (data === null ? null : await folders.owner(data)) ??
     await folders.ownerNamed(variables.get("user"));
   const problems = [
@@ -159,7 +159,7 @@ async function placeFor(
       await realPathOf(folders, to),
       await realPathOf(folders, data),
     ),
-    whyNoBackupFolder(to, await folders.list(to) ?? []),
+    backupDirectoryProblem(to, await folders.list(to) ?? []),
   ];
   return { owner, problems: problems.filter((problem) => problem !== null) };
 }
@@ -181,8 +181,8 @@ async function chooseMethod(
   { methods }: BackupOptions,
   { wish, copy, task, inventory }: {
     readonly inventory: Inventory | null;
-    readonly wish: BackupWish;
-    readonly copy: CopyWish;
+    readonly wish: BackupRequest;
+    readonly copy: CopyRequest;
     readonly task: BackupTask;
   },
 ): Promise<{ readonly method: CopyMethod | null; readonly problems: readonly string[] }> {
@@ -291,9 +291,9 @@ async function finish(
 ): Promise<void> {
   await folders.removeTree(copy.workFolder);
   await folders.write(`${part}/${manifestName}`, encodeManifest(manifest), copy.owner);
-  await syncFolder(part, { deep: true });
+  await syncDirectory(part, { deep: true });
   await Deno.rename(part, `${wish.to}/${name}`);
-  await syncFolder(wish.to, { deep: false });
+  await syncDirectory(wish.to, { deep: false });
 }
 
 /** S7: older backups whose time is over. The new one is whole by now. */
@@ -307,7 +307,7 @@ async function removeOutdated(
     const manifest = `${wish.to}/${name}/${manifestName}`;
     if (await folders.realPath(manifest) !== null) names.push(name);
   }
-  const old = outdated({ names, made }, retention, now().getTime());
+  const old = expiredBackups({ names, made }, retention, now().getTime());
   for (const name of old) {
     // Without its name first: a backup that is half removed must not look like one.
     const part = `${wish.to}/${partName(name)}`;
@@ -318,5 +318,5 @@ async function removeOutdated(
 }
 
 function sizeOf({ bytes, files }: Manifest): string {
-  return `${counted(files.length, "file")}, ${Math.round(bytes / 1_048_576)} MB`;
+  return `${plural(files.length, "file")}, ${Math.round(bytes / 1_048_576)} MB`;
 }

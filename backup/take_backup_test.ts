@@ -5,7 +5,7 @@ import type { CopyMethod } from "./copy_method.ts";
 import type { DonorCandidate } from "./donor.ts";
 import { plainInventory } from "./inventory.ts";
 import { decodeManifest } from "./manifest.ts";
-import { realFolders } from "./real_folders.ts";
+import { realDirectories } from "./real_folders.ts";
 import { takeBackup } from "./take_backup.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
@@ -81,7 +81,7 @@ function options(place: Place, { members, dataBytes, ...change }: Change = {}): 
       dataBytes: () => Promise.resolve(dataBytes ?? 4),
       fixedSettings: () => Promise.resolve({ lower_case_table_names: "1" }),
     },
-    folders: realFolders,
+    folders: realDirectories,
     methods: [method],
     startOnce: () => Promise.resolve({ executed: `${uuid}:1-5`, inventory: plainInventory }),
     serverVersion: () => Promise.resolve("8.0.36"),

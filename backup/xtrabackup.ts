@@ -7,7 +7,7 @@ import type { SourceTransport } from "../mysql/source_tls.ts";
 import type { Version } from "../mysql/version.ts";
 
 /** Where the tool connects to. The password is in the option file, never among the arguments. */
-export interface ServerPlace {
+export interface ServerLocation {
   readonly user: string;
   readonly host: string;
   readonly port: number;
@@ -15,12 +15,12 @@ export interface ServerPlace {
   readonly socket: string | null;
 }
 
-export interface BackupWish {
+export interface XtrabackupRequest {
   /** Folder of xtrabackup and xbstream. */
   readonly toolFolder: string;
   /** See `optionFile`. */
   readonly optionFile: string;
-  readonly server: ServerPlace;
+  readonly server: ServerLocation;
   /** Where the tool keeps its small temporary files. */
   readonly workFolder: string;
   readonly parallel: number;
@@ -32,7 +32,7 @@ export interface BackupWish {
   readonly stopsApplier?: boolean;
 }
 
-export interface PrepareWish {
+export interface PrepareRequest {
   readonly toolFolder: string;
   readonly folder: string;
   /** As the tool takes it, such as "2GB". */
@@ -64,7 +64,7 @@ export function locksGlobally(server: Version): boolean {
 }
 
 /** Copies a running server to standard output. */
-export function backupCommand(wish: BackupWish): readonly string[] {
+export function backupCommand(wish: XtrabackupRequest): readonly string[] {
   const { server } = wish;
   const place = server.socket === null
     ? [`--host=${server.host}`, `--port=${server.port}`]
@@ -87,7 +87,9 @@ export function backupCommand(wish: BackupWish): readonly string[] {
 }
 
 /** Makes a copy fit to be started. It needs no server and no password. */
-export function prepareCommand({ toolFolder, folder, useMemory }: PrepareWish): readonly string[] {
+export function prepareCommand(
+  { toolFolder, folder, useMemory }: PrepareRequest,
+): readonly string[] {
   return [
     `${toolFolder}/xtrabackup`,
     // Written by --backup. The option files of this host name the files of its real server.
@@ -173,7 +175,7 @@ export function readToolVersion(output: string): string | undefined {
 }
 
 /** Why this version of the tool cannot copy this server; null when it can. */
-export function whyUnfit(tool: string, server: Version): string | null {
+export function toolVersionProblem(tool: string, server: Version): string | null {
   const wanted = wantedSeries(server);
   const cannot = `xtrabackup ${tool} cannot copy MySQL ${server.text}`;
   if (!tool.startsWith(`${wanted}.`)) return `${cannot}: install Percona XtraBackup ${wanted}`;

@@ -6,8 +6,8 @@ import {
   readInfo,
   readPosition,
   readToolVersion,
+  toolVersionProblem,
   whyUnfinished,
-  whyUnfit,
 } from "./xtrabackup.ts";
 
 const one = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
@@ -99,12 +99,21 @@ Deno.test("whyUnfit() wants the series of the server, and a tool that knows its 
     assert.ok(read.ok);
     return read.version;
   };
-  assert.equal(whyUnfit("8.0.35-31", server("8.0.36")), null);
-  assert.equal(whyUnfit("2.4.29", server("5.7.44")), null);
-  assert.equal(whyUnfit("8.0.33-28", server("8.0.33")), null);
-  assert.match(whyUnfit("8.0.33-28", server("8.0.36")) ?? "", /is newer: install .* 8\.0\.34/);
-  assert.match(whyUnfit("8.0.35-31", server("8.4.2")) ?? "", /install Percona XtraBackup 8\.4/);
-  assert.match(whyUnfit("8.0.35-31", server("5.7.44")) ?? "", /install Percona XtraBackup 2\.4/);
+  assert.equal(toolVersionProblem("8.0.35-31", server("8.0.36")), null);
+  assert.equal(toolVersionProblem("2.4.29", server("5.7.44")), null);
+  assert.equal(toolVersionProblem("8.0.33-28", server("8.0.33")), null);
+  assert.match(
+    toolVersionProblem("8.0.33-28", server("8.0.36")) ?? "",
+    /is newer: install .* 8\.0\.34/,
+  );
+  assert.match(
+    toolVersionProblem("8.0.35-31", server("8.4.2")) ?? "",
+    /install Percona XtraBackup 8\.4/,
+  );
+  assert.match(
+    toolVersionProblem("8.0.35-31", server("5.7.44")) ?? "",
+    /install Percona XtraBackup 2\.4/,
+  );
 });
 
 Deno.test("readToolVersion() knows the tool and no other program", () => {

@@ -6,7 +6,7 @@ import { Ledger, longestGap } from "../cmd/lab/ledger.ts";
 import { Locator } from "../cmd/lab/locator.ts";
 import type { Timing } from "../cmd/lab/node_config.ts";
 import { type Phase, phasesOf, readLogs } from "../cmd/lab/timeline.ts";
-import { judge } from "../cmd/lab/verdict.ts";
+import { verifyWrites } from "../cmd/lab/verdict.ts";
 import { Workload } from "../cmd/lab/workload.ts";
 import type { Fault } from "./fault_list.ts";
 import { HeavyLoad, papersTable } from "./heavy_load.ts";
@@ -95,7 +95,7 @@ export class LabRunner implements AsyncDisposable {
     await lab.warm();
     const seen = await this.#watch(fault, { lab, leader });
     const whole = await lab.waitWhole(healMs);
-    const verdict = await judge(lab, this.#ledger);
+    const verdict = await verifyWrites(lab, this.#ledger);
     const behind = verdict.behind.map((server) => `; ${server} did not catch up`).join("");
     const rejoined = `${await describeReturn(leader, whole)}${behind}`;
     const after = (await lab.leader())?.mysql ?? "nobody";

@@ -3,7 +3,7 @@
 import type { NodeReplication } from "../agent/adoption/wire_replication.ts";
 import type { FileFindings, FoundConfig } from "../agent/config/config.ts";
 import type { Config } from "../agent/config/config_shape.ts";
-import type { HostSight } from "../agent/doctor/host_checks.ts";
+import type { HostFacts } from "../agent/doctor/host_checks.ts";
 import type { ListedAddress } from "../agent/vip/vip_commands.ts";
 import type { Part } from "../agent/history/part.ts";
 import type { Outcome } from "./exit.ts";
@@ -118,7 +118,7 @@ export interface Screen extends Disposable {
 
 /** Looks at a host, and writes what an operator agreed to. */
 export interface Doctor {
-  see(config: Config): Promise<HostSight>;
+  see(config: Config): Promise<HostFacts>;
   /** The replication that the server takes part in. */
   replication?(config: Config): Promise<NodeReplication>;
   /** An option file of our own for the server. */

@@ -16,7 +16,7 @@ const completeWord = "__complete";
 export async function run(words: readonly string[], around: Surroundings): Promise<Outcome> {
   try {
     if (words[0] === completeWord) {
-      const { completeWords } = await import("./completion/run.ts");
+      const { completeArguments: completeWords } = await import("./completion/run.ts");
       return await completeWords(buildTree(() => {}), words, around);
     }
     const parsed = parseArguments(words);

@@ -1,6 +1,6 @@
 /** `xenon xenon ping`, and `xenon ping`, which is the same in one word less. */
 import { type Outcome, success } from "./exit.ts";
-import { refusedBy, silentAgent } from "./calls/gather.ts";
+import { refusedBy, unreachableAgent } from "./calls/gather.ts";
 import { openCluster } from "./calls/open.ts";
 import type { Surroundings } from "./ports.ts";
 import type { CommonOptions } from "./options.ts";
@@ -33,6 +33,6 @@ export async function runXenon({ common }: XenonCommand, around: Surroundings): 
   const deadlineMs = common.timeoutMs ?? usualPingMs;
   const answer = await cluster.call(cluster.local, { method: "node.ping", params: {}, deadlineMs });
   if (answer.kind === "refused") throw refusedBy(cluster.local, answer.because);
-  if (answer.kind === "silent") throw silentAgent(cluster.local, answer);
+  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   return success("");
 }

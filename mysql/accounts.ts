@@ -29,7 +29,7 @@ export type Grants =
   };
 
 /** A change of one account. */
-export type AccountWish =
+export type AccountRequest =
   | AccountName & {
     readonly kind: "create";
     readonly password: string;
@@ -41,7 +41,7 @@ export type AccountWish =
   | AccountName & { readonly kind: "drop" };
 
 /** What a server has to say about it beforehand. */
-export interface AccountSeen {
+export interface AccountFacts {
   readonly exists: boolean;
   /** Does the cluster itself log in with this name, as agent or as replica? */
   readonly isOwn: (user: string) => boolean;
@@ -138,7 +138,7 @@ export function parsePrivileges(text: string): readonly string[] {
 }
 
 /** The statements of a wish, or why it is not granted. */
-export function planAccount(wish: AccountWish, seen: AccountSeen): AccountPlan {
+export function planAccount(wish: AccountRequest, seen: AccountFacts): AccountPlan {
   const because = nameProblem(wish, seen.isOwn) ?? passwordProblem(wish) ??
     grantProblem(wish) ?? existenceProblem(wish, seen.exists);
   if (because !== undefined) return { kind: "refuse", because };
@@ -180,7 +180,7 @@ function grant(grants: Grants, account: string): string {
   return `GRANT ${privileges.join(", ")} ON ${place.join(".")} TO ${account}`;
 }
 
-function nameProblem(wish: AccountWish, isOwn: AccountSeen["isOwn"]): string | undefined {
+function nameProblem(wish: AccountRequest, isOwn: AccountFacts["isOwn"]): string | undefined {
   const { user, host } = wish;
   if (user === "") {
     return "the user's name is empty: such an account would catch other users' logins";
@@ -203,7 +203,7 @@ function nameProblem(wish: AccountWish, isOwn: AccountSeen["isOwn"]): string | u
     "MySQL together with the config of every node";
 }
 
-function passwordProblem(wish: AccountWish): string | undefined {
+function passwordProblem(wish: AccountRequest): string | undefined {
   if (wish.kind === "drop") return undefined;
   const bytes = new TextEncoder().encode(wish.password).length;
   if (bytes === 0 && !(wish.kind === "create" && wish.requireX509)) return "the password is empty";
@@ -212,7 +212,7 @@ function passwordProblem(wish: AccountWish): string | undefined {
   return `the password has ${bytes} bytes, the most is ${passwordBytesMax}`;
 }
 
-function grantProblem(wish: AccountWish): string | undefined {
+function grantProblem(wish: AccountRequest): string | undefined {
   if (wish.kind !== "create" || wish.grants.kind === "everything") return undefined;
   const { database, table, privileges } = wish.grants;
   if (privileges.length === 0) return "no privilege is named";
@@ -235,7 +235,7 @@ function grantProblem(wish: AccountWish): string | undefined {
   return `${wrong.join(", ")} cannot be granted on ${place}`;
 }
 
-function existenceProblem(wish: AccountWish, exists: boolean): string | undefined {
+function existenceProblem(wish: AccountRequest, exists: boolean): string | undefined {
   const shown = shownAccount(wish);
   if (wish.kind === "create") return exists ? `the account ${shown} exists already` : undefined;
   return exists ? undefined : `there is no account ${shown}`;

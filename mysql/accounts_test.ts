@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import {
   type AccountPlan,
-  type AccountWish,
+  type AccountRequest,
   normalPrivileges,
   parsePrivileges,
   planAccount,
@@ -12,7 +12,9 @@ const free = { exists: false, isOwn: (user: string) => ["root", "repl"].includes
 const taken = { ...free, exists: true } as const;
 const everything = { kind: "everything" } as const;
 
-function creation(change: Partial<AccountWish & { readonly kind: "create" }> = {}): AccountWish {
+function creation(
+  change: Partial<AccountRequest & { readonly kind: "create" }> = {},
+): AccountRequest {
   return {
     kind: "create",
     user: "app",
@@ -33,7 +35,7 @@ function sqlOf(plan: AccountPlan): readonly string[] {
   return [plan.first, ...plan.rest].map(({ sql }) => sql);
 }
 
-const made: readonly (readonly [AccountWish, readonly string[]])[] = [
+const made: readonly (readonly [AccountRequest, readonly string[]])[] = [
   [creation(), [
     "CREATE USER 'app'@'%' IDENTIFIED BY 'secret word'",
     "GRANT ALL ON *.* TO 'app'@'%' WITH GRANT OPTION",
@@ -67,14 +69,14 @@ Deno.test("planAccount() changes and drops an account that exists", () => {
 });
 
 Deno.test("a statement with a password is secret, and its sentence does not name it", () => {
-  for (const wish of [creation(), { ...creation(), kind: "password" } as AccountWish]) {
+  for (const wish of [creation(), { ...creation(), kind: "password" } as AccountRequest]) {
     const plan = planAccount(wish, { ...free, exists: wish.kind === "password" });
     assert.ok(plan.kind === "run" && plan.first.secret);
     assert.ok(!JSON.stringify({ ...plan, first: plan.first.what }).includes("secret word"));
   }
 });
 
-const refused: readonly (readonly [string, AccountWish, RegExp])[] = [
+const refused: readonly (readonly [string, AccountRequest, RegExp])[] = [
   ["an empty name", creation({ user: "" }), /catch other users' logins/],
   ["the agent's account", creation({ user: "root", host: "10.%" }), /cluster itself logs in/],
   ["the replicas' account", { kind: "drop", user: "repl", host: "%" }, /cluster itself logs in/],

@@ -4,7 +4,7 @@
  * begun only where the acknowledgement is sure to come.
  */
 import type { SemiSyncSourceFacts } from "./facts.ts";
-import { counted } from "./counted.ts";
+import { plural } from "./counted.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { integer, rowsOf, text } from "./rows.ts";
 import { quoteString } from "./text.ts";
@@ -18,8 +18,8 @@ export function missingAcknowledgers(
 ): string | null {
   if (!enabled || clients >= waitForCount) return null;
   const missing = waitForCount - clients;
-  return `writes wait for ${counted(waitForCount, "acknowledgement")} and ` +
-    `${counted(clients, "replica is", "replicas are")} connected: ` +
+  return `writes wait for ${plural(waitForCount, "acknowledgement")} and ` +
+    `${plural(clients, "replica is", "replicas are")} connected: ` +
     `bring ${missing === 1 ? "a follower" : `${missing} followers`} back first`;
 }
 

@@ -6,7 +6,7 @@
  * for its acknowledgements, and nothing of a failover may wait behind it. A fence ends them.
  */
 
-import { type AccountPlan, type AccountWish, planAccount, shownAccount } from "./accounts.ts";
+import { type AccountPlan, type AccountRequest, planAccount, shownAccount } from "./accounts.ts";
 import {
   type Acknowledger,
   acknowledgersOf,
@@ -98,7 +98,7 @@ export class Administration {
    * @throws {Error} with the reason, which never holds the password. An account that could not be given its
    * privileges is dropped again. Nothing is begun while too few replicas are connected to acknowledge it.
    */
-  async changeAccount(wish: AccountWish): Promise<void> {
+  async changeAccount(wish: AccountRequest): Promise<void> {
     const plan = await this.#planAccount(wish);
     const signal = AbortSignal.any([this.#parts.unfenced(), AbortSignal.timeout(3 * changeMs)]);
     await using runner = this.#runner(signal);
@@ -214,7 +214,7 @@ export class Administration {
     return text(row, "base").replace(/[^/]*$/, "");
   }
 
-  async #planAccount(wish: AccountWish): Promise<AccountPlan & { readonly kind: "run" }> {
+  async #planAccount(wish: AccountRequest): Promise<AccountPlan & { readonly kind: "run" }> {
     const { agentUser, replicationUser } = this.#parts;
     const isOwn = (user: string) =>
       user === agentUser || isReplicationAccount(replicationUser, user);
@@ -264,7 +264,7 @@ export class Administration {
 }
 
 function requirePlan(
-  wish: AccountWish,
+  wish: AccountRequest,
   plan: AccountPlan,
 ): AccountPlan & { readonly kind: "run" } {
   if (plan.kind === "run") return plan;

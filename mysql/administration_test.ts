@@ -1,15 +1,15 @@
 /** Nothing that waits for acknowledgements is begun while nobody can give them. */
 import assert from "node:assert/strict";
-import type { AccountWish } from "./accounts.ts";
+import type { AccountRequest } from "./accounts.ts";
 import { Administration } from "./administration.ts";
-import { Cloning } from "./cloning.ts";
+import { CloneDonor } from "./cloning.ts";
 import { followerFacts } from "./fake_server.ts";
 import type { Sessions } from "./client/sessions.ts";
 
 const account = { user: "app", host: "%" } as const;
 const password = "a good password";
 const everything = { kind: "everything" } as const;
-const wishes: readonly AccountWish[] = [
+const wishes: readonly AccountRequest[] = [
   { kind: "create", ...account, password, requireX509: false, grants: everything },
   { kind: "password", ...account, password },
   { kind: "drop", ...account },
@@ -46,7 +46,7 @@ function openServer(clients: number, { found = 1 } = {}) {
   return {
     sent,
     administration: new Administration({ ...parts, ...names }),
-    cloning: new Cloning(parts),
+    cloning: new CloneDonor(parts),
   };
 }
 

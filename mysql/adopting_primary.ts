@@ -1,5 +1,5 @@
 /** What an adoption does on the running primary. It never makes it read-only and ends no session. */
-import { emptyTransaction, nudge } from "./empty_transaction.ts";
+import { emptyTransaction, noopCommit } from "./empty_transaction.ts";
 import type { ServerFacts } from "./facts.ts";
 import { semiSyncTimeoutMs } from "./leader_settings.ts";
 import {
@@ -17,10 +17,10 @@ import type { ReplicaName } from "./replication_account.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 import type { Sysvars } from "./sysvars.ts";
 import { pause, TimeLeft } from "./time_left.ts";
-import type { TrialParts } from "./trial_accounts.ts";
-import { unfit } from "./unfit.ts";
+import type { TemporaryAccountsParts } from "./trial_accounts.ts";
+import { whyIneligible } from "./unfit.ts";
 
-export interface AdoptingPrimaryParts extends Pick<TrialParts, "changed"> {
+export interface AdoptingPrimaryParts extends Pick<TemporaryAccountsParts, "changed"> {
   readonly facts: () => Promise<ServerFacts>;
   readonly accounts: Pick<ReplicaAccounts, "create">;
   readonly leaderSysvars: () => Sysvars;
@@ -55,8 +55,8 @@ export class AdoptingPrimary {
   ): Promise<void> {
     await this.#onWritable("turn semi-sync on", async (runner, facts) => {
       await runner.run([...enableSemiSync(facts, k), ...this.#parts.leaderSysvars().statements]);
-      const tolerated = unfit(facts, "stand");
-      const unsafe = unfit(await this.#parts.facts(), "lead").filter((one) =>
+      const tolerated = whyIneligible(facts, "stand");
+      const unsafe = whyIneligible(await this.#parts.facts(), "lead").filter((one) =>
         !tolerated.includes(one)
       );
       if (unsafe.length > 0) throw new Error(unsafe.join("; "));
@@ -103,7 +103,7 @@ export class AdoptingPrimary {
         );
       }
       // An idle server needs a commit to receive an acknowledgement.
-      await carryOut(runner, nudge(facts, purposeUuid(facts.serverUuid)));
+      await carryOut(runner, noopCommit(facts, purposeUuid(facts.serverUuid)));
       await pause(adoptionTimeoutMs);
     }
   }

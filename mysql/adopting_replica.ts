@@ -2,14 +2,15 @@
 import type { Logins } from "./client/logins.ts";
 import type { Sessions } from "./client/sessions.ts";
 import type { Following, Round } from "./database_types.ts";
-import { changeSource, type SourceAddress, sourceWord } from "./dialect.ts";
+import { changeSource, type SourceAddress, sourceKeyword } from "./dialect.ts";
 import { dialectOfFacts, type ServerFacts } from "./facts.ts";
 import { statement } from "./plans/plan.ts";
 import { flag, integer, rowsOf, text } from "./rows.ts";
 import { pause, TimeLeft } from "./time_left.ts";
-import type { TrialParts } from "./trial_accounts.ts";
+import type { TemporaryAccountsParts } from "./trial_accounts.ts";
 
-export interface AdoptingReplicaParts extends Pick<TrialParts, "changed" | "statementMs"> {
+export interface AdoptingReplicaParts
+  extends Pick<TemporaryAccountsParts, "changed" | "statementMs"> {
   readonly sessions: Pick<Sessions, "get">;
   readonly facts: () => Promise<ServerFacts>;
   readonly follow: (following: Following, facts: ServerFacts) => Promise<Round>;
@@ -84,7 +85,7 @@ export class AdoptingReplica {
     await this.#parts.changed("turn auto-position on", async (runner, facts) => {
       if (facts.replication?.autoPosition !== false) return;
       const { stopReplica, startReplica } = dialectOfFacts(facts);
-      const word = sourceWord(facts.version);
+      const word = sourceKeyword(facts.version);
       const change = `CHANGE ${word === "SOURCE" ? "REPLICATION SOURCE" : word} TO ` +
         `${word}_AUTO_POSITION = 1 FOR CHANNEL ''`;
       await runner.run([

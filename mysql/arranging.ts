@@ -1,39 +1,42 @@
 /** Changes whose acknowledgements the commits of an open leader need, and proves it by a commit. */
 
 import type { Connection } from "./client/client.ts";
-import { type CutOff, cutOff } from "./cut_off.ts";
+import { type ReplicaRevocation, revokeReplica } from "./cut_off.ts";
 import type { DatabaseSettings } from "./database_types.ts";
 import { emptyTransaction } from "./empty_transaction.ts";
 import type { ServerFacts } from "./facts.ts";
 import { lastOf, parse, union } from "./gtid.ts";
 import type { Statement } from "./plans/plan.ts";
-import { arrangeLeader } from "./plans/plan_arrange.ts";
+import { reconcilePrimary } from "./plans/plan_arrange.ts";
 import { purposeUuid } from "./purpose_uuid.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 
-export interface ArrangingParts extends Pick<DatabaseSettings, "statementMs" | "replication"> {
+export interface WaitCountParts extends Pick<DatabaseSettings, "statementMs" | "replication"> {
   readonly runner: StatementRunner;
   readonly work: Connection;
   readonly facts: ServerFacts;
 }
 
 /** How many acknowledgements commits need, and whose no longer count. */
-export interface Arrangement {
+export interface WaitCountChange {
   readonly k: number;
-  readonly cutOff: CutOff | null;
+  readonly cutOff: ReplicaRevocation | null;
 }
 
 /** Ends when a commit was acknowledged in the new way. */
-export async function runArrangement(
-  { runner, work, facts, statementMs, replication: { user } }: ArrangingParts,
-  { k, cutOff: whom }: Arrangement,
+export async function changeWaitCount(
+  { runner, work, facts, statementMs, replication: { user } }: WaitCountParts,
+  { k, cutOff: whom }: WaitCountChange,
 ): Promise<void> {
-  const plan = arrangeLeader(facts, k);
+  const plan = reconcilePrimary(facts, k);
   if (plan.kind === "refuse") throw new Error(`Cannot arrange: ${plan.because}`);
   if (whom !== null) {
     const run = (statements: readonly Statement[]) => runner.run(statements);
     const parts = { connection: work, user, k, deadlineMs: statementMs, run };
-    await runner.guarded(work, { what: "shut a replica out", run: () => cutOff(parts, whom) });
+    await runner.guarded(work, {
+      what: "shut a replica out",
+      run: () => revokeReplica(parts, whom),
+    });
   }
   if (plan.kind === "run") await runner.run(plan.statements);
   const purpose = purposeUuid(facts.serverUuid);

@@ -14,7 +14,7 @@ import { StatementRunner } from "./statement_runner.ts";
 import { quoteAccount, quoteString } from "./text.ts";
 import { parseVersion } from "./version.ts";
 
-export interface CloningParts {
+export interface CloneDonorParts {
   readonly sessions: Sessions;
   readonly statementMs: () => number;
   /** Aborted by the next fence. */
@@ -33,10 +33,10 @@ const connectMs = 5_000;
 const installedAlready = [1125, 1968];
 
 /** One server, as a donor. */
-export class Cloning {
-  readonly #parts: CloningParts;
+export class CloneDonor {
+  readonly #parts: CloneDonorParts;
 
-  constructor(parts: CloningParts) {
+  constructor(parts: CloneDonorParts) {
     this.#parts = parts;
   }
 

@@ -1,6 +1,6 @@
 /** A donor is opened for the agent only where a plugin can be loaded, and closed again in any case. */
 import assert from "node:assert/strict";
-import { Cloning } from "./cloning.ts";
+import { CloneDonor } from "./cloning.ts";
 import { followerFacts } from "./fake_server.ts";
 import type { Sessions } from "./client/sessions.ts";
 
@@ -10,7 +10,7 @@ function closedServer(version: string, { library }: { readonly library: boolean 
   let loaded = 0;
   const connection = { query: () => Promise.resolve([{ version, closed: 1, loaded }]) };
   const sessions = { fresh: () => Promise.resolve(connection), release: () => {} };
-  const cloning = new Cloning({
+  const cloning = new CloneDonor({
     sessions: sessions as unknown as Sessions,
     statementMs: () => 1_000,
     unfenced: () => new AbortController().signal,

@@ -5,16 +5,16 @@
  */
 
 import { type Connection, killAndVerify } from "./client/client.ts";
-import type { SemiSyncWords } from "./dialect.ts";
+import type { SemiSyncNames } from "./dialect.ts";
 import { largeTransaction } from "./large_transaction.ts";
-import { endStrays, sessionOf } from "./other_sessions.ts";
+import { killOrphanedSessions, sessionOf } from "./other_sessions.ts";
 import {
-  type FenceSeen,
+  type DemoteFacts,
+  type FenceFacts,
   fenceSql,
   ownedByClients,
-  plannedClose,
-  type PlannedSeen,
-  reopen,
+  planDemote,
+  planUndoDemote,
 } from "./plans/plan_fence.ts";
 import { flag, flagOf, type Row, rowsOf, text } from "./rows.ts";
 import { purposeUuid } from "./purpose_uuid.ts";
@@ -22,12 +22,12 @@ import type { Sessions } from "./client/sessions.ts";
 import { endOf, TimeLeft } from "./time_left.ts";
 
 /** The request for super_read_only: one at a time, as it may hang behind commits that wait. */
-export class ClosingRequest {
-  #state: FenceSeen["request"] = "none";
+export class DemoteRequest {
+  #state: FenceFacts["request"] = "none";
   #ended: Promise<void> = Promise.resolve();
   #sessionId = 0;
 
-  get state(): FenceSeen["request"] {
+  get state(): FenceFacts["request"] {
     return this.#state;
   }
 
@@ -60,9 +60,9 @@ export class ClosingRequest {
 }
 
 /** What a fence looks at, with the spelling of the semi-sync names that it found. */
-export interface ClosingLook {
-  readonly seen: FenceSeen;
-  readonly words: SemiSyncWords;
+export interface DemoteSnapshot {
+  readonly seen: FenceFacts;
+  readonly words: SemiSyncNames;
 }
 
 /** Exact names are found by their index; a pattern would walk through all variables. */
@@ -71,18 +71,18 @@ const switchesSql = "SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM 
   "('rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled', " +
   "'performance_schema_show_processlist')";
 
-export interface LookOptions {
+export interface SnapshotOptions {
   readonly deadlineMs: number;
-  readonly request: ClosingRequest;
+  readonly request: DemoteRequest;
   readonly killedIds: ReadonlySet<number>;
   readonly agentConnectionIds: ReadonlySet<number>;
 }
 
 /** One look at a server that is being closed; super_read_only is read before the sessions are. */
-export async function lookAtClosing(
+export async function readDemoteSnapshot(
   connection: Connection,
-  options: LookOptions,
-): Promise<ClosingLook> {
+  options: SnapshotOptions,
+): Promise<DemoteSnapshot> {
   const request = options.request.state;
   const limits = { deadlineMs: options.deadlineMs };
   const [flags, list, found, prepared] = await Promise.all([
@@ -123,14 +123,14 @@ export async function lookAtClosing(
 }
 
 /** Closed already, with nothing that could still be acknowledged: super_read_only is complete at 1 and 1. */
-export function isClosedAlready(seen: FenceSeen): boolean {
+export function isAlreadyReadOnly(seen: FenceFacts): boolean {
   return seen.superReadOnly && seen.readOnly && seen.owned === "" && !seen.semiSyncSourceEnabled &&
     seen.request !== "pending";
 }
 
-export interface CloseParts {
+export interface DemoteParts {
   readonly sessions: Sessions;
-  readonly request: ClosingRequest;
+  readonly request: DemoteRequest;
   readonly signal: AbortSignal;
   /** Does the run of the server that is being closed go on? Another run is never reopened. */
   readonly entitled: () => boolean;
@@ -146,7 +146,7 @@ const pollMs = 50;
  *
  * @throws {Error} when it cannot within the deadline; the sentence says whether it is open again.
  */
-export async function closePlanned(parts: CloseParts): Promise<string> {
+export async function demote(parts: DemoteParts): Promise<string> {
   const { sessions, request, deadlineMs } = parts;
   const time = new TimeLeft(deadlineMs);
   request.renew();
@@ -158,7 +158,7 @@ export async function closePlanned(parts: CloseParts): Promise<string> {
   while (true) {
     stopWhenOver(parts);
     const seen = await look();
-    const action = plannedClose(seen, time.over);
+    const action = planDemote(seen, time.over);
     if (action.kind === "done") return seen.executed;
     if (action.kind === "giveUp") {
       if (first.readOnly) throw new Error(`Cannot close the server: ${action.because}`);
@@ -177,9 +177,9 @@ export async function closePlanned(parts: CloseParts): Promise<string> {
 /** Clients wait meanwhile, so it asks for no more than the plan reads. The set is read last: it has all. */
 async function lookAtPlannedClose(
   connection: Connection,
-  { state: request }: ClosingRequest,
+  { state: request }: DemoteRequest,
   deadlineMs: number,
-): Promise<PlannedSeen & { readonly executed: string }> {
+): Promise<DemoteFacts & { readonly executed: string }> {
   const ask = (sql: string) => connection.query(sql, { deadlineMs });
   const [[flags = {}], prepared, [set = {}]] = await Promise.all([
     ask(fenceSql.look),
@@ -196,7 +196,7 @@ async function lookAtPlannedClose(
   };
 }
 
-async function takeBack(parts: CloseParts, connection: Connection): Promise<void> {
+async function takeBack(parts: DemoteParts, connection: Connection): Promise<void> {
   const { sessions, request } = parts;
   const time = new TimeLeft(reopenMs);
   try {
@@ -204,7 +204,7 @@ async function takeBack(parts: CloseParts, connection: Connection): Promise<void
       const deadlineMs = time.leftMs;
       const seen = await lookAtPlannedClose(connection, request, deadlineMs);
       stopWhenOver(parts);
-      const action = reopen(seen);
+      const action = planUndoDemote(seen);
       if (action.kind === "done") return;
       if (action.kind === "run") {
         const work = await sessions.get("work");
@@ -215,7 +215,7 @@ async function takeBack(parts: CloseParts, connection: Connection): Promise<void
         const result = await killAndVerify(connection, { id, what: "connection", deadlineMs });
         if (result.kind === "stillThere") throw new Error(`its request does not end`);
         await request.ended;
-        await endStrays(sessions, deadlineMs);
+        await killOrphanedSessions(sessions, deadlineMs);
       }
     }
     throw new Error(`it took more than ${reopenMs} ms`);
@@ -225,7 +225,7 @@ async function takeBack(parts: CloseParts, connection: Connection): Promise<void
 }
 
 /** A fence has taken over, or this is another run of the server: neither may be touched any more. */
-function stopWhenOver(parts: CloseParts): void {
+function stopWhenOver(parts: DemoteParts): void {
   if (!parts.entitled()) throw new Error("Cannot close the server as planned: it was restarted");
   if (!parts.signal.aborted) return;
   throw new Error("Cannot close the server as planned: a fence has taken over", {

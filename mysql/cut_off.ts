@@ -18,16 +18,16 @@ import { integer, rowsOf, text } from "./rows.ts";
 import type { Statement } from "./plans/plan.ts";
 import { quoteString } from "./text.ts";
 import { pause, TimeLeft } from "./time_left.ts";
-import { counted } from "./counted.ts";
+import { plural } from "./counted.ts";
 
-export interface CutOff {
+export interface ReplicaRevocation {
   readonly replica: ReplicaName;
   /** Those that go on; enough of them must acknowledge. */
   readonly staying: readonly ReplicaName[];
 }
 
 /** A session of a replica, or a login that is not over. */
-export interface SessionSeen {
+export interface ReplicaSession {
   readonly sessionId: number;
   /** "" before the login is over. */
   readonly user: string;
@@ -35,7 +35,7 @@ export interface SessionSeen {
   readonly acknowledges: boolean;
 }
 
-export interface CutOffParts {
+export interface RevokeParts {
   readonly connection: Connection;
   /** The configured name of the replication accounts. */
   readonly user: string;
@@ -57,7 +57,10 @@ const loginMs = 500;
  *
  * @throws {Error} when a session does not end in time, or too few replicas have accounts of their own.
  */
-export async function cutOff(parts: CutOffParts, { replica, staying }: CutOff): Promise<void> {
+export async function revokeReplica(
+  parts: RevokeParts,
+  { replica, staying }: ReplicaRevocation,
+): Promise<void> {
   const { connection, user, k, deadlineMs } = parts;
   const accounts = [replicationAccount(user, replica), user];
   const rows = accountRows(await connection.query(accountsQuery(accounts), { deadlineMs }));
@@ -75,7 +78,7 @@ export async function cutOff(parts: CutOffParts, { replica, staying }: CutOff): 
  */
 export function stillShared(seen: {
   readonly rows: readonly AccountRow[];
-  readonly sessions: readonly SessionSeen[];
+  readonly sessions: readonly ReplicaSession[];
   readonly user: string;
   readonly stay: readonly string[];
   readonly k: number;
@@ -85,12 +88,12 @@ export function stillShared(seen: {
   const own = sessions.filter((one) => one.acknowledges && stay.includes(one.user)).length;
   if (own >= k) return null;
   return `writes need ${
-    counted(k, "acknowledgement")
+    plural(k, "acknowledgement")
   } and only ${own} of the voters that stay log in with an ` +
     `account of their own, the others with "${user}": run this version on all of them`;
 }
 
-async function endSessions(parts: CutOffParts, accounts: readonly string[]): Promise<void> {
+async function endSessions(parts: RevokeParts, accounts: readonly string[]): Promise<void> {
   const { connection, deadlineMs } = parts;
   const time = new TimeLeft(deadlineMs);
   const patience = new TimeLeft(loginMs);
@@ -116,18 +119,18 @@ async function endSessions(parts: CutOffParts, accounts: readonly string[]): Pro
   }
 }
 
-function loginsOf(sessions: readonly SessionSeen[]): readonly number[] {
+function loginsOf(sessions: readonly ReplicaSession[]): readonly number[] {
   return sessions.filter(({ user }) => user === "").map(({ sessionId }) => sessionId);
 }
 
 /** Sessions of these accounts, and logins of that time which may still become one. */
 export function leaving(
-  sessions: readonly SessionSeen[],
+  sessions: readonly ReplicaSession[],
   { accounts, logins }: {
     readonly accounts: readonly string[];
     readonly logins: ReadonlySet<number>;
   },
-): readonly SessionSeen[] {
+): readonly ReplicaSession[] {
   return sessions.filter(({ user, sessionId }) =>
     accounts.includes(user) || (user === "" && logins.has(sessionId))
   );
@@ -136,7 +139,7 @@ export function leaving(
 async function sessionsOf(
   connection: Connection,
   deadlineMs: number,
-): Promise<readonly SessionSeen[]> {
+): Promise<readonly ReplicaSession[]> {
   return rowsOf(await connection.query(clientSessions, { deadlineMs })).map((row) => ({
     sessionId: integer(row, "id"),
     user: text(row, "user", ""),

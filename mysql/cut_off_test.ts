@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { leaving, type SessionSeen, stillShared } from "./cut_off.ts";
+import { leaving, type ReplicaSession, stillShared } from "./cut_off.ts";
 
-function session(sessionId: number, user: string, acknowledges = true): SessionSeen {
+function session(sessionId: number, user: string, acknowledges = true): ReplicaSession {
   return { sessionId, user, acknowledges };
 }
 
@@ -21,7 +21,7 @@ Deno.test("stillShared() keeps the shared account while too few have accounts of
     native: false,
   };
   const seen = { rows: [shared], user: "repl", stay: ["repl_b", "repl_c"], k: 1 };
-  const on = (...sessions: readonly SessionSeen[]) => stillShared({ ...seen, sessions });
+  const on = (...sessions: readonly ReplicaSession[]) => stillShared({ ...seen, sessions });
   assert.match(on(session(1, "repl"), session(2, "repl")) ?? "", /only 0 .* run this version/);
   assert.match(on(session(1, "repl_b", false), session(2, "repl_a")) ?? "", /only 0/);
   assert.equal(on(session(1, "repl_b"), session(2, "repl")), null);

@@ -7,44 +7,44 @@
 import { Administration } from "./administration.ts";
 import { AdoptingPrimary } from "./adopting_primary.ts";
 import { AdoptingReplica } from "./adopting_replica.ts";
-import { type Arrangement, runArrangement } from "./arranging.ts";
+import { changeWaitCount, type WaitCountChange } from "./arranging.ts";
 import { Channel } from "./channel.ts";
-import { Cloning, type CloningParts } from "./cloning.ts";
-import { closePlanned, ClosingRequest } from "./closing.ts";
-import { isEntering, whyBlind } from "./client/blind_look.ts";
+import { CloneDonor, type CloneDonorParts } from "./cloning.ts";
+import { demote, DemoteRequest } from "./closing.ts";
+import { explainPollFailure, isLoggingIn } from "./client/blind_look.ts";
 import { BinaryLogEnd } from "./binary_log/binary_log_end.ts";
 import type {
   DatabaseSettings,
   FenceResult,
   Following,
   Leadership,
-  LookResult,
-  PromoteWish,
+  PollResult,
+  PrimaryGoal,
+  PromoteRequest,
   Round,
-  Upkeep,
 } from "./database_types.ts";
 import type { ServerFacts } from "./facts.ts";
 import { runFence } from "./fence_runner.ts";
-import { freezeOnce, type Freezing } from "./freezing.ts";
+import { freezeOnce, type FreezeResult } from "./freezing.ts";
 import { semiSync } from "./leader_settings.ts";
 import { Logins } from "./client/logins.ts";
-import { endOtherAgents, endStrays } from "./other_sessions.ts";
-import { brake } from "./plans/plan_brake.ts";
+import { killOrphanedSessions, killOtherAgents } from "./other_sessions.ts";
+import { throttleCommits } from "./plans/plan_brake.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
 import { runPreparation } from "./preparing.ts";
 import { missingPrivileges } from "./privileges.ts";
-import { EventKeeper } from "./event_keeper.ts";
+import { EventScheduler } from "./event_keeper.ts";
 import { runPromotion } from "./promotion.ts";
 import { ReplicaAccounts } from "./replica_accounts.ts";
 import { Sessions } from "./client/sessions.ts";
-import { isSettled, settle } from "./settling.ts";
-import { replicasEnter } from "./client/slow_logins.ts";
-import { type Patience, type RunnerOptions, StatementRunner } from "./statement_runner.ts";
+import { isReconciled, reconcile } from "./settling.ts";
+import { replicasCanLogIn } from "./client/slow_logins.ts";
+import { type CommitTimeout, type RunnerOptions, StatementRunner } from "./statement_runner.ts";
 import { sqlOf } from "./sysvars.ts";
-import { closedButForUs, lateLook, takeLook } from "./take_look.ts";
+import { isReadOnlyForClients, latePoll, pollServer } from "./take_look.ts";
 import { endOf, within } from "./time_left.ts";
-import { TrialAccounts, type TrialParts } from "./trial_accounts.ts";
-import { commitNudge, raiseConnections } from "./unblocking.ts";
+import { TemporaryAccounts, type TemporaryAccountsParts } from "./trial_accounts.ts";
+import { commitNoop, raiseConnections } from "./unblocking.ts";
 import { busy, settledRound, WorkQueue } from "./work_queue.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
@@ -63,19 +63,19 @@ export class MysqlDatabase implements AsyncDisposable {
   /** What an operator asks of this server besides the protocol. */
   readonly administration: Administration;
   /** What others need to copy this server. */
-  readonly cloning: Cloning;
+  readonly cloning: CloneDonor;
   /** New logins that prove what a failover needs: of others here, and of this agent everywhere. */
-  readonly trials: TrialAccounts;
+  readonly trials: TemporaryAccounts;
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
   readonly #channel: Channel;
-  readonly #events: EventKeeper;
+  readonly #events: EventScheduler;
   readonly #log: BinaryLogEnd;
   readonly #queue = new WorkQueue();
-  readonly #request = new ClosingRequest();
+  readonly #request = new DemoteRequest();
   /** How many changes the queue had seen when these facts were read. */
   readonly #readAt = new WeakMap<ServerFacts, number>();
   #facts: ServerFacts | null = null;
@@ -95,9 +95,9 @@ export class MysqlDatabase implements AsyncDisposable {
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);
     this.#channel = new Channel({ ...own, accounts: this.#accounts });
-    this.#events = new EventKeeper(own);
+    this.#events = new EventScheduler(own);
     this.logins = new Logins(own);
-    const parts: CloningParts = {
+    const parts: CloneDonorParts = {
       ...own,
       unfenced: () => this.#unfenced.signal,
       queued: (name, statements) => this.#change(name, {}, (runner) => runner.run(statements)),
@@ -105,10 +105,10 @@ export class MysqlDatabase implements AsyncDisposable {
     };
     const { endpoint: { user: agentUser }, replication: { user: replicationUser } } = settings;
     this.administration = new Administration({ ...parts, agentUser, replicationUser });
-    this.cloning = new Cloning(parts);
-    const changed: TrialParts["changed"] = (name, work) =>
+    this.cloning = new CloneDonor(parts);
+    const changed: TemporaryAccountsParts["changed"] = (name, work) =>
       this.#change(name, {}, async (runner) => work(runner, await this.#lookOver("work")));
-    this.trials = new TrialAccounts({ ...settings, ...parts, changed });
+    this.trials = new TemporaryAccounts({ ...settings, ...parts, changed });
     const adopting = {
       ...parts,
       changed,
@@ -125,20 +125,20 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /** Reads all facts; about 4 ms on an idle server. Never rejects. */
-  async look(deadlineMs: number): Promise<LookResult> {
-    const late = () => lateLook(deadlineMs);
+  async look(deadlineMs: number): Promise<PollResult> {
+    const late = () => latePoll(deadlineMs);
     const parts = { sessions: this.#sessions, log: this.#log };
-    const looking = { ...parts, begunAt: performance.now(), entered: isEntering(parts) };
+    const looking = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
     try {
       const facts = await within(deadlineMs, this.#lookOver("look", deadlineMs), late);
       this.#told = facts;
       this.#sessions.warm();
       const stalled = this.#sessions.stalls.since(looking.begunAt);
       const connection = await this.#sessions.get("look");
-      const entering = await replicasEnter(facts, connection, this.#settings.statementMs);
+      const entering = await replicasCanLogIn(facts, connection, this.#settings.statementMs);
       return { kind: "seen", facts, stalled, replicasEnter: entering };
     } catch (error) {
-      return whyBlind(error, looking);
+      return explainPollFailure(error, looking);
     }
   }
 
@@ -157,8 +157,8 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /** Opens the server for a term: the whole promotion, verified. */
-  async promote(wish: PromoteWish, scope: Leadership): Promise<void> {
-    const patience: Patience = { kind: "unbounded", progress: wish.progress };
+  async promote(wish: PromoteRequest, scope: Leadership): Promise<void> {
+    const patience: CommitTimeout = { kind: "unbounded", progress: wish.progress };
     this.#followerSysvars = null;
     this.#accounts.forget();
     await this.#change("promote", { patience, scope }, async (runner) => {
@@ -196,7 +196,7 @@ export class MysqlDatabase implements AsyncDisposable {
   async close(deadlineMs: number, scope: Leadership): Promise<string> {
     const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
     const work = (_: StatementRunner, signal: AbortSignal) =>
-      closePlanned({ ...scope, ...parts, signal });
+      demote({ ...scope, ...parts, signal });
     return await this.#change("close", { scope }, work);
   }
 
@@ -255,10 +255,10 @@ export class MysqlDatabase implements AsyncDisposable {
    * One round of a leader's upkeep: its settings, accounts, the forgotten source, lower markers. A server
    * that goes on confirming commits that nobody else has is fenced.
    */
-  async settle(wish: Upkeep, facts: ServerFacts): Promise<Round> {
+  async settle(wish: PrimaryGoal, facts: ServerFacts): Promise<Round> {
     const fresh = this.#isFresh(facts);
     const known = this.#accounts.knows(wish.replicas);
-    if (known && fresh && isSettled(facts, wish, this.#events)) return this.#events.round;
+    if (known && fresh && isReconciled(facts, wish, this.#events)) return this.#events.round;
     if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
     let because: string | null = null;
     const warn = (sentence: string) => void (because = sentence);
@@ -268,7 +268,7 @@ export class MysqlDatabase implements AsyncDisposable {
       async (runner, signal) => {
         const seen = fresh ? facts : await this.#lookOver("work");
         const parts = { runner, signal, wish, accounts: this.#accounts, events: this.#events };
-        return await settle(parts, seen);
+        return await reconcile(parts, seen);
       },
     );
     if (mustClose) await this.fence(this.#settings.fenceMs);
@@ -278,20 +278,20 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Changes how many acknowledgements commits need and cuts off a replica, then proves it by a commit.
    */
-  async arrange(wish: Arrangement, scope: Leadership): Promise<void> {
-    const patience: Patience = { kind: "unbounded", progress: () => {} };
+  async arrange(wish: WaitCountChange, scope: Leadership): Promise<void> {
+    const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
     await this.#change("arrange", { patience, scope }, async (runner) => {
       const facts = await this.#lookOver("work");
       const work = await this.#sessions.get("work");
       if (wish.cutOff !== null) this.#accounts.forget();
-      await runArrangement({ ...this.#settings, runner, work, facts }, wish);
+      await changeWaitCount({ ...this.#settings, runner, work, facts }, wish);
     });
   }
 
   /** Slows commits down for a successor that is behind, or ends that. */
   async brake(wanted: boolean, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
     this.#brakes ||= wanted;
-    await this.#change("brake", {}, (runner) => runner.run(brake(facts, wanted)));
+    await this.#change("brake", {}, (runner) => runner.run(throttleCommits(facts, wanted)));
     this.#brakes = wanted;
   }
 
@@ -300,7 +300,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#followerSysvars = null;
     await this.#sessions.open();
     await this.#change("prepare", {}, async (runner) => {
-      await endOtherAgents(this.#sessions, this.#settings.statementMs);
+      await killOtherAgents(this.#sessions, this.#settings.statementMs);
       if (leads) return await runner.run(persistReadOnly(await this.#lookOver("work")));
       await this.trials.sweep(runner);
       const facts = await this.#lookOver("work");
@@ -317,7 +317,7 @@ export class MysqlDatabase implements AsyncDisposable {
   nudge(deadlineMs: number): Promise<void> {
     const runner = (signal: AbortSignal) => this.#runner({ signal });
     const parts = { sessions: this.#sessions, log: this.#log, runner };
-    return commitNudge({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
+    return commitNoop({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
   }
 
   /** Lets so many more connections in where all are taken, until the server's next start. */
@@ -362,7 +362,7 @@ export class MysqlDatabase implements AsyncDisposable {
     }
   }
 
-  #freezeOnce(wish: { readonly until: string; readonly endsAt: number }): Promise<Freezing> {
+  #freezeOnce(wish: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
     return this.#change("freeze", {}, async (runner) => {
       const work = await this.#sessions.get("work");
       const base = this.#facts ?? await this.#lookOver("work");
@@ -381,7 +381,7 @@ export class MysqlDatabase implements AsyncDisposable {
     return this.#queue.run(name, async (queueSignal) => {
       const signal = AbortSignal.any([queueSignal, ...scope === undefined ? [] : [scope.signal]]);
       const entitled = scope === undefined ? {} : { entitled: scope.entitled };
-      await endStrays(this.#sessions, this.#settings.statementMs);
+      await killOrphanedSessions(this.#sessions, this.#settings.statementMs);
       await using runner = this.#runner({ ...rest, ...entitled, signal });
       return await operation(runner, signal);
     });
@@ -403,8 +403,10 @@ export class MysqlDatabase implements AsyncDisposable {
     const readAt = this.#queue.changes;
     const connection = await this.#sessions.get(name, deadlineMs);
     const from = { connection, log: this.#log, sessions: this.#sessions };
-    const read = await takeLook(from, deadlineMs ?? this.#settings.statementMs);
-    const seen = name === "look" && this.#queue.workedSince(readAt) ? closedButForUs(read) : read;
+    const read = await pollServer(from, deadlineMs ?? this.#settings.statementMs);
+    const seen = name === "look" && this.#queue.workedSince(readAt)
+      ? isReadOnlyForClients(read)
+      : read;
     const facts = { ...seen, privileges: missingPrivileges(this.#sessions.grants, seen.version) };
     this.#readAt.set(facts, readAt);
     this.#facts = facts;

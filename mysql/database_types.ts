@@ -45,22 +45,22 @@ export interface DatabaseSettings {
 }
 
 /** What came of one look; see the port `Database` of the agent. */
-export type LookResult =
+export type PollResult =
   | {
     readonly kind: "seen";
     readonly facts: ServerFacts;
     readonly stalled: boolean;
     readonly replicasEnter: boolean;
   }
-  | FailedLook;
+  | FailedPoll;
 
-export interface FailedLook {
+export interface FailedPoll {
   readonly kind: "failed";
   readonly reason: DatabaseErrorKind | "stalled" | "entering";
   readonly because: string;
 }
 
-export interface PromoteWish {
+export interface PromoteRequest {
   readonly clusterUuid: string;
   readonly term: number;
   readonly k: number;
@@ -113,7 +113,7 @@ export interface Leadership {
 }
 
 /** What an open leader is kept at. */
-export interface Upkeep {
+export interface PrimaryGoal {
   readonly clusterUuid: string;
   readonly term: number;
   /** Acknowledgements that commits need; null leaves the settings as they are. */

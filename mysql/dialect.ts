@@ -29,7 +29,7 @@ export interface SemiSyncSourceNames extends SemiSyncHalf {
 }
 
 /** Which family of semi-sync names a server has: it goes by the installed plugin, not by the version. */
-export type SemiSyncWords = "source" | "master";
+export type SemiSyncNames = "source" | "master";
 
 /** Columns of SHOW REPLICA STATUS that changed their name. */
 export interface ReplicaColumns {
@@ -91,7 +91,7 @@ export interface Dialect {
   readonly resetBinaryLogs: string;
   /** Statements that make the next start closed, and quiet from 8.0.24 on; in 5.7 my.cnf must say both. */
   readonly persistClosed: readonly string[];
-  readonly semiSyncWords: SemiSyncWords;
+  readonly semiSyncWords: SemiSyncNames;
   readonly semiSyncSource: SemiSyncSourceNames;
   readonly semiSyncReplica: SemiSyncHalf;
   readonly columns: ReplicaColumns;
@@ -111,7 +111,7 @@ export interface Dialect {
  */
 export function dialectOf(
   version: Version,
-  words?: SemiSyncWords,
+  words?: SemiSyncNames,
   replicaHalfWords = words,
 ): Dialect {
   const replicaWords = has(version, "SHOW REPLICA STATUS");
@@ -148,7 +148,7 @@ export function dialectOf(
 }
 
 /** What the options of that statement begin with. */
-export function sourceWord(version: Version): "SOURCE" | "MASTER" {
+export function sourceKeyword(version: Version): "SOURCE" | "MASTER" {
   return has(version, "CHANGE REPLICATION SOURCE TO") ? "SOURCE" : "MASTER";
 }
 
@@ -166,7 +166,7 @@ const retriesMax = 4_294_967_295;
 export function changeSource(dialect: Dialect, to: SourceAddress): string {
   const problem = addressProblem(dialect.version, to);
   if (problem !== null) throw new RangeError(`Cannot point replica at source: ${problem}`);
-  const word = sourceWord(dialect.version);
+  const word = sourceKeyword(dialect.version);
   const options = [
     `${word}_HOST = ${quoteString(to.host)}`,
     `${word}_PORT = ${to.port}`,
@@ -193,7 +193,7 @@ export function changeSource(dialect: Dialect, to: SourceAddress): string {
 
 /** The statement that changes one option of the default channel; `value` is SQL. */
 export function changeOption(version: Version, option: "DELAY" | "USER", value: string): string {
-  const word = sourceWord(version);
+  const word = sourceKeyword(version);
   return changeStatement(word, [`${word}_${option} = ${value}`]);
 }
 
@@ -223,7 +223,7 @@ function skipReplicaStart(version: Version): string | undefined {
   return has(version, "the variable skip_slave_start") ? "skip_slave_start" : undefined;
 }
 
-function semiSyncSourceNames(words: SemiSyncWords): SemiSyncSourceNames {
+function semiSyncSourceNames(words: SemiSyncNames): SemiSyncSourceNames {
   const other = words === "source" ? "replica" : "slave";
   return {
     plugin: `rpl_semi_sync_${words}`,
@@ -239,7 +239,7 @@ function semiSyncSourceNames(words: SemiSyncWords): SemiSyncSourceNames {
   };
 }
 
-function semiSyncReplicaNames(words: SemiSyncWords): SemiSyncHalf {
+function semiSyncReplicaNames(words: SemiSyncNames): SemiSyncHalf {
   const half = words === "source" ? "replica" : "slave";
   return {
     plugin: `rpl_semi_sync_${half}`,

@@ -34,7 +34,7 @@ export function emptyTransaction(
 const nudgesMax = 2;
 
 /** Do as many of these transactions wait as may? The source is that of `nudge`. */
-export function enoughNudges({ owned }: Pick<ServerFacts, "owned">, source: string): boolean {
+export function enoughNoopCommits({ owned }: Pick<ServerFacts, "owned">, source: string): boolean {
   return count(ofSource(parse(owned), source)) >= BigInt(nudgesMax);
 }
 
@@ -45,9 +45,9 @@ export function enoughNudges({ owned }: Pick<ServerFacts, "owned">, source: stri
  * Ask only on an open leader, when k voters report to have received what waits. While two of them wait
  * there is nothing to do: where nobody acknowledges, more would only use up the server's connections.
  */
-export function nudge(facts: ServerFacts, source: string): Plan {
+export function noopCommit(facts: ServerFacts, source: string): Plan {
   if (facts.superReadOnly) return refuse("the server is closed: only an open leader may be nudged");
-  if (enoughNudges(facts, source)) return done;
+  if (enoughNoopCommits(facts, source)) return done;
   const taken = union(parse(facts.executed), parse(facts.owned));
   const next = lastOf(taken, source) + 1n;
   return run(...emptyTransaction(source, next, "release commits whose acknowledgement was lost"));

@@ -6,7 +6,7 @@ import { type ServerFacts, unapplied } from "./facts.ts";
  * What an applier says of its end then is as good as chance: that a worker failed, that its relay log cannot be
  * read, that a query was interrupted. Everything that came whole is applied, so none of that is a trouble.
  */
-export class EndedAppliers {
+export class KilledAppliers {
   #state: "none" | "ending" | "ended" = "none";
   readonly #killed: () => void;
 

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
-import { EndedAppliers } from "./ended_appliers.ts";
-import { applierGaveUp } from "./facts.ts";
+import { KilledAppliers } from "./ended_appliers.ts";
+import { applierHasFailed } from "./facts.ts";
 import { followerFacts, followerWith } from "./fake_server.ts";
 
 const torn = followerWith({ replication: { applier: "stopped", applierErrorNumber: 13121 } });
 const running = followerWith({ replication: { applier: "running" } });
 
 function gaveUp(facts: typeof torn): boolean {
-  return facts.replication !== null && applierGaveUp(facts.replication);
+  return facts.replication !== null && applierHasFailed(facts.replication);
 }
 
 Deno.test("an applier that the agent ended in half a transaction is no trouble until it runs again", () => {
-  const ended = new EndedAppliers();
+  const ended = new KilledAppliers();
   assert.equal(gaveUp(ended.told(torn)), true, "nobody ended it");
   ended.note(0);
   assert.equal(gaveUp(ended.told(torn)), true);
@@ -25,7 +25,7 @@ Deno.test("an applier that the agent ended in half a transaction is no trouble u
 });
 
 Deno.test("an applier that left something received unapplied is one, whoever ended it", () => {
-  const ended = new EndedAppliers();
+  const ended = new KilledAppliers();
   ended.note(1);
   const received = followerFacts.executed.replace("-10", "-11");
   assert.equal(gaveUp(ended.told({ ...torn, received })), true);

@@ -1,7 +1,7 @@
 /** Lets the events of the scheduler run where the leader is: see `events.ts`. */
 
 import { missingAcknowledgers } from "./acknowledgers.ts";
-import { counted } from "./counted.ts";
+import { plural } from "./counted.ts";
 import {
   eventsQuery,
   newestNote,
@@ -16,7 +16,7 @@ import type { ServerFacts } from "./facts.ts";
 import type { Sessions } from "./client/sessions.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 
-export interface EventKeeperParts {
+export interface EventSchedulerParts {
   readonly sessions: Pick<Sessions, "get">;
   readonly statementMs: () => number;
   /** Monotonic milliseconds. */
@@ -24,7 +24,7 @@ export interface EventKeeperParts {
 }
 
 /** What a leader knows of itself when it looks after its events. */
-export interface EventWish {
+export interface EventRequest {
   readonly facts: ServerFacts;
   readonly term: number;
   /** The replication account that carries the note; null where nobody else could lead. */
@@ -39,14 +39,14 @@ const waitMs = 500;
 const retryMsMax = 600_000;
 
 /** One for each server. */
-export class EventKeeper {
-  readonly #parts: EventKeeperParts;
+export class EventScheduler {
+  readonly #parts: EventSchedulerParts;
   #term = -1;
   #lookAt = -Infinity;
   #failures = 0;
   #unknown: string | null = null;
 
-  constructor(parts: EventKeeperParts) {
+  constructor(parts: EventSchedulerParts) {
     this.#parts = parts;
   }
 
@@ -65,7 +65,7 @@ export class EventKeeper {
    *
    * @throws {Error} of the statement that failed; a later look goes on from there.
    */
-  async keep(runner: StatementRunner, { facts, term, account }: EventWish): Promise<void> {
+  async keep(runner: StatementRunner, { facts, term, account }: EventRequest): Promise<void> {
     if (!this.isDue(term)) return;
     if (term !== this.#term) this.#failures = 0;
     this.#term = term;
@@ -95,7 +95,7 @@ export class EventKeeper {
 }
 
 function undecided(names: readonly string[]): string {
-  const off = counted(names.length, "event of the scheduler is", "events of the scheduler are");
+  const off = plural(names.length, "event of the scheduler is", "events of the scheduler are");
   return `${off} off since this node leads, as nobody wrote down whether to run them: ` +
     `ALTER EVENT ${names[0]} ENABLE or DISABLE${names.length > 1 ? ", and so on" : ""}`;
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { EventKeeper } from "./event_keeper.ts";
+import { EventScheduler } from "./event_keeper.ts";
 import { followerFacts } from "./fake_server.ts";
 
 Deno.test("looks that fail come ever more rarely, and a new term begins anew", async () => {
   let [now, asked] = [0, 0];
   const sessions = { get: () => Promise.reject(new Error("it is locked")) };
-  const keeper = new EventKeeper({ sessions, statementMs: () => 1, now: () => now });
+  const keeper = new EventScheduler({ sessions, statementMs: () => 1, now: () => now });
   const keep = async (term: number) => {
     await assert.rejects(keeper.keep(null as never, { facts: followerFacts, term, account: null }));
     asked++;

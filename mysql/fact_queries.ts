@@ -81,7 +81,7 @@ export function namedSemiSyncQuery(
 }
 
 /** What a freeze asks. Where the source half of semi-sync was not seen, it may be there and on by now. */
-export function shortLook(base: ServerFacts): string {
+export function shortPoll(base: ServerFacts): string {
   const { enabled } = dialectOfFacts(base).semiSyncSource;
   return "SELECT @@GLOBAL.super_read_only AS super_read_only, " +
     "@@GLOBAL.read_only AS read_only, @@GLOBAL.gtid_executed AS gtid_executed, " +

@@ -5,7 +5,7 @@
  * `ServerFacts`. The four queries together take about 4 ms on an idle server.
  */
 
-import type { Dialect, SemiSyncWords } from "./dialect.ts";
+import type { Dialect, SemiSyncNames } from "./dialect.ts";
 import { dialectOf } from "./dialect.ts";
 import { type GtidSet, parse, subtract, union } from "./gtid.ts";
 import { allPrivileges, type PrivilegeFacts } from "./privileges.ts";
@@ -84,7 +84,7 @@ export interface OperatorHolds {
 /** The source half of semi-synchronous replication; the settings are defaults when not installed. */
 export interface SemiSyncSourceFacts {
   readonly installed: boolean;
-  readonly words: SemiSyncWords;
+  readonly words: SemiSyncNames;
   readonly enabled: boolean;
   readonly waitForCount: number;
   readonly timeoutMs: number;
@@ -99,7 +99,7 @@ export interface SemiSyncSourceFacts {
 export interface SemiSyncReplicaFacts {
   readonly installed: boolean;
   /** Whose names it has; left out where they are of the same kind as the source half's. */
-  readonly words?: SemiSyncWords;
+  readonly words?: SemiSyncNames;
   readonly enabled: boolean;
   readonly status: boolean;
 }
@@ -147,7 +147,7 @@ const workerEnded = 1756;
  * Did the applier stop with an error of its own? One without a number was stopped by somebody; one that
  * a promotion ended in the middle of a half-received transaction starts again as if nothing had been.
  */
-export function applierGaveUp(replication: ReplicationFacts): boolean {
+export function applierHasFailed(replication: ReplicationFacts): boolean {
   const { applier, applierErrorNumber } = replication;
   return applier === "stopped" && applierErrorNumber !== 0 && applierErrorNumber !== workerEnded;
 }
@@ -160,7 +160,7 @@ const passing: readonly number[] = [1021, 1026, 1030, 1037, 1041, 1114, 1205, 12
 
 /** Did the applier stop for want of something that may be there later? */
 export function applierMayResume(replication: ReplicationFacts): boolean {
-  return applierGaveUp(replication) && passing.includes(replication.applierErrorNumber);
+  return applierHasFailed(replication) && passing.includes(replication.applierErrorNumber);
 }
 
 /** Settings that decide what a crash leaves. */
@@ -301,7 +301,7 @@ function filtersOf(settings: Row, channels: readonly Row[], binaryLog: Row | und
 
 function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
   const has = (word: string) => names.has(`rpl_semi_sync_${word}_enabled`);
-  const wordsOf = (older: string, newer: string): SemiSyncWords | undefined =>
+  const wordsOf = (older: string, newer: string): SemiSyncNames | undefined =>
     has(older) ? "master" : has(newer) ? "source" : undefined;
   const ofSource = wordsOf("master", "source");
   const ofReplica = wordsOf("slave", "replica");

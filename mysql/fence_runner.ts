@@ -1,16 +1,16 @@
 /** Drives the hard fence to its end over connections that were opened beforehand. */
 
-import { type ClosingRequest, isClosedAlready, lookAtClosing } from "./closing.ts";
+import { type DemoteRequest, isAlreadyReadOnly, readDemoteSnapshot } from "./closing.ts";
 import type { Connection } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
 import type { FenceResult } from "./database_types.ts";
-import type { SemiSyncWords } from "./dialect.ts";
+import type { SemiSyncNames } from "./dialect.ts";
 import { messageOf } from "./message_of.ts";
 import {
   fence,
   type FenceAction,
+  type FenceFacts,
   type FenceMemory,
-  type FenceSeen,
   fenceSql,
   fenceStart,
   type Waiting,
@@ -22,7 +22,7 @@ import { pause, TimeLeft, within } from "./time_left.ts";
 
 export interface FenceParts {
   readonly sessions: Sessions;
-  readonly request: ClosingRequest;
+  readonly request: DemoteRequest;
   readonly deadlineMs: number;
   readonly waiting: Waiting;
 }
@@ -68,7 +68,7 @@ class FenceRun {
       if (!connection.usable) connection = await this.#connection("fence");
       const found = await this.#look(connection);
       if (found === null) continue;
-      if (first && this.#quiet && isClosedAlready(found.seen)) return { kind: "closed" };
+      if (first && this.#quiet && isAlreadyReadOnly(found.seen)) return { kind: "closed" };
       if (first && !seesSessions(this.#parts.sessions.grants)) {
         return { kind: "mustKill", because: blind };
       }
@@ -80,7 +80,7 @@ class FenceRun {
 
   async #act(
     connection: Connection,
-    found: { readonly seen: FenceSeen; readonly words: SemiSyncWords },
+    found: { readonly seen: FenceFacts; readonly words: SemiSyncNames },
   ): Promise<FenceResult | null> {
     const quietBefore = this.#quiet;
     this.#quiet = this.#strayFree(found.seen);
@@ -101,7 +101,7 @@ class FenceRun {
     return null;
   }
 
-  async #do(connection: Connection, action: FenceAction, words: SemiSyncWords): Promise<void> {
+  async #do(connection: Connection, action: FenceAction, words: SemiSyncNames): Promise<void> {
     const { request } = this.#parts;
     switch (action.kind) {
       case "requestSuperReadOnly":
@@ -127,7 +127,7 @@ class FenceRun {
    * that reads acknowledgements wakes up, after up to a second, and nobody can read a variable until then.
    * Killing the dump threads would wake it up, but was seen to break logins of other clients right after.
    */
-  async #semiSyncOff(words: SemiSyncWords): Promise<void> {
+  async #semiSyncOff(words: SemiSyncNames): Promise<void> {
     // Nobody can be told "committed" any more: the deadline of the fence is kept, the rest is tidying.
     this.#time = new TimeLeft(Math.max(releaseMs, this.#time.leftMs));
     const release = await this.#connection("release");
@@ -141,7 +141,7 @@ class FenceRun {
     await connection.query("SET GLOBAL offline_mode = ON", { deadlineMs: this.#time.leftMs });
   }
 
-  #strayFree(seen: FenceSeen): boolean {
+  #strayFree(seen: FenceFacts): boolean {
     const strays = strayIds(this.#parts.sessions);
     const present = new Set(seen.sessions.map(({ id }) => id).filter((id) => strays.has(id)));
     this.#parts.sessions.forget([...strays].filter((id) => !present.has(id)));
@@ -152,7 +152,7 @@ class FenceRun {
   async #look(connection: Connection) {
     const { sessions, request } = this.#parts;
     try {
-      return await lookAtClosing(connection, {
+      return await readDemoteSnapshot(connection, {
         deadlineMs: this.#time.leftMs,
         request,
         killedIds: this.#killed,

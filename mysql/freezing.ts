@@ -24,7 +24,7 @@ export interface FreezingParts {
 }
 
 /** What a freeze came to: a server that is open has to be fenced first. */
-export type Freezing =
+export type FreezeResult =
   | { readonly kind: "held"; readonly set: string }
   | { readonly kind: "open"; readonly because: string };
 
@@ -39,7 +39,7 @@ const receivedPollMs = 3;
 export async function freezeOnce(
   { runner, work, log, base, told, statementMs, now }: FreezingParts,
   wish: { readonly until: string; readonly endsAt: number },
-): Promise<Freezing> {
+): Promise<FreezeResult> {
   let facts = base;
   const run = () => refresh({ connection: work, log }, facts, statementMs);
   const look = () => runner.guarded(work, { what: "freeze", run });

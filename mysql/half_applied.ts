@@ -15,7 +15,7 @@ const unknownThread = 1094;
 const helpEveryMs = 200;
 
 /** Appliers and coordinators that are in the middle of a transaction. */
-export const halfAppliedQuery =
+export const partialTransactionQuery =
   "SELECT t.PROCESSLIST_ID AS id FROM performance_schema.threads t JOIN (" +
   "SELECT THREAD_ID FROM performance_schema.replication_applier_status_by_coordinator " +
   "WHERE CHANNEL_NAME = '' AND PROCESSING_TRANSACTION <> '' UNION " +
@@ -27,14 +27,14 @@ export const halfAppliedQuery =
  * that was received whole is applied, so whoever is in a transaction waits for what never comes.
  * Gives the number of sessions that were told to end.
  */
-export async function endHalfApplied(
+export async function killPartialAppliers(
   connection: Connection,
   how: { readonly version: Version; readonly deadlineMs: number },
 ): Promise<number> {
   const { version, deadlineMs } = how;
   // Older versions do not tell what an applier is doing; there the stop has to wait.
   if (!has(version, "what an applier applies")) return 0;
-  const rows = await connection.query(halfAppliedQuery, { deadlineMs });
+  const rows = await connection.query(partialTransactionQuery, { deadlineMs });
   for (const { id } of rows) {
     try {
       await connection.query(`KILL CONNECTION ${BigInt(String(id))}`, { deadlineMs });
@@ -50,7 +50,7 @@ export async function endHalfApplied(
  * Goes on ending such appliers while a stop of the applier runs: the beginning of a transaction may be
  * read from the relay log only after the look before the stop.
  */
-export function endHalvesUntil(
+export function killPartialAppliersUntil(
   stopped: Promise<unknown>,
   end: () => Promise<unknown>,
 ): Promise<void> {

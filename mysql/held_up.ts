@@ -4,9 +4,9 @@ import type { Connection } from "./client/client.ts";
 import { killSessions, sessionOf } from "./other_sessions.ts";
 import { fenceSql } from "./plans/plan_fence.ts";
 import {
+  type BlockingSession,
   type BusySession,
-  endedSentence,
-  type HoldUp,
+  killedMessage,
   rowWaitsQuery,
   serverLockHolders,
   serverLocksQuery,
@@ -17,7 +17,7 @@ import type { Sessions } from "./client/sessions.ts";
 import { pause, TimeLeft } from "./time_left.ts";
 import type { Version } from "./version.ts";
 
-export interface HeldUpParts {
+export interface BlockingSessionsParts {
   /** An idle one: what is held up waits on another. */
   readonly connection: Connection;
   readonly sessions: Pick<Sessions, "ids">;
@@ -32,7 +32,7 @@ const letGoMs = 2_000;
 const pollMs = 10;
 
 /** Ends the clients for whose locks the applier or a statement of ours waits, if there are any. */
-export async function endWaitsForClients(parts: HeldUpParts): Promise<void> {
+export async function killBlockingClients(parts: BlockingSessionsParts): Promise<void> {
   const { connection, deadlineMs, version } = parts;
   const [list, rows] = await Promise.all([
     connection.query(fenceSql.sessions, { deadlineMs }),
@@ -48,7 +48,7 @@ export async function endWaitsForClients(parts: HeldUpParts): Promise<void> {
  * Ends the clients that hold a lock of the whole server, and waits until they let go of it. Whoever takes
  * such a lock later than this look is left alone, as on any leader.
  */
-export async function endServerLocks(parts: HeldUpParts): Promise<void> {
+export async function killLockHolders(parts: BlockingSessionsParts): Promise<void> {
   const time = new TimeLeft(letGoMs);
   const ended = new Set<number>();
   for (let found = await serverLocks(parts); found !== null; found = await serverLocks(parts)) {
@@ -60,7 +60,7 @@ export async function endServerLocks(parts: HeldUpParts): Promise<void> {
   }
 }
 
-async function serverLocks(parts: HeldUpParts): Promise<HoldUp | null> {
+async function serverLocks(parts: BlockingSessionsParts): Promise<BlockingSession | null> {
   const { connection, deadlineMs } = parts;
   const locks = rowsOf(await connection.query(serverLocksQuery, { deadlineMs })).map((row) => {
     return { id: integer(row, "id"), type: text(row, "type") };
@@ -70,15 +70,15 @@ async function serverLocks(parts: HeldUpParts): Promise<HoldUp | null> {
   return serverLockHolders({ ...seenOf(parts, list), locks });
 }
 
-function seenOf({ sessions }: HeldUpParts, list: unknown) {
+function seenOf({ sessions }: BlockingSessionsParts, list: unknown) {
   const seen = rowsOf(list).map((row): BusySession => {
     return { ...sessionOf(row), state: text(row, "State", "") };
   });
   return { sessions: seen, agentConnectionIds: sessions.ids };
 }
 
-async function end(parts: HeldUpParts, found: HoldUp | null): Promise<void> {
+async function end(parts: BlockingSessionsParts, found: BlockingSession | null): Promise<void> {
   if (found === null) return;
   await killSessions(parts.connection, found.ids, { deadlineMs: parts.deadlineMs });
-  parts.say(endedSentence(found));
+  parts.say(killedMessage(found));
 }

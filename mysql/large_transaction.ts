@@ -4,7 +4,7 @@
  */
 import type { Connection } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
-import { counted } from "./counted.ts";
+import { plural } from "./counted.ts";
 import { integer, rowsOf, text } from "./rows.ts";
 
 /** Some seconds' worth for whoever applies them. */
@@ -33,7 +33,7 @@ export async function preparedXa(
 ): Promise<string | null> {
   const { length } = rowsOf(await connection.query("XA RECOVER", { deadlineMs }));
   if (length === 0) return null;
-  const pending = counted(length, "prepared XA transaction is", "prepared XA transactions are");
+  const pending = plural(length, "prepared XA transaction is", "prepared XA transactions are");
   return `${pending} pending: run XA COMMIT or XA ROLLBACK for what XA RECOVER lists`;
 }
 
@@ -57,7 +57,7 @@ export async function largeTransaction(
       integer(row, "seconds")
     } s, and nobody could write until it ends`
     : `a transaction of ${who} has changed ${
-      counted(integer(row, "changed"), "row")
+      plural(integer(row, "changed"), "row")
     } and goes on, ` +
       "and nobody could write while the next leader applies them";
   return `${what}: wait for its end, or end it with KILL ${integer(row, "id")}`;

@@ -6,7 +6,7 @@
 import { dialectOfFacts, type ServerFacts } from "./facts.ts";
 import { type Deadline, type Statement, statement } from "./plans/plan.ts";
 import { quoteString } from "./text.ts";
-import { counted } from "./counted.ts";
+import { plural } from "./counted.ts";
 
 /** Practically for ever: 49 days. The greatest value that every version takes. */
 export const semiSyncTimeoutMs = 4_294_967_295;
@@ -59,7 +59,7 @@ export function semiSync(facts: ServerFacts, k: number): readonly Statement[] {
   }
   if (!seen.installed || seen.waitForCount !== k) {
     statements.push(
-      set(names.waitCount, k, `ask for ${counted(k, "acknowledgement")} of each commit`),
+      set(names.waitCount, k, `ask for ${plural(k, "acknowledgement")} of each commit`),
     );
   }
   if (!seen.enabled) {
@@ -73,7 +73,7 @@ export function durable(facts: ServerFacts): readonly Statement[] {
   const sync = statement("SET GLOBAL sync_binlog = 1", "sync the binary log at each commit");
   return [
     ...facts.durability.syncBinlog === 1 ? [] : [sync],
-    ...wholeAfterCrash(facts),
+    ...crashSafeSettings(facts),
     ...witnessed(facts),
   ];
 }
@@ -89,7 +89,7 @@ function witnessed({ logErrorVerbosity }: ServerFacts): readonly Statement[] {
  * host: the server takes their transactions for done, nobody sends them again, and its copy has a gap that no
  * GTID shows.
  */
-export function wholeAfterCrash({ durability }: ServerFacts): readonly Statement[] {
+export function crashSafeSettings({ durability }: ServerFacts): readonly Statement[] {
   const sql = "SET GLOBAL innodb_flush_log_at_trx_commit = 1";
   return durability.flushLogAtTrxCommit === 1
     ? []

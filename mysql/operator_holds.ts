@@ -1,7 +1,7 @@
 /** What an operator stopped or delayed on a replica, and how status describes it. */
-import { sourceWord } from "./dialect.ts";
+import { sourceKeyword } from "./dialect.ts";
 import type { ServerFacts } from "./facts.ts";
-import { threadWords } from "./replication_threads.ts";
+import { threadLabels } from "./replication_threads.ts";
 
 /** Is the agent forbidden to start the applier, or to clear its UNTIL condition? */
 export function isApplierHeld({ operator, replication }: ServerFacts): boolean {
@@ -26,15 +26,15 @@ export function describeHolds(facts: ServerFacts): string | null {
   if (operator?.hold) {
     const { until, reason } = operator.hold;
     const why = reason === "" ? "" : ` (${reason})`;
-    parts.push(`the ${threadWords.applier} is on hold until ${until}${why}`);
+    parts.push(`the ${threadLabels.applier} is on hold until ${until}${why}`);
   }
   if (replication?.until !== undefined) {
     const state = replication.applier === "running" ? "runs with" : "stopped at";
-    parts.push(`the ${threadWords.applier} ${state} an operator's UNTIL ${replication.until}`);
+    parts.push(`the ${threadLabels.applier} ${state} an operator's UNTIL ${replication.until}`);
   } else if (operator?.applier) {
-    parts.push(`an operator stopped the ${threadWords.applier}`);
+    parts.push(`an operator stopped the ${threadLabels.applier}`);
   }
-  if (operator?.receiver) parts.push(`an operator stopped the ${threadWords.receiver}`);
+  if (operator?.receiver) parts.push(`an operator stopped the ${threadLabels.receiver}`);
   if (parts.length === 0) return null;
   return `${parts.join(", and ")}: "xenon mysql release" on that host resumes replication`;
 }
@@ -43,5 +43,5 @@ export function describeHolds(facts: ServerFacts): string | null {
 export function describeDelay(facts: ServerFacts): string | null {
   const seconds = delaySecondsOf(facts);
   if (seconds === 0) return null;
-  return `it is a delayed replica (${sourceWord(facts.version)}_DELAY = ${seconds})`;
+  return `it is a delayed replica (${sourceKeyword(facts.version)}_DELAY = ${seconds})`;
 }

@@ -30,7 +30,7 @@ const killsMax = 16;
  *
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
-export async function endStrays(sessions: Sessions, deadlineMs: number): Promise<void> {
+export async function killOrphanedSessions(sessions: Sessions, deadlineMs: number): Promise<void> {
   if (sessions.strays.size === 0) return;
   const strays = new Set(sessions.strays);
   await endAll(sessions, { deadlineMs, chosen: (id) => strays.has(id) });
@@ -42,7 +42,7 @@ export async function endStrays(sessions: Sessions, deadlineMs: number): Promise
  *
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
-export async function endOtherAgents(sessions: Sessions, deadlineMs: number): Promise<void> {
+export async function killOtherAgents(sessions: Sessions, deadlineMs: number): Promise<void> {
   const strays = new Set(sessions.strays);
   await endAll(sessions, { deadlineMs, chosen: () => true });
   sessions.forget(strays);

@@ -2,9 +2,9 @@
 
 import type { Connection } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
-import { shortLook } from "./fact_queries.ts";
+import { shortPoll } from "./fact_queries.ts";
 import type { ServerFacts } from "./facts.ts";
-import { halfAppliedQuery } from "./half_applied.ts";
+import { partialTransactionQuery } from "./half_applied.ts";
 import { serverLocksQuery } from "./plans/plan_held_up.ts";
 import { preparePlan } from "./plans/plan_prepare.ts";
 import { has } from "./since.ts";
@@ -27,8 +27,8 @@ export async function runPreparation(parts: PreparingParts, facts: ServerFacts):
 /** At the first question a server opens its tables, for some milliseconds: better now than while clients wait. */
 async function rehearse(parts: PreparingParts, facts: ServerFacts): Promise<void> {
   const { runner, work, statementMs: deadlineMs } = parts;
-  const questions = [shortLook(facts), serverLocksQuery];
-  if (has(facts.version, "what an applier applies")) questions.push(halfAppliedQuery);
+  const questions = [shortPoll(facts), serverLocksQuery];
+  if (has(facts.version, "what an applier applies")) questions.push(partialTransactionQuery);
   const run = () => Promise.all(questions.map((sql) => work.query(sql, { deadlineMs })));
   try {
     await runner.guarded(work, { what: "rehearse the questions of a failover", run });

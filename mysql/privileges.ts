@@ -1,6 +1,6 @@
 /** What the agent's account must be allowed so that a fence works, read from SHOW GRANTS. */
 
-import { has, type Word } from "./since.ts";
+import { type Capability, has } from "./since.ts";
 import type { Version } from "./version.ts";
 
 /** What the account of these sessions lacks. */
@@ -19,7 +19,7 @@ export const allPrivileges: PrivilegeFacts = { account: "", missing: [] };
  * A fence sees the sessions of others (PROCESS), ends them, closes the server and asks for prepared XA
  * transactions; before 8.0 SUPER was all of these. What keeps the next start quiet is persisted.
  */
-const needed: readonly (readonly [string, Word | null])[] = [
+const needed: readonly (readonly [string, Capability | null])[] = [
   ["PROCESS", null],
   ["CONNECTION_ADMIN", "dynamic privileges"],
   ["SYSTEM_VARIABLES_ADMIN", "dynamic privileges"],

@@ -5,13 +5,13 @@ import { DatabaseError } from "./client/client_error.ts";
 import { dialectOfFacts, type ServerFacts } from "./facts.ts";
 import { contains, format, fromInterval, parse, subtract, union } from "./gtid.ts";
 import type { Plan } from "./plans/plan.ts";
-import { endHalfApplied, endHalvesUntil } from "./half_applied.ts";
-import { endServerLocks, endWaitsForClients } from "./held_up.ts";
+import { killPartialAppliers, killPartialAppliersUntil } from "./half_applied.ts";
+import { killBlockingClients, killLockHolders } from "./held_up.ts";
 import { messageOf } from "./message_of.ts";
 import {
   afterRun,
   isDecisive,
-  opensServer,
+  makesWritable,
   promote,
   type PromoteGoal,
 } from "./plans/plan_promote.ts";
@@ -74,7 +74,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     if (stopsApplier(plan, facts)) await stopApplier(parts, { plan, facts });
     else if (isWaiting(plan)) await runner.run(plan.statements);
     else await runHeldUp(parts, { plan, facts });
-    if (opensServer(plan)) parts.admitted?.();
+    if (makesWritable(plan)) parts.admitted?.();
     goal = afterRun(goal, plan.statements);
     if (changedAccounts(plan)) {
       goal = accountsMade(parts, facts, goal);
@@ -101,11 +101,11 @@ async function stopApplier(
   const how = { version: facts.version, deadlineMs: statementMs };
   const what = "end appliers that wait for the rest of a transaction";
   const end = async (connection: Connection) => {
-    spare.endedAppliers.note(await endHalfApplied(connection, how));
+    spare.endedAppliers.note(await killPartialAppliers(connection, how));
   };
   await runner.guarded(work, { what, run: () => end(work) });
   const stopped = runner.run(plan.statements);
-  await endHalvesUntil(stopped, async () => {
+  await killPartialAppliersUntil(stopped, async () => {
     const connection = await spare.fresh();
     await end(connection).finally(() => spare.release(connection));
   });
@@ -129,7 +129,7 @@ async function endHoldUp(parts: PromotionParts, { version }: ServerFacts): Promi
     const connection = await spare.fresh();
     const wish = { connection, sessions: spare, version, deadlineMs, say };
     const what = "end clients that hold the promotion up";
-    await runner.guarded(connection, { what, run: () => endWaitsForClients(wish) })
+    await runner.guarded(connection, { what, run: () => killBlockingClients(wish) })
       .finally(() => spare.release(connection));
   } catch (error) {
     say(`Cannot look who holds the promotion up: ${messageOf(error)}`);
@@ -142,7 +142,7 @@ async function clearServerLocks(parts: PromotionParts, { version }: ServerFacts)
   const wish = { connection: work, sessions: spare, version, deadlineMs, say };
   const what = "end clients that lock the server";
   try {
-    await runner.guarded(work, { what, run: () => endServerLocks(wish) });
+    await runner.guarded(work, { what, run: () => killLockHolders(wish) });
   } catch (error) {
     // An older server may not know the question, or not let this account ask it.
     if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;

@@ -35,7 +35,7 @@ export interface ThreadMemory {
 }
 
 /** How logs and status name the threads. */
-export const threadWords: Readonly<Record<ThreadName, string>> = {
+export const threadLabels: Readonly<Record<ThreadName, string>> = {
   receiver: "receiver (IO thread)",
   applier: "applier (SQL thread)",
 };
@@ -135,7 +135,7 @@ export class ReplicationThreads {
     const error = this.#last === null ? 0 : errorOf(this.#last, name);
     const stoppedBy = this.#stoppedBy.get(name);
     this.#stoppedBy.delete(name);
-    const started = `Started the replication ${threadWords[name]}`;
+    const started = `Started the replication ${threadLabels[name]}`;
     if (stoppedBy !== undefined || error === 0) {
       this.#failures.delete(name);
       return this.#memory.log("info", `${started}: ${stoppedBy ?? "it was not running"}`);
@@ -162,7 +162,7 @@ export class ReplicationThreads {
   }
 
   #logChange(name: ThreadName, before: ThreadRecord | null, now: ThreadRecord): void {
-    const thread = `the replication ${threadWords[name]}`;
+    const thread = `the replication ${threadLabels[name]}`;
     if (before?.[name] === "running" && before.startedAt !== now.startedAt) {
       this.#stoppedBy.set(name, "the server was restarted");
     }

@@ -1,37 +1,37 @@
 /** One round of an open leader's upkeep, the settings that its acknowledgements rest on first. */
 
 import { DatabaseError } from "./client/client_error.ts";
-import type { Round, Upkeep } from "./database_types.ts";
-import type { EventKeeper } from "./event_keeper.ts";
+import type { PrimaryGoal, Round } from "./database_types.ts";
+import type { EventScheduler } from "./event_keeper.ts";
 import type { ServerFacts } from "./facts.ts";
 import type { Plan } from "./plans/plan.ts";
-import { arrangeLeader, confirmsAlone } from "./plans/plan_arrange.ts";
-import { settlePlan } from "./plans/plan_promote.ts";
+import { commitsWithoutAcks, reconcilePrimary } from "./plans/plan_arrange.ts";
+import { reconcilePlan } from "./plans/plan_promote.ts";
 import type { ReplicaAccounts } from "./replica_accounts.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 
-export interface SettlingParts {
+export interface ReconcileParts {
   readonly runner: StatementRunner;
   /** Aborted when somebody else closes the server. */
   readonly signal: AbortSignal;
-  readonly wish: Upkeep;
+  readonly wish: PrimaryGoal;
   readonly accounts: Pick<ReplicaAccounts, "knows" | "make" | "nameOf">;
-  readonly events: Pick<EventKeeper, "keep" | "round">;
+  readonly events: Pick<EventScheduler, "keep" | "round">;
 }
 
 /** What a round came to. */
-export interface Settling extends Round {
+export interface ReconcileResult extends Round {
   /** The server confirms commits that nobody else has, and that could not be mended. */
   readonly mustClose: boolean;
 }
 
 /** Is nothing left to do, but for accounts that were not looked for? */
-export function isSettled(
+export function isReconciled(
   facts: ServerFacts,
-  wish: Upkeep,
-  events: Pick<EventKeeper, "isDue">,
+  wish: PrimaryGoal,
+  events: Pick<EventScheduler, "isDue">,
 ): boolean {
-  if (arrangeLeader(facts, wish.k).kind !== "done") return false;
+  if (reconcilePrimary(facts, wish.k).kind !== "done") return false;
   return wish.staysClosed === true ||
     !events.isDue(wish.term) && tidy(facts, wish).kind === "done";
 }
@@ -41,9 +41,12 @@ export function isSettled(
  *
  * @throws {Error} of the statement that failed; asked again, it goes on from there.
  */
-export async function settle(parts: SettlingParts, facts: ServerFacts): Promise<Settling> {
+export async function reconcile(
+  parts: ReconcileParts,
+  facts: ServerFacts,
+): Promise<ReconcileResult> {
   const { runner, wish, accounts, events } = parts;
-  const arranging = arrangeLeader(facts, wish.k);
+  const arranging = reconcilePrimary(facts, wish.k);
   if (arranging.kind === "refuse") return unsettled({ because: arranging.because });
   // The round ends there: whether an account waits for acknowledgements is for the next look to say.
   // Nothing may stand before it, as LOCK INSTANCE FOR BACKUP lets nobody make accounts for hours.
@@ -63,16 +66,16 @@ export async function settle(parts: SettlingParts, facts: ServerFacts): Promise<
 
 /** The settings; where they cannot be had, the server must not stay open and confirm commits alone. */
 async function arrange(
-  { runner, signal, wish }: SettlingParts,
+  { runner, signal, wish }: ReconcileParts,
   { plan, facts }: { readonly plan: Plan & { readonly kind: "run" }; readonly facts: ServerFacts },
-): Promise<Settling> {
+): Promise<ReconcileResult> {
   try {
     await runner.run(plan.statements);
   } catch (error) {
     // A connection that broke says nothing about the server: the next round has another one.
     const isAnswer = error instanceof Error && error.cause instanceof DatabaseError &&
       (error.cause.kind === "sql" || error.cause.kind === "timeout");
-    if (signal.aborted || !isAnswer || !confirmsAlone(facts, wish.k)) throw error;
+    if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, wish.k)) throw error;
     const mended =
       `I close my open server, as it confirms commits that nobody else has: ${error.message}`;
     return unsettled({ mended, mustClose: true });
@@ -81,10 +84,10 @@ async function arrange(
   return unsettled({ mended: `Somebody changed my open server, and I put it right: ${all}` });
 }
 
-function tidy(facts: ServerFacts, { clusterUuid, term }: Upkeep): Plan {
-  return settlePlan(facts, { clusterUuid, term: BigInt(term) });
+function tidy(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Plan {
+  return reconcilePlan(facts, { clusterUuid, term: BigInt(term) });
 }
 
-function unsettled(but: Partial<Settling>): Settling {
+function unsettled(but: Partial<ReconcileResult>): ReconcileResult {
   return { settled: false, because: null, mustClose: false, ...but };
 }

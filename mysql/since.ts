@@ -123,12 +123,12 @@ const spans = {
   "the privilege SYSTEM_USER": { from: "8.0.16", source: notes("8.0.16") },
 } as const satisfies Readonly<Record<string, Span>>;
 
-export type Word = keyof typeof spans;
+export type Capability = keyof typeof spans;
 
-export const words = Object.keys(spans) as readonly Word[];
+export const capabilities = Object.keys(spans) as readonly Capability[];
 
 /** Does a server of this version have it? */
-export function has(version: Version, word: Word): boolean {
+export function has(version: Version, word: Capability): boolean {
   const { from, until }: Span = spans[word];
   return isFrom(version, from) && (until === undefined || !isFrom(version, until));
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { changeSource, type Dialect, dialectOf } from "./dialect.ts";
-import { has, words } from "./since.ts";
+import { capabilities, has } from "./since.ts";
 import { parseVersion, type Version } from "./version.ts";
 
 function version(text: string): Version {
@@ -10,7 +10,7 @@ function version(text: string): Version {
 }
 
 Deno.test("has() knows from which release on and until which", () => {
-  const known = (word: typeof words[number]) =>
+  const known = (word: typeof capabilities[number]) =>
     ["5.7.44", "8.0.21", "8.0.22", "8.3.0", "8.4.0", "9.7.4"].filter((one) =>
       has(version(one), word)
     );
@@ -34,7 +34,7 @@ for (const release of releases) {
   Deno.test(`MySQL ${release} is sent only statements that it has`, () => {
     const of = version(release);
     const statements = statementsOf(dialectOf(of));
-    const found = words.filter((word) => statements.some((sql) => sql.startsWith(word)));
+    const found = capabilities.filter((word) => statements.some((sql) => sql.startsWith(word)));
     assert.ok(found.length >= 7, "the table has the statements of the dialect");
     assert.deepEqual(found.filter((word) => !has(of, word)), []);
   });

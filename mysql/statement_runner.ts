@@ -10,7 +10,7 @@ import type { Sessions } from "./client/sessions.ts";
 import { every, stopwatch } from "./time_left.ts";
 
 /** How long a commit may wait for its acknowledgements. */
-export type Patience =
+export type CommitTimeout =
   /** Until the signal is aborted; `progress` hears a sentence each second. */
   | { readonly kind: "unbounded"; readonly progress: (sentence: string) => void }
   /** It is left alone after so long, still waiting, and the error says so. */
@@ -24,7 +24,7 @@ export interface RunnerOptions {
   readonly entitled?: () => boolean;
   /** Limit of a quick statement. */
   readonly statementMs: number;
-  readonly patience: Patience;
+  readonly patience: CommitTimeout;
   /** Hears of a statement that may fail and did. */
   readonly warn: (sentence: string) => void;
   /** Hears the milliseconds of each statement. */

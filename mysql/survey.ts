@@ -1,7 +1,7 @@
 /** Everything that is worth knowing of a server before it becomes a member: one login, a few queries. */
 
 import type { Connection } from "./client/client.ts";
-import { type Door, readDoor } from "./client/door.ts";
+import { type ListenAddress, readListenAddress } from "./client/door.ts";
 import { type EngineTable, outsideInnodb } from "./engines.ts";
 import type { ServerFacts } from "./facts.ts";
 import { missingPrivileges } from "./privileges.ts";
@@ -9,13 +9,13 @@ import { rowsOf, text } from "./rows.ts";
 import type { ServerVariables } from "./server/server_variables.ts";
 import { has } from "./since.ts";
 import type { Version } from "./version.ts";
-import { firstLook } from "./take_look.ts";
+import { firstPoll } from "./take_look.ts";
 
 export interface Survey {
   readonly facts: ServerFacts;
   /** As SHOW GLOBAL VARIABLES has them. */
   readonly variables: ServerVariables;
-  readonly door: Door;
+  readonly door: ListenAddress;
   /** Variables that nobody ever set; empty where the version does not tell. */
   readonly untouched: ReadonlySet<string>;
   /** Variables that the server remembers by itself. */
@@ -59,7 +59,7 @@ export function originsQuery(version: Version): string | null {
 /** Changes nothing. */
 export async function survey(connection: Connection, deadlineMs: number): Promise<Survey> {
   const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs }));
-  const facts = await firstLook(connection, deadlineMs);
+  const facts = await firstPoll(connection, deadlineMs);
   const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
   const variables = (await ask("SHOW GLOBAL VARIABLES")).map((row) =>
     [text(row, "Variable_name").toLowerCase(), text(row, "Value", "")] as const
@@ -74,7 +74,7 @@ export async function survey(connection: Connection, deadlineMs: number): Promis
   return {
     facts: { ...facts, privileges: missingPrivileges(grants, facts.version) },
     variables: new Map(variables),
-    door: await readDoor(ask),
+    door: await readListenAddress(ask),
     untouched: from("COMPILED"),
     persisted: from("PERSISTED"),
     // An account without the right to see others has other troubles first.

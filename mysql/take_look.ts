@@ -5,8 +5,8 @@ import type { Connection, QueryOptions, Row } from "./client/client.ts";
 import { DatabaseError } from "./client/client_error.ts";
 import { type Dialect, dialectOf } from "./dialect.ts";
 import type { Sessions } from "./client/sessions.ts";
-import { applierGaveUp, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
-import { factQueries, namedSemiSyncQuery, shortLook } from "./fact_queries.ts";
+import { applierHasFailed, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
+import { factQueries, namedSemiSyncQuery, shortPoll } from "./fact_queries.ts";
 import { parse } from "./gtid.ts";
 import { flag, rowsOf, text } from "./rows.ts";
 import { parseVersion } from "./version.ts";
@@ -17,7 +17,7 @@ const dialects = new WeakMap<Connection, Dialect>();
 const namedQueries = new WeakMap<Connection, string>();
 
 /** Over what a look is taken. */
-export interface Viewpoint {
+export interface PollContext {
   readonly connection: Connection;
   readonly log: BinaryLogEnd;
   /** Left out where nobody asks how the applier is. */
@@ -25,8 +25,8 @@ export interface Viewpoint {
 }
 
 /** Reads all facts. The end of the binary log is null where the server is late with it or refuses it. */
-export async function takeLook(
-  { connection, log, sessions }: Viewpoint,
+export async function pollServer(
+  { connection, log, sessions }: PollContext,
   deadlineMs: number,
 ): Promise<ServerFacts> {
   const dialect = dialects.get(connection) ?? await askDialect(connection, deadlineMs);
@@ -86,20 +86,20 @@ async function withWorker(
   query: (sql: string) => Promise<readonly unknown[]>,
 ): Promise<ServerFacts> {
   const { replication } = facts;
-  if (replication === null || !applierGaveUp(replication)) return facts;
+  if (replication === null || !applierHasFailed(replication)) return facts;
   const [row] = rowsOf(await query(workerQuery));
   const workerError = row === undefined ? "" : text(row, "message", "");
   return { ...facts, replication: { ...replication, workerError } };
 }
 
 /** What a look that was given up is told as. */
-export function lateLook(deadlineMs: number): DatabaseError {
+export function latePoll(deadlineMs: number): DatabaseError {
   const sentence = `Cannot look at the server: no answer within ${deadlineMs} ms`;
   return new DatabaseError(sentence, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
 }
 
 /** Reads all facts once, of a server that nobody manages yet. */
-export async function firstLook(connection: Connection, deadlineMs: number): Promise<ServerFacts> {
+export async function firstPoll(connection: Connection, deadlineMs: number): Promise<ServerFacts> {
   const queries = factQueries(await askDialect(connection, deadlineMs));
   const ask = (sql: string) => connection.query(sql, { deadlineMs });
   return readFacts({
@@ -128,15 +128,15 @@ const receiverWords = { ON: "running", CONNECTING: "connecting", OFF: "stopped" 
  * forgot it since, or commits may wait for acknowledgements, it looks anew.
  */
 export async function refresh(
-  from: Viewpoint,
+  from: PollContext,
   base: ServerFacts,
   deadlineMs: number,
 ): Promise<ServerFacts> {
-  const rows = await from.connection.query(shortLook(base), { deadlineMs }).catch((error) => {
+  const rows = await from.connection.query(shortPoll(base), { deadlineMs }).catch((error) => {
     if (isUnknownVariable(error)) return null;
     throw error;
   });
-  if (rows === null) return await takeLook(from, deadlineMs);
+  if (rows === null) return await pollServer(from, deadlineMs);
   const [row] = rows;
   if (row === undefined) throw new SyntaxError("Cannot read facts: no row of positions");
   const owned = ownedOf(text(row, "gtid_owned"));
@@ -144,7 +144,7 @@ export async function refresh(
   const fits = flag(row, "configured") === (base.replication !== null);
   // The applier of a busy follower always has commits under way, and none of them waits.
   const mayWait = owned !== "" && flag(row, "commits_may_wait");
-  if (mayWait || state === undefined || !fits) return await takeLook(from, deadlineMs);
+  if (mayWait || state === undefined || !fits) return await pollServer(from, deadlineMs);
   const received = text(row, "received", "");
   const executed = text(row, "gtid_executed");
   for (const set of [received, executed]) parse(set);
@@ -164,6 +164,6 @@ export async function refresh(
  * What a look at a server shows while its agent itself changes something there: plugins and accounts need
  * super_read_only off for a moment. With read_only on clients stay out, and nobody has to close the server.
  */
-export function closedButForUs(facts: ServerFacts): ServerFacts {
+export function isReadOnlyForClients(facts: ServerFacts): ServerFacts {
   return facts.readOnly && !facts.superReadOnly ? { ...facts, superReadOnly: true } : facts;
 }

@@ -7,7 +7,7 @@
  * agent after a while, else before the next work on the server (`sweep`).
  */
 
-import { type Door, readDoor } from "./client/door.ts";
+import { type ListenAddress, readListenAddress } from "./client/door.ts";
 import type { ServerFacts } from "./facts.ts";
 import { type Statement, statement } from "./plans/plan.ts";
 import {
@@ -21,9 +21,9 @@ import { flag, rowsOf, text } from "./rows.ts";
 import type { Sessions } from "./client/sessions.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 import { quoteAccount, quotePrefix, quoteString } from "./text.ts";
-import { visit, type Visited } from "./client/visit.ts";
+import { type LoginProbeResult, probeLogin } from "./client/visit.ts";
 
-export interface TrialParts {
+export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
   readonly statementMs: () => number;
   /** Of the replicas. */
@@ -36,7 +36,7 @@ export interface TrialParts {
 }
 
 /** A server that takes part in a trial, and the account to use there. */
-export interface VisitedServer {
+export interface ProbedServer {
   readonly host: string;
   readonly port: number;
   readonly user: string;
@@ -49,12 +49,12 @@ const leftoversMax = 100;
 const trialMsMax = 60_000;
 
 /** One server, as it is tried out by the others. */
-export class TrialAccounts {
-  readonly #parts: TrialParts;
+export class TemporaryAccounts {
+  readonly #parts: TemporaryAccountsParts;
   /** Of trials that go on, and when they began. */
   readonly #present = new Map<string, number>();
 
-  constructor(parts: TrialParts) {
+  constructor(parts: TemporaryAccountsParts) {
     this.#parts = parts;
   }
 
@@ -108,14 +108,14 @@ export class TrialAccounts {
   }
 
   /** Logs in at another server as this one would replicate from there. Never rejects. */
-  async visit({ host, port, user }: VisitedServer, deadlineMs: number): Promise<Visited> {
+  async visit({ host, port, user }: ProbedServer, deadlineMs: number): Promise<LoginProbeResult> {
     const { password } = this.#parts.replication;
-    return await visit({ host, port, user, password, deadlineMs });
+    return await probeLogin({ host, port, user, password, deadlineMs });
   }
 
   /** Where this server takes logins. */
-  door(): Promise<Door> {
-    return readDoor((sql) => this.#ask(sql));
+  door(): Promise<ListenAddress> {
+    return readListenAddress((sql) => this.#ask(sql));
   }
 
   async #presentAccount(): Promise<string | null> {

@@ -1,14 +1,14 @@
 /** What helps a leader whose commits wait: another commit, and room for replicas that are kept out. */
 
 import type { BinaryLogEnd } from "./binary_log/binary_log_end.ts";
-import { nudge } from "./empty_transaction.ts";
+import { noopCommit } from "./empty_transaction.ts";
 import { purposeUuid } from "./purpose_uuid.ts";
-import { connectionsOf, connectionsQuery, makeRoom } from "./plans/plan_room.ts";
+import { connectionsOf, connectionsQuery, raiseConnectionLimit } from "./plans/plan_room.ts";
 import type { Sessions } from "./client/sessions.ts";
 import type { StatementRunner } from "./statement_runner.ts";
-import { takeLook } from "./take_look.ts";
+import { pollServer } from "./take_look.ts";
 
-export interface NudgeParts {
+export interface UnblockParts {
   readonly sessions: Sessions;
   readonly log: BinaryLogEnd;
   /** Aborted by the next fence. */
@@ -17,14 +17,14 @@ export interface NudgeParts {
 }
 
 /** Commits an empty transaction on a fresh connection, unless enough of them wait already. */
-export async function commitNudge(
-  { sessions, log, unfenced, runner: runnerFor }: NudgeParts,
+export async function commitNoop(
+  { sessions, log, unfenced, runner: runnerFor }: UnblockParts,
   deadlineMs: number,
 ): Promise<void> {
   const fresh = await sessions.fresh();
   const from = { connection: fresh, log };
-  const facts = await takeLook(from, deadlineMs).finally(() => sessions.release(fresh));
-  const plan = nudge(facts, purposeUuid(facts.serverUuid));
+  const facts = await pollServer(from, deadlineMs).finally(() => sessions.release(fresh));
+  const plan = noopCommit(facts, purposeUuid(facts.serverUuid));
   if (plan.kind === "refuse") throw new Error(`Cannot nudge: ${plan.because}`);
   const signal = AbortSignal.any([AbortSignal.timeout(deadlineMs), unfenced]);
   await using runner = runnerFor(signal);
@@ -41,7 +41,7 @@ export async function raiseConnections(
   const connection = await sessions.get("look");
   const [row] = await connection.query(connectionsQuery, limits);
   const seen = connectionsOf(row ?? {});
-  const plan = makeRoom(seen, wish.more);
+  const plan = raiseConnectionLimit(seen, wish.more);
   if (plan.kind !== "run") return null;
   for (const { sql } of plan.statements) await connection.query(sql, limits);
   return seen.connectionsMax + wish.more;

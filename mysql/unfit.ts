@@ -1,7 +1,7 @@
 /** Why a server cannot be managed, cannot follow or cannot lead: sentences that name the fix. */
 
 import { dialectOf } from "./dialect.ts";
-import { applierGaveUp, type ServerFacts, unapplied } from "./facts.ts";
+import { applierHasFailed, type ServerFacts, unapplied } from "./facts.ts";
 import { isEmpty } from "./gtid.ts";
 import { describeDelay, describeHolds } from "./operator_holds.ts";
 import { privilegesLacking } from "./privileges.ts";
@@ -15,7 +15,7 @@ import { privilegesLacking } from "./privileges.ts";
 export type Purpose = "manage" | "stand" | "lead";
 
 /** One thing that keeps a server from being a member. */
-export interface Misfit {
+export interface SettingMismatch {
   readonly because: string;
   readonly cure: string;
   /** What my.cnf must say below [mysqld]; null where that does not help. */
@@ -28,8 +28,8 @@ export interface SettingLine {
 }
 
 /** Every reason against the purpose, empty when the server fits. */
-export function unfit(facts: ServerFacts, purpose: Purpose): readonly string[] {
-  const reasons = misfits(facts).map(({ because, cure }) => `${because}: ${cure}`);
+export function whyIneligible(facts: ServerFacts, purpose: Purpose): readonly string[] {
+  const reasons = settingMismatches(facts).map(({ because, cure }) => `${because}: ${cure}`);
   if (purpose !== "manage") reasons.push(...unableToStand(facts));
   if (purpose === "lead") reasons.push(...unsafeToOpen(facts));
   return reasons;
@@ -38,7 +38,7 @@ export function unfit(facts: ServerFacts, purpose: Purpose): readonly string[] {
 /** The reasons that do not affect a running primary, and that only a restart removes. */
 export function needRestart(facts: ServerFacts): readonly string[] {
   const names = /^(log_(replica|slave)_updates|performance_schema.*)$/;
-  return misfits(facts).filter(({ line }) => names.test(line?.name ?? ""))
+  return settingMismatches(facts).filter(({ line }) => names.test(line?.name ?? ""))
     .map(({ because, cure }) => `${because}: ${cure}`);
 }
 
@@ -71,8 +71,8 @@ function unsafeToOpen(facts: ServerFacts): readonly string[] {
 }
 
 /** Everything that keeps it from being a member at all. */
-export function misfits(facts: ServerFacts): readonly Misfit[] {
-  const found: Misfit[] = [];
+export function settingMismatches(facts: ServerFacts): readonly SettingMismatch[] {
+  const found: SettingMismatch[] = [];
   const online =
     ' (outside a cluster, "xenon cluster add --enable-gtid" does it without a restart)';
   if (facts.gtidMode !== "ON") found.push(mustBeOn("gtid_mode", facts.gtidMode, online));
@@ -108,7 +108,7 @@ export function misfits(facts: ServerFacts): readonly Misfit[] {
   return found;
 }
 
-function mustBeOn(name: string, present: string, then = ""): Misfit {
+function mustBeOn(name: string, present: string, then = ""): SettingMismatch {
   return {
     because: `${name} is ${present} and must be ON`,
     cure: `set ${name}=ON in my.cnf${then}`,
@@ -116,7 +116,7 @@ function mustBeOn(name: string, present: string, then = ""): Misfit {
   };
 }
 
-function byHand(because: string, cure: string): Misfit {
+function byHand(because: string, cure: string): SettingMismatch {
   return { because, cure, line: null };
 }
 
@@ -124,7 +124,7 @@ function byHand(because: string, cure: string): Misfit {
 const attributesBytesMin = 128;
 
 /** Sessions of a removed replica, and those of an earlier agent, are found in performance_schema only. */
-function blind(facts: ServerFacts): readonly Misfit[] {
+function blind(facts: ServerFacts): readonly SettingMismatch[] {
   if (!facts.performanceSchema) {
     return [{
       because: "performance_schema is OFF and must be ON, as sessions are found there",
@@ -147,7 +147,7 @@ function unableToStand(facts: ServerFacts): readonly string[] {
   const replication = facts.replication;
   const reasons: string[] = [];
   // One with nothing left to do may have been ended in the middle of a transaction that came only in part.
-  if (replication !== null && applierGaveUp(replication) && !isEmpty(unapplied(facts))) {
+  if (replication !== null && applierHasFailed(replication) && !isEmpty(unapplied(facts))) {
     reasons.push(
       `the applier stopped with error ${replication.applierErrorNumber}: ` +
         "repair the replica or rebuild it",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { ServerFacts } from "./facts.ts";
 import { followerFacts, followerWith } from "./fake_server.ts";
-import { type Purpose, unfit } from "./unfit.ts";
+import { type Purpose, whyIneligible } from "./unfit.ts";
 
 const loose = { ...followerFacts.durability, syncBinlog: 1000, flushLogAtTrxCommit: 2 };
 
@@ -65,7 +65,7 @@ const cases: readonly (readonly [Purpose, ServerFacts, readonly RegExp[]])[] = [
 
 for (const [purpose, facts, wanted] of cases) {
   Deno.test(`unfit() for "${purpose}" answers ${wanted.join(" and ") || "nothing"}`, () => {
-    const reasons = unfit(facts, purpose);
+    const reasons = whyIneligible(facts, purpose);
     assert.equal(reasons.length, wanted.length, reasons.join("; "));
     wanted.forEach((pattern, at) => assert.match(reasons[at] ?? "", pattern));
   });

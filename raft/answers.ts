@@ -3,7 +3,7 @@ import type { Leader } from "./state.ts";
 import type { Config, Membership, Millis, NodeId, Position } from "./types.ts";
 import { isNewer, storedBy } from "./list_version.ts";
 import type { Heartbeat } from "./message.ts";
-import { isOnlyClosed, preferred } from "./priority.ts";
+import { isNeverWritable, preferred } from "./priority.ts";
 import { ackers, otherVoters, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
@@ -34,7 +34,7 @@ export function replicates(config: Config, { replies }: Leader, id: NodeId): boo
 }
 
 /** What this member lacks and can never get from this leader, whose binary log does not have it. */
-export function outOfReach(
+export function unreplicableSet(
   { positions }: Config,
   { server, replies }: Leader,
   id: NodeId,
@@ -77,9 +77,9 @@ export function firstWord(
 }
 
 /** Did it say that it never takes writes, by its configuration or as a delayed replica, and is healthy otherwise? */
-export function isClosed({ replies }: Leader, id: NodeId): boolean {
+export function isNeverPrimary({ replies }: Leader, id: NodeId): boolean {
   const reply = replies[id];
-  return reply !== undefined && (isOnlyClosed(reply) || reply.unfitName === "replica_delayed");
+  return reply !== undefined && (isNeverWritable(reply) || reply.unfitName === "replica_delayed");
 }
 
 /**
@@ -112,7 +112,7 @@ export function connected(config: Config, state: Leader, at: Millis): readonly N
 }
 
 /** Has it read up to an end of this leader's log? */
-export function inStep(
+export function isCaughtUp(
   config: Config,
   state: Leader,
   who: { readonly id: NodeId; readonly at: Millis },

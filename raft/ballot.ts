@@ -3,13 +3,13 @@ import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, Position } from "./types.ts";
-import { type Policy, policyWord } from "./priority.ts";
+import { type Policy, policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
-import { toldUnfit } from "./reason_words.ts";
+import { reportedIneligibility } from "./reason_words.ts";
 import { failureOf, refuseVote, type Step, withWhy } from "./common.ts";
-import { judge } from "./heartbeat.ts";
+import { checkAgainstLeader } from "./heartbeat.ts";
 import { binding } from "./held.ts";
-import { unfitNow } from "./may_lead.ts";
+import { ineligibleReason } from "./may_lead.ts";
 import { isFrozen } from "./restart.ts";
 import { decideVote } from "./voting.ts";
 
@@ -30,7 +30,7 @@ export function ballotFrozen(config: Config, state: Follower, event: OperationDo
   }
   if (ballot.asked.kind === "follow") {
     const { heartbeat, from } = ballot.asked;
-    return judge(config, known, { heartbeat, from, request: null, at: event.at });
+    return checkAgainstLeader(config, known, { heartbeat, from, request: null, at: event.at });
   }
   return tellResigned(config, known, { ballot, at: event.at });
 }
@@ -43,9 +43,9 @@ function tellResigned(
 ): Step {
   const { ballot, at } = told;
   const reply = resignReply(known, ballot, {
-    ...policyWord(config),
+    ...policyField(config),
     held: binding(config, known, known.frozen?.held ?? known.server.held),
-    unfit: unfitNow(config, known),
+    unfit: ineligibleReason(config, known),
   });
   if (ballot.next === null) return [known, reply];
   const [after, effects] = decideVote(config, known, { ...ballot.next, at });
@@ -64,7 +64,7 @@ function resignReply(
   const { term } = ballot.asked;
   const { held = state.server.held, unfit, ...preference } = what;
   const { unapplied, trouble } = state.server;
-  const told = { term, held, unapplied, ...preference, trouble, ...toldUnfit(unfit) };
+  const told = { term, held, unapplied, ...preference, trouble, ...reportedIneligibility(unfit) };
   const message = { kind: "resignReply", ...told } as const;
   return [{ kind: "reply", request: ballot.request, message }];
 }

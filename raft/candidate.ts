@@ -8,19 +8,19 @@ import { EMPTY_POSITION } from "./types.ts";
 import {
   commonOf,
   failureOf,
+  finishRequest,
   freezeOwn,
   persisting,
-  settleWish,
   type Step,
   toAll,
   toFollower,
   withTerm,
 } from "./common.ts";
 import { committedLacking, hasRestarted, recordsAwaited, withRecordOf } from "./committed.ts";
-import { standRefusal } from "./may_lead.ts";
+import { campaignRefusal } from "./may_lead.ts";
 import { becomeLeader } from "./leader.ts";
-import { pauseRefusal, pauseWord } from "./pause.ts";
-import { policyWord } from "./priority.ts";
+import { pauseField, pauseRefusal } from "./pause.ts";
+import { policyField } from "./priority.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { electionTimer, retryTimer } from "./timing.ts";
@@ -45,13 +45,13 @@ export interface Campaign {
 /** Stands for election, or says why not and waits for another timer. */
 export function campaign(config: Config, state: Follower, how: Campaign): Step {
   const sent = how.consented === true || state.wish?.kind === "stand";
-  const refused = standRefusal(config, state) ?? (sent ? null : pauseRefusal(config, state));
+  const refused = campaignRefusal(config, state) ?? (sent ? null : pauseRefusal(config, state));
   const membership = state.durable.membership;
   if (refused !== null || membership === null) {
     const why = { name: "not_standing", because: refused ?? { name: "no_cluster" } } as const;
     const [seed, electionAt] = electionTimer(config, state, how.at);
     const waiting: Follower = { ...state, seed, electionAt, why };
-    return settleWish(waiting, { kind: "stand", refused: why });
+    return finishRequest(waiting, { kind: "stand", refused: why });
   }
   const candidate: Candidate = {
     ...commonOf(state),
@@ -81,8 +81,8 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     ...errantField(state.server),
     unapplied: candidate.unapplied,
     checked: state.durable.checked,
-    ...policyWord(config),
-    ...pauseWord(state, how.at),
+    ...policyField(config),
+    ...pauseField(state, how.at),
   } as const;
   return [candidate, toAll(otherVoters(membership, config.id), message)];
 }
@@ -114,7 +114,7 @@ export function preVoteAnswered(
     afterRestart: state.afterRestart || reply.restarted === true,
     why: voteRefused(from, reply) ?? state.why,
   };
-  if (!hasEnoughWilling(asked)) return [asked, []];
+  if (!hasPreVoteQuorum(asked)) return [asked, []];
   if (recordsAwaited(config, asked).length === 0) {
     return freeze(config, asked, { at, until: EMPTY_POSITION });
   }
@@ -122,7 +122,7 @@ export function preVoteAnswered(
 }
 
 /** While it still asks, such a candidate only waits for the records of silent voters. */
-export function hasEnoughWilling({ willing, durable: { membership } }: Candidate): boolean {
+export function hasPreVoteQuorum({ willing, durable: { membership } }: Candidate): boolean {
   return membership !== null && willing.length + 1 >= votesNeeded(membership);
 }
 
@@ -265,7 +265,7 @@ function tally(config: Config, state: Candidate, at: Millis): Step {
 export function candidateTick(config: Config, state: Candidate, at: Millis): Step {
   if (at < state.giveUpAt) return [state, []];
   // The records of silent voters were waited for long enough.
-  if (state.phase === "asking" && hasEnoughWilling(state)) {
+  if (state.phase === "asking" && hasPreVoteQuorum(state)) {
     return freeze(config, state, { at, until: EMPTY_POSITION });
   }
   return lose(config, state, { at, why: state.why ?? tooFew(config, state) });
@@ -319,7 +319,7 @@ function lose(
   const electionAt = isOutdone(config, state) ? retryAt + config.electionMs : retryAt;
   const why = { name: "not_elected", because: how.why } as const;
   const next = toFollower(config, { ...state, seed }, { at: how.at, why, electionAt });
-  return settleWish(next, { kind: "stand", refused: why });
+  return finishRequest(next, { kind: "stand", refused: why });
 }
 
 /**
@@ -335,12 +335,12 @@ function isOutdone(config: Config, state: Candidate): boolean {
 }
 
 /** Leaves the campaign because somebody else is heard; the operator who asked for it is told. */
-export function giveWay(
+export function yieldToRival(
   config: Config,
   state: Candidate,
   how: { readonly at: Millis; readonly why: Reason },
 ): readonly [Follower, readonly Effect[]] {
-  return settleWish(toFollower(config, state, how), { kind: "stand", refused: how.why });
+  return finishRequest(toFollower(config, state, how), { kind: "stand", refused: how.why });
 }
 
 /** Its term alone would only make this node stand in a later one, among others that do not know the list. */

@@ -9,7 +9,7 @@ import type { Effect } from "./effect.ts";
 import type { MemberChange, OperationDone } from "./event.ts";
 import type { Leader, LeaderChange } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId, Override, Replica } from "./types.ts";
-import { connected, hasStored, inStep } from "./answers.ts";
+import { connected, hasStored, isCaughtUp } from "./answers.ts";
 import {
   changeRefusal,
   outdated,
@@ -27,9 +27,9 @@ import {
   replicaOf,
   sameVoters,
   voters,
-  wasLeftOut,
+  wasEvicted,
 } from "./quorum.ts";
-import { say } from "./reason_words.ts";
+import { reasonMessage } from "./reason_words.ts";
 import { isWitnessToBe, replacedWitness } from "./witness.ts";
 
 /** An operator adds or removes a member; answered when enough voters stored the first new list. */
@@ -116,7 +116,7 @@ function store(
   const [after, effects] = changeProgress(config, next, wanted.at);
   // Who is taken out hears the list that leaves it out, once.
   const hears = memberOf(membership, wanted.target) !== undefined ||
-    wasLeftOut(membership, wanted.target);
+    wasEvicted(membership, wanted.target);
   const removed = hears ? [] : toAll([wanted.target], heartbeat(config, next, wanted.at));
   const spoken = [...heartbeats(config, next, wanted.at), ...removed];
   return [after, [persisting(durable), ...spoken, ...effects]];
@@ -186,7 +186,7 @@ function nextMove(
   if (replaced !== null) return withoutWitness(config, state, { id: replaced, at: now.at });
   const { members } = membership;
   const server = members.find((member) =>
-    member.kind === "learner" && inStep(config, state, { id: member.id, at: now.at })
+    member.kind === "learner" && isCaughtUp(config, state, { id: member.id, at: now.at })
   );
   const ready = server ??
     members.find((member) => isWitnessToBe(config, state, { member, at: now.at }));
@@ -249,14 +249,14 @@ function arrange(
 }
 
 /** The acknowledgement settings are proven: now the vote may move. */
-export function changeArranged(config: Config, state: Leader, event: OperationDone): Step {
+export function changeWaitCountSet(config: Config, state: Leader, event: OperationDone): Step {
   const { change, durable } = state;
   if (change === null || durable.membership === null) return [state, []];
   if (event.kind !== "arranged") {
     const because = failureOf(event);
     const why = { name: "change_failed", node: change.target, because } as const;
     // Tried again with the next answers of the members.
-    return [{ ...state, change: null, why }, [{ kind: "log", sentence: say(why) }]];
+    return [{ ...state, change: null, why }, [{ kind: "log", sentence: reasonMessage(why) }]];
   }
   if (change.stage === "settling") return [{ ...state, change: null }, []];
   const { members: present, override } = durable.membership;

@@ -4,8 +4,8 @@
 import type { MemberChange } from "./event.ts";
 import type { Leader } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId } from "./types.ts";
-import { connected, hasAnswered, inStep, isClosed } from "./answers.ts";
-import { closedBy } from "./priority.ts";
+import { connected, hasAnswered, isCaughtUp, isNeverPrimary } from "./answers.ts";
+import { readOnlyPolicy } from "./priority.ts";
 import { ackers, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 
@@ -63,9 +63,9 @@ function lastAckers(config: Config, state: Leader, leaving: NodeId): Reason | nu
 /** While this leader only keeps the data together for others: would nobody be left to take writes? */
 function isLastToWrite(config: Config, state: Leader, id: NodeId): boolean {
   const { membership } = state.durable;
-  if (closedBy(config) === null || membership === null) return false;
+  if (readOnlyPolicy(config) === null || membership === null) return false;
   const able = ackers(membership).map((member) => member.id)
-    .filter((one) => one !== config.id && !isClosed(state, one));
+    .filter((one) => one !== config.id && !isNeverPrimary(state, one));
   return able.includes(id) && able.length === 1;
 }
 
@@ -99,7 +99,7 @@ export function tooFewAckers(
   if (staying.length < k) {
     return { name: "voters_away", acknowledgements: k, voters: staying.length };
   }
-  const prompt = present.filter((id) => inStep(config, state, { id, at }));
+  const prompt = present.filter((id) => isCaughtUp(config, state, { id, at }));
   const enough = prompt.filter((id) => id !== change.id).length >= k;
   // Too few are in step with it as well: writes wait already, and it may be the one to take out.
   if (enough || prompt.length < k) return null;

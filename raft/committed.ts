@@ -52,7 +52,7 @@ export function withRecordOf(config: Judge, durable: Durable, committed: Positio
 }
 
 /** What a voter adds to its answer to a pre-vote. */
-export function committedWord(state: State): Pick<PreVoteReply, "committed" | "restarted"> {
+export function committedField(state: State): Pick<PreVoteReply, "committed" | "restarted"> {
   const { committed } = state.durable;
   return {
     ...committed === undefined ? {} : { committed },

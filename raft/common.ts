@@ -2,13 +2,13 @@
 import type { Effect, Following } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { Message } from "./message.ts";
-import type { Ballot, Common, Follower, State, Wish } from "./state.ts";
+import type { Ballot, Common, Follower, PendingRequest, State } from "./state.ts";
 import type { Config, Durable, Membership, Millis, NodeId, Source } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { isSpare } from "./held.ts";
 import { ackers, memberOf, quorum, quorumOf, replicaOf } from "./quorum.ts";
 import type { Cause, Reason } from "./reason.ts";
-import { toldRefusal } from "./reason_words.ts";
+import { reportedRefusal } from "./reason_words.ts";
 import { electionTimer } from "./timing.ts";
 
 /** The next state and what must be done, in order. */
@@ -60,9 +60,9 @@ export function commonOf(state: State): Common {
 }
 
 /** Answers the operator's pending wish, if there is one of this kind. Null means that it came true. */
-export function settleWish<S extends State>(
+export function finishRequest<S extends State>(
   state: S,
-  end: { readonly kind: Wish["kind"]; readonly refused: Reason | null },
+  end: { readonly kind: PendingRequest["kind"]; readonly refused: Reason | null },
 ): readonly [S, readonly Effect[]] {
   if (state.wish?.kind !== end.kind) return [state, []];
   const { request } = state.wish;
@@ -125,7 +125,7 @@ function willWait(membership: Membership): boolean {
 }
 
 /** Replicates from nobody. */
-export function stayApart<S extends State>(state: S): readonly [S, readonly Effect[]] {
+export function stopReplicating<S extends State>(state: S): readonly [S, readonly Effect[]] {
   if (state.following === null) return [state, []];
   return [{ ...state, following: null }, [{ kind: "follow", following: null }]];
 }
@@ -149,7 +149,7 @@ export function refuseVote(
       kind: "voteReply",
       term: no.term,
       granted: "no",
-      ...toldRefusal(no.refused),
+      ...reportedRefusal(no.refused),
       termOfVoter: state.durable.term,
       held: state.frozen?.held ?? state.server.held,
       membership: state.durable.membership,
@@ -163,7 +163,7 @@ export function verdict(state: Common, refused: Reason | null): Message {
   const { durable, server } = state;
   return {
     kind: "verdict",
-    ...toldRefusal(refused),
+    ...reportedRefusal(refused),
     held: server.held,
     member: durable.member,
     membership: durable.membership,

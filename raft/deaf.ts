@@ -2,7 +2,7 @@
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
-import { hasAnswered, outOfReach, replicates } from "./answers.ts";
+import { hasAnswered, replicates, unreplicableSet } from "./answers.ts";
 import { otherCouldServe } from "./followable.ts";
 import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import { dataRefusal } from "./vote.ts";
@@ -13,7 +13,7 @@ import { dataRefusal } from "./vote.ts";
  * this binary log does not have could only lead without that: he must be copied from here.
  * It also yields to a member that has its data and a longer binary log.
  */
-export function watchDeafness(config: Config, state: Leader, at: Millis): Leader {
+export function checkReplicasConnected(config: Config, state: Leader, at: Millis): Leader {
   const { membership } = state.durable;
   if (membership === null || state.server.health !== "blocked") {
     return { ...state, deafSince: null };
@@ -23,7 +23,7 @@ export function watchDeafness(config: Config, state: Leader, at: Millis): Leader
     hasAnswered(config, state, { id, at })
   );
   const able = deaf.some((id) =>
-    state.replies[id]?.unfit === null && outOfReach(config, state, id) === EMPTY_POSITION
+    state.replies[id]?.unfit === null && unreplicableSet(config, state, id) === EMPTY_POSITION
   );
   const replaceable = (able || couldElect(config, state, deaf)) &&
     deaf.length >= quorum(membership).q;

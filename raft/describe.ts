@@ -4,17 +4,17 @@ import type { Event } from "./event.ts";
 import type { Message } from "./message.ts";
 import type { Leader, State, Unfollowable } from "./state.ts";
 import type { Config, NodeId, Replica } from "./types.ts";
-import { outOfReach, replicates } from "./answers.ts";
+import { replicates, unreplicableSet } from "./answers.ts";
 import { isManaged } from "./managed.ts";
-import { unfitNow } from "./may_lead.ts";
+import { ineligibleReason } from "./may_lead.ts";
 import { readOnlyBy } from "./errant.ts";
 import type { Reason } from "./reason.ts";
-import { say } from "./reason_words.ts";
+import { reasonMessage } from "./reason_words.ts";
 import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 
 /** The cycle's sentence: who I am, what I do, why not more. */
 export function describe(config: Config, state: State): string {
-  const because = state.why === null ? "" : `: ${say(state.why)}`;
+  const because = state.why === null ? "" : `: ${reasonMessage(state.why)}`;
   const { term, membership } = state.durable;
   if (membership === null) {
     return `In no cluster yet: the agent only observes, and the server is not protected before "xenon cluster add"`;
@@ -29,19 +29,19 @@ export function describe(config: Config, state: State): string {
       return `Standing for term ${state.term}, ${state.phase}${because}`;
     case "fencing":
       if (state.lookBy !== null) return `No leader in term ${term}${because}`;
-      return `Closing my server: ${say(state.because)}`;
+      return `Closing my server: ${reasonMessage(state.because)}`;
     case "follower": {
       const uncertain = state.durable.uncertain;
       if (state.durable.disabled) return "Disabled by an operator: I neither vote nor acknowledge";
       if (state.invalid !== null) {
-        const unfit = unfitNow(config, state);
+        const unfit = ineligibleReason(config, state);
         if (unfit?.name === "acknowledged_only_here") {
-          return `Not following ${state.leader?.id ?? "anybody"}: ${say(unfit)}`;
+          return `Not following ${state.leader?.id ?? "anybody"}: ${reasonMessage(unfit)}`;
         }
         return `Not following ${state.leader?.id ?? "anybody"}: ${unfollowable(state.invalid)}; ` +
           "this copy must be replaced: xenon mysql rebuildme";
       }
-      if (state.why?.name === "left_out") return `Left out: ${say(state.why)}`;
+      if (state.why?.name === "left_out") return `Left out: ${reasonMessage(state.why)}`;
       if (state.leader === null) return `No leader in term ${term}${because}`;
       if (uncertain !== null) return `Following ${state.leader.id}, uncertain: ${uncertain}`;
       return `Following ${state.leader.id} in term ${state.leader.term}${because}`;
@@ -56,7 +56,7 @@ export function reasonOf(config: Config, state: State): Reason | null {
   if (state.role === "fencing") return state.because;
   const follows = state.role === "follower" && state.leader !== null;
   const apart = state.role === "follower" && (disabled || state.invalid !== null);
-  return apart || (follows && uncertain !== null) ? unfitNow(config, state) : state.why;
+  return apart || (follows && uncertain !== null) ? ineligibleReason(config, state) : state.why;
 }
 
 function unfollowable({ kind, set }: Unfollowable): string {
@@ -92,7 +92,7 @@ function hindrance(config: Config, state: Leader, id: NodeId): string | null {
   if (memberOf(state.durable.membership, id)?.kind === "witness") return null;
   const reply = state.replies[id];
   if (reply === undefined || reply.unfit !== null) return reply?.unfit ?? null;
-  if (outOfReach(config, state, id) !== "") {
+  if (unreplicableSet(config, state, id) !== "") {
     return "it lacks transactions that the binary log here does not have";
   }
   return replicates(config, state, id) ? null : "it does not replicate from me";
@@ -165,10 +165,10 @@ export function describeEffect(effect: Effect): string {
     case "log":
       return `log ${effect.sentence}`;
     case "fence":
-      return `fence op=${effect.op} why=${say(effect.why)}`;
+      return `fence op=${effect.op} why=${reasonMessage(effect.why)}`;
     case "answer": {
       const { request, refused, passing } = effect;
-      const said = refused === null ? "-" : say(refused);
+      const said = refused === null ? "-" : reasonMessage(refused);
       return `answer request=${request} refused=${said}${passing ? " passing=true" : ""}`;
     }
     default:

@@ -3,7 +3,7 @@
  * leader names them in its heartbeats, and each replica commits them as empty transactions before it connects. A
  * diverged node may therefore be elected to pass on acknowledged writes (see interim.ts), but it never takes writes.
  */
-import { closedBy } from "./priority.ts";
+import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import type { Leader } from "./state.ts";
 import type { Config, Position, ServerView } from "./types.ts";
@@ -53,5 +53,5 @@ export function divergedBy({ id }: Config, { errants }: View): Reason | null {
 
 /** Why a leader keeps its server read-only. Divergence counts as it was at the election. */
 export function readOnlyBy(config: Config, { diverged }: Pick<Leader, "diverged">): Reason | null {
-  return diverged ?? closedBy(config);
+  return diverged ?? readOnlyPolicy(config);
 }

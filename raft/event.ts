@@ -1,5 +1,5 @@
 /** What can happen to a node. Every event carries the monotonic time at which it happened. */
-import type { Envelope, PauseWord } from "./message.ts";
+import type { Envelope, PauseNotice } from "./message.ts";
 import type { Incarnation, Millis, NodeId, Position, ServerView } from "./types.ts";
 
 export type Event =
@@ -26,7 +26,7 @@ export type Event =
   /** The process at the other end refuses connections: its agent is gone although the host lives. */
   | { readonly kind: "peerGone"; readonly at: Millis; readonly peer: NodeId }
   | OperationDone
-  | OperatorWish;
+  | OperatorRequest;
 
 /** The end (or a step) of something that an effect began. `op` is the number that the effect carried. */
 export type OperationDone =
@@ -62,7 +62,7 @@ export type OperationDone =
   };
 
 /** What an operator (or a stop signal) asks of this node; `request` is answered exactly once. */
-export type OperatorWish =
+export type OperatorRequest =
   | { readonly kind: "stand"; readonly at: Millis; readonly request: number }
   | { readonly kind: "disable"; readonly at: Millis; readonly request: number }
   | { readonly kind: "enable"; readonly at: Millis; readonly request: number }
@@ -78,7 +78,7 @@ export type OperatorWish =
     readonly kind: "pause";
     readonly at: Millis;
     readonly request: number;
-    readonly word: PauseWord;
+    readonly word: PauseNotice;
   }
   | {
     readonly kind: "changeMember";

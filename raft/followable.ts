@@ -2,7 +2,7 @@
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
-import { hasAnswered, outOfReach } from "./answers.ts";
+import { hasAnswered, unreplicableSet } from "./answers.ts";
 import { ackers, quorum } from "./quorum.ts";
 
 /** A replica that could not follow a possible primary. */
@@ -38,7 +38,7 @@ export function otherCouldServe(config: Config, state: Leader, at: Millis): bool
     const reply = id === config.id ? undefined : state.replies[id];
     return reply !== undefined && hasAnswered(config, state, { id, at }) ? [{ ...reply, id }] : [];
   });
-  const able = others.filter(({ id }) => outOfReach(config, state, id) === EMPTY_POSITION);
+  const able = others.filter(({ id }) => unreplicableSet(config, state, id) === EMPTY_POSITION);
   if (able.length >= k) return false;
   return able.some(({ id, unfit, held, purged }) => {
     if (unfit !== null || purged === undefined || !contains(held, state.base.position)) {

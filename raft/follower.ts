@@ -1,14 +1,14 @@
 /** A node that neither leads nor stands, and what makes it stand. */
-import type { Consent } from "./message.ts";
+import type { TransferGrant } from "./message.ts";
 import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { campaign } from "./candidate.ts";
 import { silence, startBallot, type Step, verdict } from "./common.ts";
 import { binding } from "./held.ts";
-import { unfitNow } from "./may_lead.ts";
-import { policyWord } from "./priority.ts";
+import { ineligibleReason } from "./may_lead.ts";
+import { policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
-import { toldUnfit } from "./reason_words.ts";
+import { reportedIneligibility } from "./reason_words.ts";
 import { retryTimer, successionMaxMs } from "./timing.ts";
 
 /** The timer ran out, or the leader's process is gone: stand, or say why not. */
@@ -19,7 +19,7 @@ export function followerTick(config: Config, state: Follower, at: Millis): Step 
 }
 
 /** The leader's agent refuses connections: no heartbeat will come, so the timer is cut short. */
-export function leaderGone(config: Config, state: Follower, at: Millis): Step {
+export function onLeaderGone(config: Config, state: Follower, at: Millis): Step {
   if (state.leader === null || silence(state, at) < config.heartbeatMs) return [state, []];
   const [seed, soon] = retryTimer(config, state, at);
   const electionAt = Math.min(state.electionAt, at + (soon - at) / 2);
@@ -27,7 +27,7 @@ export function leaderGone(config: Config, state: Follower, at: Millis): Step {
 }
 
 /** A leader of this term gave up for good: forget it, freeze, and tell what this node holds. */
-export function leaderResigned(
+export function onLeaderResigned(
   config: Config,
   state: Follower,
   asked: {
@@ -44,8 +44,8 @@ export function leaderResigned(
   const { unapplied, trouble } = state.server;
   if (state.frozen !== null || config.witness) {
     const held = binding(config, state, state.frozen?.held ?? state.durable.promised);
-    const unfit = toldUnfit(unfitNow(config, state));
-    const said = { term, held, unapplied, trouble, ...policyWord(config), ...unfit };
+    const unfit = reportedIneligibility(ineligibleReason(config, state));
+    const said = { term, held, unapplied, trouble, ...policyField(config), ...unfit };
     const message = { kind: "resignReply", ...said } as const;
     return [silent, [{ kind: "reply", request, message }]];
   }
@@ -56,8 +56,8 @@ export function leaderResigned(
       held: state.server.held,
       unapplied,
       trouble,
-      ...policyWord(config),
-      ...toldUnfit({ name: "vote_pending" }),
+      ...policyField(config),
+      ...reportedIneligibility({ name: "vote_pending" }),
     } as const;
     return [silent, [{ kind: "reply", request, message }]];
   }
@@ -70,11 +70,11 @@ export function leaderResigned(
  * The resigned leader names this node as its successor. Only the leader that this node follows may,
  * and only for the very next term; it waives the timer and the pre-vote, never a vote.
  */
-export function consented(
+export function onTransferGrant(
   config: Config,
   state: Follower,
   asked: {
-    readonly consent: Consent;
+    readonly consent: TransferGrant;
     readonly from: NodeId;
     readonly request: number | null;
     readonly at: Millis;

@@ -6,23 +6,23 @@
  * stored, so it knows after any interruption whether its founding can still be given up.
  */
 import type { Effect } from "./effect.ts";
-import type { FoundingMessage, Message } from "./message.ts";
+import type { BootstrapMessage, Message } from "./message.ts";
 import type { Common, Follower } from "./state.ts";
-import type { Config, Durable, Founding, Membership, Millis, NodeId } from "./types.ts";
+import type { Bootstrap, Config, Durable, Membership, Millis, NodeId } from "./types.ts";
 import { adoptionRefusal, leadAdopted } from "./adoption.ts";
 import { persisting, type Step, verdict } from "./common.ts";
 import type { Reason } from "./reason.ts";
 import { electionTimer } from "./timing.ts";
 
-export interface FoundingAsked {
-  readonly message: FoundingMessage;
+export interface BootstrapRequest {
+  readonly message: BootstrapMessage;
   readonly from: NodeId;
   readonly request: number | null;
   readonly at: Millis;
 }
 
 /** Takes one step of a founding, or refuses it with the reason. */
-export function founding(config: Config, state: Follower, asked: FoundingAsked): Step {
+export function onBootstrapMessage(config: Config, state: Follower, asked: BootstrapRequest): Step {
   switch (asked.message.kind) {
     case "foundingPromise":
       return promise(state, asked, asked.message.founding);
@@ -36,14 +36,14 @@ export function founding(config: Config, state: Follower, asked: FoundingAsked):
 }
 
 /** Of several that found the same cluster, a later one meets nodes that stand or lead in it already. */
-export function foundedAlready(durable: Durable, message: Message): boolean {
+export function isBootstrapped(durable: Durable, message: Message): boolean {
   const { membership, founding } = durable;
   if (membership === null || founding !== null) return false;
   if (message.kind === "foundingStore") return message.membership.cluster === membership.cluster;
   return message.kind === "foundingGo" && message.cluster === membership.cluster;
 }
 
-function promise(state: Follower, asked: FoundingAsked, wanted: Founding): Step {
+function promise(state: Follower, asked: BootstrapRequest, wanted: Bootstrap): Step {
   const { durable } = state;
   if (durable.membership !== null) {
     return refuse(state, asked, { name: "cluster_joined", cluster: durable.membership.cluster });
@@ -61,7 +61,7 @@ function promise(state: Follower, asked: FoundingAsked, wanted: Founding): Step 
  * A founding is given up at its founder first: without that promise the founder stores no list, and so
  * nobody does. A node that stored the list keeps it.
  */
-function release(state: Follower, asked: FoundingAsked, cluster: string): Step {
+function release(state: Follower, asked: BootstrapRequest, cluster: string): Step {
   const { durable } = state;
   const mine = durable.membership === null && durable.founding?.cluster === cluster;
   return accept(state, asked, mine ? { ...durable, founding: null } : durable);
@@ -73,7 +73,7 @@ function release(state: Follower, asked: FoundingAsked, cluster: string): Step {
  */
 function storeList(
   state: Follower,
-  asked: FoundingAsked & { readonly membership: Membership; readonly begun: boolean },
+  asked: BootstrapRequest & { readonly membership: Membership; readonly begun: boolean },
 ): Step {
   const { durable } = state;
   const list = asked.membership;
@@ -99,7 +99,7 @@ function storeList(
 function go(
   config: Config,
   state: Follower,
-  asked: FoundingAsked & { readonly cluster: string; readonly first: string },
+  asked: BootstrapRequest & { readonly cluster: string; readonly first: string },
 ): Step {
   const { durable } = state;
   if (durable.membership?.cluster !== asked.cluster) {
@@ -117,17 +117,17 @@ function go(
   return accept({ ...state, seed, electionAt }, asked, { ...durable, founding: null });
 }
 
-function accept(state: Follower, asked: FoundingAsked, durable: Durable): Step {
+function accept(state: Follower, asked: BootstrapRequest, durable: Durable): Step {
   const next: Follower = { ...state, durable };
   const written = durable === state.durable ? [] : [persisting(durable)];
   return [next, [...written, ...reply(next, asked, null)]];
 }
 
-function refuse(state: Follower, asked: FoundingAsked, because: Reason): Step {
+function refuse(state: Follower, asked: BootstrapRequest, because: Reason): Step {
   return [state, reply(state, asked, because)];
 }
 
-function reply(state: Common, asked: FoundingAsked, refused: Reason | null): readonly Effect[] {
+function reply(state: Common, asked: BootstrapRequest, refused: Reason | null): readonly Effect[] {
   if (asked.request === null) return [];
   return [{ kind: "reply", request: asked.request, message: verdict(state, refused) }];
 }

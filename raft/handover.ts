@@ -4,7 +4,7 @@
  */
 import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
-import type { Leader, LeaderHandover } from "./state.ts";
+import type { Leader, LeaderTransfer } from "./state.ts";
 import type { VoteReply } from "./message.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
@@ -12,29 +12,29 @@ import {
   acknowledges,
   hasAnswered,
   loadedBy,
-  outOfReach,
   replicates,
+  unreplicableSet,
   votesLacking,
 } from "./answers.ts";
-import { failureOf, persisting, settleWish, type Step, toFollower, verdict } from "./common.ts";
+import { failureOf, finishRequest, persisting, type Step, toFollower, verdict } from "./common.ts";
 import { heartbeats, resign } from "./leader.ts";
 import { ackers, memberOf, quorum } from "./quorum.ts";
 import { comparePreference, PRIORITY_MAX } from "./priority.ts";
 import type { Cause, Reason } from "./reason.ts";
-import { say } from "./reason_words.ts";
+import { reasonMessage } from "./reason_words.ts";
 import { hasMarker } from "./stage.ts";
 import { isSame, storedBy } from "./list_version.ts";
 
 /** Begins a hand-over to `candidate`, or says why not. `takeover` is the exchange to answer. */
-export function beginHandover(
+export function beginTransfer(
   config: Config,
   state: Leader,
   wanted: { readonly candidate: NodeId; readonly takeover: number | null; readonly at: Millis },
 ): Step {
   const { candidate, takeover, at } = wanted;
-  const refused = handoverRefusal(config, state, wanted);
+  const refused = transferRefusal(config, state, wanted);
   if (refused !== null) return [state, answer(state, takeover, refused)];
-  const handover: LeaderHandover = {
+  const handover: LeaderTransfer = {
     candidate,
     stage: "pointing",
     // Whoever does not acknowledge yet is no reason to take an acknowledgement from the leader.
@@ -45,7 +45,7 @@ export function beginHandover(
   };
   const next: Leader = { ...state, handover };
   const said = { kind: "log", sentence: `handing over to ${candidate}` } as const;
-  const [after, effects] = handoverView(config, next, at);
+  const [after, effects] = transferOnView(config, next, at);
   return [after, [said, ...heartbeats(config, next, at), ...effects]];
 }
 
@@ -53,14 +53,14 @@ export function beginHandover(
  * The best successor of a leader, or what keeps everybody from being one. Of several, one that is in step,
  * then one that replicates, then one without a trouble, then the preferred one (`priority.ts`), then the lowest id.
  */
-export function handoverCandidate(
+export function transferCandidate(
   config: Config,
   state: Leader,
   at: Millis,
 ): { readonly id: NodeId; readonly replicates: boolean } | { readonly because: Reason } {
   const causes: Reason[] = [];
   for (const id of bySuitability(config, state)) {
-    const refused = handoverRefusal(config, state, { candidate: id, at });
+    const refused = transferRefusal(config, state, { candidate: id, at });
     if (refused === null) return { id, replicates: replicates(config, state, id) };
     causes.push(refused);
   }
@@ -100,7 +100,7 @@ export interface Successor {
 export function successorsOf(config: Config, state: Leader, at: Millis): readonly Successor[] {
   return bySuitability(config, state).map((id) => ({
     id,
-    refused: handoverRefusal(config, state, { candidate: id, at }) ?? unready(config, state, id),
+    refused: transferRefusal(config, state, { candidate: id, at }) ?? unready(config, state, id),
     unapplied: state.replies[id]?.unapplied ?? 0,
     unappliedMs: state.replies[id]?.unappliedMs ?? 0,
     priority: state.replies[id]?.priority ?? PRIORITY_MAX,
@@ -109,7 +109,7 @@ export function successorsOf(config: Config, state: Leader, at: Millis): readonl
 }
 
 /** Why a hand-over to this node is not even begun; null when it would be. */
-export function handoverRefusal(
+export function transferRefusal(
   config: Config,
   state: Leader,
   wanted: { readonly candidate: NodeId; readonly at: Millis },
@@ -141,7 +141,7 @@ export function handoverRefusal(
     return { name: "successor_emptied", node };
   }
   if (reply.trouble === "agent_login_failed") return { name: "successor_login_failed", node };
-  const transactions = outOfReach(config, state, node);
+  const transactions = unreplicableSet(config, state, node);
   if (transactions !== EMPTY_POSITION) {
     return { name: "successor_out_of_reach", node, transactions };
   }
@@ -199,7 +199,7 @@ const applyingMsMax = 500;
  * Does the candidate replicate, are all followers that move early connected to it, and has it applied
  * nearly all? Then the server is closed. Both are waited for in half of the time and no longer.
  */
-export function handoverView(config: Config, state: Leader, at: Millis): Step {
+export function transferOnView(config: Config, state: Leader, at: Millis): Step {
   const { handover } = state;
   if (handover === null || handover.stage !== "pointing") return [state, []];
   const { candidate, repointed } = handover;
@@ -220,12 +220,12 @@ export function handoverView(config: Config, state: Leader, at: Millis): Step {
   );
   if (!moved && !late) return [state, []];
   const op = state.op + 1;
-  const closing: LeaderHandover = { ...handover, stage: "closing", closeOp: op };
+  const closing: LeaderTransfer = { ...handover, stage: "closing", closeOp: op };
   return [{ ...state, op, handover: closing }, [{ kind: "close", op }]];
 }
 
 /** Half of the time is over: what only makes a hand-over shorter is no longer waited for. */
-function isLate(config: Config, { giveUpAt }: LeaderHandover, at: Millis): boolean {
+function isLate(config: Config, { giveUpAt }: LeaderTransfer, at: Millis): boolean {
   return at >= giveUpAt - config.handoverMs / 2;
 }
 
@@ -233,7 +233,7 @@ function isLate(config: Config, { giveUpAt }: LeaderHandover, at: Millis): boole
  * A hand-over that does not get ready in time is given up; nothing has been stopped yet. A candidate that
  * does not replicate, or is far behind, has half of the time.
  */
-export function handoverTick(config: Config, state: Leader, at: Millis): Step {
+export function transferTick(config: Config, state: Leader, at: Millis): Step {
   const { handover } = state;
   if (handover === null || handover.stage !== "pointing") return [state, []];
   const because = hopeless(config, { ...state, handover }, at);
@@ -260,7 +260,7 @@ function appliesLong({ replies }: Leader, candidate: NodeId): boolean {
 
 function hopeless(
   config: Config,
-  state: Leader & { readonly handover: LeaderHandover },
+  state: Leader & { readonly handover: LeaderTransfer },
   at: Millis,
 ): Reason | null {
   const { candidate: node, giveUpAt } = state.handover;
@@ -288,7 +288,7 @@ function unready(config: Config, state: Leader, node: NodeId): Reason | null {
 }
 
 /** The server is closed and everything in it acknowledged: resign durably, then send the consent. */
-export function handoverClosed(config: Config, state: Leader, event: OperationDone): Step {
+export function transferDemoted(config: Config, state: Leader, event: OperationDone): Step {
   const { handover } = state;
   if (handover === null || handover.stage !== "closing") return [state, []];
   if (event.kind !== "closed") {
@@ -313,7 +313,7 @@ export function handoverClosed(config: Config, state: Leader, event: OperationDo
     persisting(durable),
     { kind: "send", to: candidate, message },
     ...answer(closed, takeover, null),
-    { kind: "log", sentence: say(why) },
+    { kind: "log", sentence: reasonMessage(why) },
   ]];
 }
 
@@ -348,7 +348,7 @@ function ownVote(durable: Durable, held: Position): VoteReply {
 }
 
 /** Nobody takes over from an agent that is told to stop: its server does not stay open without it. */
-export function leaveClosed(
+export function leaveDemoted(
   config: Config,
   state: Leader,
   { at, because }: { readonly at: Millis; readonly because: Cause },
@@ -363,14 +363,14 @@ function cancel(
 ): Step {
   const takeover = state.handover?.takeover ?? null;
   const refused = { name: "handover_given_up", because: how.because } as const;
-  if (state.wish?.kind === "leave") return leaveClosed(config, state, how);
+  if (state.wish?.kind === "leave") return leaveDemoted(config, state, how);
   const given: Leader = { ...state, handover: null, why: refused };
-  const [next, answers] = settleWish(given, { kind: "disable", refused });
+  const [next, answers] = finishRequest(given, { kind: "disable", refused });
   return [next, [
     ...heartbeats(config, next, how.at),
     ...answers,
     ...answer(next, takeover, refused),
-    { kind: "log", sentence: say(refused) },
+    { kind: "log", sentence: reasonMessage(refused) },
   ]];
 }
 

@@ -5,22 +5,29 @@ import type { Ballot, Common, Follower, Unfollowable } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { isAdoptedTerm } from "./adoption.ts";
-import { persisting, pointAt, startBallot, stayApart, type Step, withTerm } from "./common.ts";
+import {
+  persisting,
+  pointAt,
+  startBallot,
+  type Step,
+  stopReplicating,
+  withTerm,
+} from "./common.ts";
 import { isHeld } from "./held.ts";
 import { invariant } from "./invariant.ts";
-import { giveUpCopy, lostOwn } from "./lost.ts";
-import { unfitNow } from "./may_lead.ts";
-import { pauseWord } from "./pause.ts";
-import { policyWord } from "./priority.ts";
-import { memberOf, wasLeftOut } from "./quorum.ts";
+import { lostOwn, markInvalid } from "./lost.ts";
+import { ineligibleReason } from "./may_lead.ts";
+import { pauseField } from "./pause.ts";
+import { policyField } from "./priority.ts";
+import { memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { toldRefusal, toldUnfit } from "./reason_words.ts";
+import { reportedIneligibility, reportedRefusal } from "./reason_words.ts";
 import { checkedBy } from "./stray.ts";
 import { electionTimer } from "./timing.ts";
 import { isNewer, isSame } from "./list_version.ts";
 import { errantField, skipField, withErrant } from "./errant.ts";
 
-export interface HeardHeartbeat {
+export interface ReceivedHeartbeat {
   readonly heartbeat: Heartbeat;
   readonly from: NodeId;
   readonly request: number | null;
@@ -28,7 +35,7 @@ export interface HeardHeartbeat {
 }
 
 /** The caller has checked that the heartbeat's term is not older than the own one. */
-export function followerHeartbeat(config: Config, state: Follower, heard: HeardHeartbeat): Step {
+export function followerHeartbeat(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from, at } = heard;
   const known = state.leader;
   invariant(
@@ -74,10 +81,10 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
 }
 
 /** Decides what to replicate from, and freezes first where the leader is new. */
-function replicate(config: Config, state: Follower, heard: HeardHeartbeat): Step {
+function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from, at } = heard;
   if (memberOf(state.durable.membership, config.id) === undefined) {
-    const [apart, effects] = stayApart(state);
+    const [apart, effects] = stopReplicating(state);
     return [{ ...apart, why: outOfCluster(config, state, heard) }, effects];
   }
   if (state.ballot !== null || repointedAlready(config, state, heartbeat)) return [state, []];
@@ -90,7 +97,7 @@ function replicate(config: Config, state: Follower, heard: HeardHeartbeat): Step
   const discarded = state.invalid?.kind === "extra" && isHeld(state.server) &&
     !config.positions.contains(state.server.held, state.invalid.set);
   if ((state.frozen !== null && !discarded) || pointedAlready(config, state, heard)) {
-    return judge(config, state, heard);
+    return checkAgainstLeader(config, state, heard);
   }
   if (state.server.health !== "alive") {
     return [{ ...state, why: { name: "server_unavailable" } }, []];
@@ -104,12 +111,12 @@ function replicate(config: Config, state: Follower, heard: HeardHeartbeat): Step
   return startBallot(config, state, { ballot, at, persist: false });
 }
 
-function outOfCluster(config: Config, state: Follower, heard: HeardHeartbeat): Reason {
+function outOfCluster(config: Config, state: Follower, heard: ReceivedHeartbeat): Reason {
   const { heartbeat: { membership, base, loaded }, from } = heard;
-  if (!wasLeftOut(membership, config.id)) return { name: "member_removed" };
+  if (!wasEvicted(membership, config.id)) return { name: "member_removed" };
   const { health, held } = state.server;
   const by = { base, loaded, cluster: membership.cluster };
-  const transactions = health === "alive" ? extraOver(config, held, by) : null;
+  const transactions = health === "alive" ? extraTransactions(config, held, by) : null;
   return { name: "left_out", self: config.id, node: from, transactions };
 }
 
@@ -117,7 +124,7 @@ function outOfCluster(config: Config, state: Follower, heard: HeardHeartbeat): R
  * The receiver reads from the new leader already, since a vote, a switchover or an adoption. Stopping it could
  * cut off the acknowledgement that the leader waits for, and a lost one is never sent again.
  */
-function pointedAlready(config: Config, state: Follower, heard: HeardHeartbeat): boolean {
+function pointedAlready(config: Config, state: Follower, heard: ReceivedHeartbeat): boolean {
   const { heartbeat, from } = heard;
   if (state.following?.source.id !== from && !isAdoptedTerm(heartbeat, from)) return false;
   return unfollowableBy(config, state, { held: state.server.held, ...heard }) === null;
@@ -130,7 +137,7 @@ function unfollowableBy(
 ): Unfollowable | null {
   const { held, heartbeat } = by;
   const { base, loaded, membership } = heartbeat;
-  const extra = extraOver(config, held, { base, loaded, cluster: membership.cluster });
+  const extra = extraTransactions(config, held, { base, loaded, cluster: membership.cluster });
   if (extra !== EMPTY_POSITION) return { kind: "extra", set: extra };
   const { origin, errants } = state.server;
   const lost = lostOwn(
@@ -142,7 +149,7 @@ function unfollowableBy(
 }
 
 /** What a node holds and the leader neither drained, nor wrote since, nor got loaded. */
-export function extraOver(
+export function extraTransactions(
   config: Config,
   held: Position,
   by: Pick<Heartbeat, "base"> & { readonly cluster: string; readonly loaded?: Position },
@@ -164,19 +171,23 @@ function repointedAlready(config: Config, state: Follower, heartbeat: Heartbeat)
  * Looks for transactions that the leader lacks, and for own ones that only the leader has; without any,
  * its word is written down and followed.
  */
-export function judge(config: Config, state: Follower, heard: HeardHeartbeat): Step {
+export function checkAgainstLeader(
+  config: Config,
+  state: Follower,
+  heard: ReceivedHeartbeat,
+): Step {
   const { heartbeat, from } = heard;
   // An errant transaction may have been recognised since the receiver was stopped.
   const errant = state.server.errants?.set ?? EMPTY_POSITION;
   const held = config.positions.subtract(state.frozen?.held ?? state.server.held, errant);
   const invalid = unfollowableBy(config, state, { held, heartbeat });
   if (invalid?.kind === "extra") {
-    const [apart, effects] = stayApart(state);
+    const [apart, effects] = stopReplicating(state);
     const why = { name: "leader_lacks", node: from, transactions: invalid.set } as const;
     return [{ ...apart, invalid, why }, effects];
   }
   if (invalid?.kind === "lost") {
-    return giveUpCopy(config, state, invalid.set);
+    return markInvalid(config, state, invalid.set);
   }
   const durable = withLeader(config, state, heard);
   const [next, effects] = followLeader(config, { ...state, durable, invalid: null }, heard);
@@ -184,7 +195,7 @@ export function judge(config: Config, state: Follower, heard: HeardHeartbeat): S
 }
 
 /** Follows the leader, or the candidate that it is about to hand over to. */
-function followLeader(config: Config, state: Follower, heard: HeardHeartbeat): Step {
+function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from } = heard;
   const handover = heartbeat.handover;
   if (handover !== null && handover.repointed.includes(config.id)) {
@@ -205,7 +216,7 @@ function followLeader(config: Config, state: Follower, heard: HeardHeartbeat): S
 function withLeader(
   config: Config,
   { durable, server: { held } }: Follower,
-  { heartbeat, from }: HeardHeartbeat,
+  { heartbeat, from }: ReceivedHeartbeat,
 ): Durable {
   const lastLeader = { term: heartbeat.term, id: from };
   const leader = { ...lastLeader, origin: heartbeat.base.origin };
@@ -215,7 +226,7 @@ function withLeader(
 function heartbeatAnswer(
   config: Config,
   state: Follower,
-  heard: HeardHeartbeat,
+  heard: ReceivedHeartbeat,
 ): readonly Effect[] {
   if (heard.request === null) return [];
   return [heartbeatReply(config, state, { ...heard, request: heard.request, refused: null })];
@@ -225,7 +236,7 @@ function heartbeatAnswer(
 export function heartbeatReply(
   config: Config,
   state: Common & { readonly invalid?: Unfollowable | null },
-  heard: HeardHeartbeat & { readonly request: number; readonly refused: Reason | null },
+  heard: ReceivedHeartbeat & { readonly request: number; readonly refused: Reason | null },
 ): Effect {
   const { server, durable } = state;
   return {
@@ -237,12 +248,12 @@ export function heartbeatReply(
       sentAt: heard.heartbeat.sentAt,
       listTerm: durable.membership?.term ?? 0,
       epoch: durable.membership?.epoch ?? 0,
-      ...toldRefusal(heard.refused),
+      ...reportedRefusal(heard.refused),
       held: server.held,
       errant: server.errant,
       ...errantField(server),
       ...server.errants?.emptied ? { emptied: true } : {},
-      ...toldUnfit(unfitNow(config, state)),
+      ...reportedIneligibility(ineligibleReason(config, state)),
       receivingFrom: server.receivingFrom,
       inStep: server.inStep,
       unapplied: server.unapplied,
@@ -252,8 +263,8 @@ export function heartbeatReply(
       purged: server.purged,
       acknowledges: state.following?.acknowledge ?? false,
       source: config.source,
-      ...policyWord(config),
-      ...pauseWord(state, heard.at),
+      ...policyField(config),
+      ...pauseField(state, heard.at),
     },
   };
 }

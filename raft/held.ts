@@ -7,7 +7,7 @@ import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import type { Leader, State } from "./state.ts";
 import type { Config, Millis, NodeId, Position, ServerView } from "./types.ts";
 import { acknowledges, hasAnswered } from "./answers.ts";
-import { isOnlyClosed } from "./priority.ts";
+import { isNeverWritable } from "./priority.ts";
 import { ackers, quorum } from "./quorum.ts";
 
 /**
@@ -26,7 +26,7 @@ export function isHeld({ unfit }: ServerView): boolean {
 }
 
 /** What a heartbeat tells held members; left out while every member could lead. */
-export function heldWord(config: Config, state: Leader, at: Millis): Pick<Heartbeat, "forHeld"> {
+export function heldField(config: Config, state: Leader, at: Millis): Pick<Heartbeat, "forHeld"> {
   if (Object.values(state.replies).every(({ unfit }) => unfit === null)) return {};
   return { forHeld: { spare: othersSuffice(config, state, at), purged: state.server.purged } };
 }
@@ -45,7 +45,7 @@ function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
   const counts = (id: NodeId) => {
     const reply = state.replies[id];
     if (reply === undefined) return connecting;
-    if (reply.unfit !== null && !isOnlyClosed(reply)) return false;
+    if (reply.unfit !== null && !isNeverWritable(reply)) return false;
     return connecting || (acknowledges(config, state, id) && (reply.inStep || !replaces));
   };
   return others.filter(counts).length >= quorum(membership).k;

@@ -6,14 +6,14 @@
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
-import { settleWish, type Step } from "./common.ts";
-import { beginHandover, bySuitability, handoverRefusal, successorsOf } from "./handover.ts";
+import { finishRequest, type Step } from "./common.ts";
+import { beginTransfer, bySuitability, successorsOf, transferRefusal } from "./handover.ts";
 import { heartbeats, resign } from "./leader.ts";
-import { hasAnswered, isClosed } from "./answers.ts";
+import { hasAnswered, isNeverPrimary } from "./answers.ts";
 import { divergedBy, readOnlyBy, withErrant } from "./errant.ts";
 import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { say } from "./reason_words.ts";
+import { reasonMessage } from "./reason_words.ts";
 
 /** The others hold the marker, and with it everything that this server has; it stays closed. */
 export function interim(
@@ -23,10 +23,10 @@ export function interim(
 ): Step {
   const next: Leader = { ...state, stage: "interim" };
   const again = { name: "elected_again" } as const;
-  const [stood, told] = settleWish(next, { kind: "stand", refused: because });
-  const [settled, more] = settleWish(stood, { kind: "disable", refused: again });
-  const [after, effects] = handOn(config, settled, at);
-  const sentence = `elected for term ${state.durable.term} to hand over: ${say(because)}`;
+  const [stood, told] = finishRequest(next, { kind: "stand", refused: because });
+  const [settled, more] = finishRequest(stood, { kind: "disable", refused: again });
+  const [after, effects] = transferFromInterim(config, settled, at);
+  const sentence = `elected for term ${state.durable.term} to hand over: ${reasonMessage(because)}`;
   return [after, [
     ...heartbeats(config, next, at),
     { kind: "log", sentence },
@@ -37,14 +37,14 @@ export function interim(
 }
 
 /** Hands over to the first one that can take writes, or says who is waited for. Does nothing on other nodes. */
-export function handOn(config: Config, state: Leader, at: Millis): Step {
+export function transferFromInterim(config: Config, state: Leader, at: Millis): Step {
   const because = readOnlyBy(config, state);
   if (because === null || state.handover !== null) return [state, []];
   if (state.stage === "leading") return leaveOpen(config, state, at);
   if (state.stage === "interim" && state.diverged && divergedBy(config, state.server) === null) {
     return resign(config, state, { at, why: { name: "divergence_cleared" } });
   }
-  const others = bySuitability(config, state).filter((id) => !isClosed(state, id));
+  const others = bySuitability(config, state).filter((id) => !isNeverPrimary(state, id));
   // What stands against them is told from the election on.
   const ready: Leader = { ...state, stage: "interim" };
   const refusals = others.map((candidate) => successorRefusal(config, ready, { candidate, at }));
@@ -71,7 +71,7 @@ export function handOn(config: Config, state: Leader, at: Millis): Step {
 function leaveOpen(config: Config, state: Leader, at: Millis): Step {
   const next = successorsOf(config, state, at).find(({ refused }) => refused === null);
   if (state.paused || next === undefined) return [state, []];
-  return beginHandover(config, state, { candidate: next.id, takeover: null, at });
+  return beginTransfer(config, state, { candidate: next.id, takeover: null, at });
 }
 
 function successorRefusal(
@@ -84,7 +84,7 @@ function successorRefusal(
   const reply = replies[node];
   // It voted a moment ago.
   const fresh = reply === undefined && hasAnswered(config, state, { id: node, at });
-  const refused = fresh ? null : handoverRefusal(config, state, wanted);
+  const refused = fresh ? null : transferRefusal(config, state, wanted);
   if (refused !== null) return refused;
   const held = withErrant(config, reply?.held ?? EMPTY_POSITION, reply?.errantSet);
   const cluster = membership?.cluster ?? "";

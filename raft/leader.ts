@@ -9,28 +9,28 @@ import { firstWord, hasAnswered, loadedBy } from "./answers.ts";
 import {
   commonOf,
   failureOf,
+  finishRequest,
   persisting,
-  settleWish,
   type Step,
   toAll,
   verdict,
 } from "./common.ts";
-import { changeArranged, changeProgress } from "./change.ts";
+import { changeProgress, changeWaitCountSet } from "./change.ts";
 import { withCommitted } from "./committed.ts";
-import { handoverClosed, handoverTick, handoverView } from "./handover.ts";
-import { heldWord } from "./held.ts";
-import { handOn, interim } from "./interim.ts";
+import { transferDemoted, transferOnView, transferTick } from "./handover.ts";
+import { heldField } from "./held.ts";
+import { interim, transferFromInterim } from "./interim.ts";
 import { invariant } from "./invariant.ts";
-import { pauseWord, sincePause } from "./pause.ts";
+import { pauseField, sincePause } from "./pause.ts";
 import { memberOf, otherVoters, quorum } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { say } from "./reason_words.ts";
+import { reasonMessage } from "./reason_words.ts";
 import { looseSeen } from "./restart.ts";
-import { hasMarker, takesWrites } from "./stage.ts";
+import { acceptsWrites, hasMarker } from "./stage.ts";
 import { checkedBy } from "./stray.ts";
 import { leaseEnd, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
-import { watchDeafness } from "./deaf.ts";
+import { checkReplicasConnected } from "./deaf.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
 
 /** Elected: the others hear it at once, and the promotion begins. */
@@ -139,14 +139,14 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     loaded: loadedBy(config, state),
     ...skipField(state.server.errants?.skip),
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
-    opened: takesWrites(state),
+    opened: acceptsWrites(state),
     ...state.stage === "interim" ? { interim: true } : {},
     ...firstWord(config, state, at),
-    ...heldWord(config, state, at),
+    ...heldField(config, state, at),
     handover: handover === null || candidate === undefined
       ? null
       : { candidate, repointed: handover.repointed },
-    ...pauseWord(state, at),
+    ...pauseField(state, at),
   };
 }
 
@@ -163,9 +163,9 @@ export function leaseLost(config: Config, state: Leader, at: Millis): Reason | n
 
 /** A heartbeat where one is due, and whatever of a hand-over or a change has become late. */
 export function leaderTick(config: Config, state: Leader, at: Millis): Step {
-  if (at < state.heartbeatAt) return handoverTick(config, state, at);
+  if (at < state.heartbeatAt) return transferTick(config, state, at);
   const next: Leader = { ...state, heartbeatAt: at + config.heartbeatMs };
-  const [after, effects] = handoverTick(config, next, at);
+  const [after, effects] = transferTick(config, next, at);
   if (after.role !== "leader") return [after, effects];
   const spoken = [...heartbeats(config, after, at), ...effects];
   // Where nobody is left to answer, nothing else goes on with the list.
@@ -187,7 +187,7 @@ export function heartbeatAnswered(
 ): Step {
   const { from, member, reply, at } = heard;
   if (reply.term > state.durable.term) {
-    return closeServer(state, { name: "later_term", node: from, term: reply.term });
+    return fenceServer(state, { name: "later_term", node: from, term: reply.term });
   }
   if (memberOf(state.durable.membership, from)?.member !== member) return [state, []];
   if (isNewer(storedBy(reply), state.durable.membership)) return overtake(config, state, heard);
@@ -200,13 +200,13 @@ export function heartbeatAnswered(
   const acks = { ...state.acks, [from]: Math.max(state.acks[from] ?? -Infinity, reply.sentAt) };
   // A complaint of this member is over.
   const why = isComplaintOf(state.why, from) ? null : state.why;
-  const heardFrom = watchDeafness(config, { ...state, replies, acks, why }, at);
+  const heardFrom = checkReplicasConnected(config, { ...state, replies, acks, why }, at);
   const patienceMs = (heardFrom.stage === "promoting" ? openingElections : 1) * config.electionMs;
   const deafMs = heardFrom.deafSince === null ? 0 : at - heardFrom.deafSince;
   if (deafMs >= patienceMs && !isAwaited(heardFrom)) {
     return resign(config, heardFrom, { at, why: { name: "replicas_unconnected" } });
   }
-  const [next, effects] = handoverView(config, heardFrom, at);
+  const [next, effects] = transferOnView(config, heardFrom, at);
   if (next.role !== "leader") return [next, effects];
   const [after, more] = goOn(config, next, at);
   return [after, [...effects, ...more]];
@@ -214,7 +214,7 @@ export function heartbeatAnswered(
 
 /** A server that never takes writes is handed over before anything else; then the list gets what it wants. */
 function goOn(config: Config, state: Leader, at: Millis): Step {
-  const [handing, effects] = handOn(config, state, at);
+  const [handing, effects] = transferFromInterim(config, state, at);
   if (handing.role !== "leader") return [handing, effects];
   const [after, more] = changeProgress(config, handing, at);
   return [after, [...effects, ...more]];
@@ -282,7 +282,7 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
     return { name: "server_restarted" };
   }
   if (
-    takesWrites(state) && view.health === "alive" && !view.writable &&
+    acceptsWrites(state) && view.health === "alive" && !view.writable &&
     state.handover === null
   ) {
     return { name: "server_closed" };
@@ -303,7 +303,7 @@ export function resign(
   const { term } = state.durable;
   const durable: Durable = { ...state.durable, resigned: term };
   if (isAwaited(state)) {
-    const [closing, effects] = closeServer({ ...state, durable }, how.why);
+    const [closing, effects] = fenceServer({ ...state, durable }, how.why);
     return [closing, [persisting(durable), ...effects]];
   }
   const others = otherVoters(durable.membership, config.id);
@@ -313,7 +313,7 @@ export function resign(
   const decideAt = how.at + successionMs(config);
   const succession = { term, replies: {}, decideAt, silent, opened };
   const resigned: Leader = { ...state, durable, succession };
-  const [next, effects] = closeServer(resigned, how.why);
+  const [next, effects] = fenceServer(resigned, how.why);
   const tell = toAll(others, { kind: "resign", term });
   return [next, [persisting(durable), ...tell, ...effects]];
 }
@@ -324,7 +324,7 @@ function isAwaited({ paused, stage, handover, wish }: Leader): boolean {
 }
 
 /** Closes the server; nothing that could promise anything is answered before that is done. */
-export function closeServer(state: State, why: Reason): Step {
+export function fenceServer(state: State, why: Reason): Step {
   const op = state.op + 1;
   const pending = state.role === "leader" ? pendingRequests(state, why) : [];
   const next: Fencing = {
@@ -340,8 +340,8 @@ export function closeServer(state: State, why: Reason): Step {
     why,
   };
   // A fence that is tried again for the same reason is not said again.
-  const again = state.role === "fencing" && say(state.because) === say(why);
-  const said = { kind: "log", sentence: `closing my server: ${say(why)}` } as const;
+  const again = state.role === "fencing" && reasonMessage(state.because) === reasonMessage(why);
+  const said = { kind: "log", sentence: `closing my server: ${reasonMessage(why)}` } as const;
   return [next, [{ kind: "fence", op, why }, ...(again ? [] : [said]), ...pending]];
 }
 
@@ -366,8 +366,8 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
     const why = { name: "promotion_failed", because: failureOf(event) } as const;
     return resign(config, state, { at: event.at, why });
   }
-  if (event.op === state.handover?.closeOp) return handoverClosed(config, state, event);
-  if (event.op === state.change?.arrangeOp) return changeArranged(config, state, event);
+  if (event.op === state.handover?.closeOp) return transferDemoted(config, state, event);
+  if (event.op === state.change?.arrangeOp) return changeWaitCountSet(config, state, event);
   return [state, []];
 }
 
@@ -381,9 +381,9 @@ function opened(config: Config, state: Leader, at: Millis): Step {
   const next: Leader = { ...state, stage: "leading", server };
   const tookMs = Math.round(at - state.since);
   const sentence = `leading term ${state.durable.term}, writable ${tookMs} ms after the election`;
-  const [stood, told] = settleWish(next, { kind: "stand", refused: null });
+  const [stood, told] = finishRequest(next, { kind: "stand", refused: null });
   const refused = { name: "elected_again" } as const;
-  const [after, more] = settleWish(stood, { kind: "disable", refused });
+  const [after, more] = finishRequest(stood, { kind: "disable", refused });
   const answers = [...told, ...more];
   return [after, [...heartbeats(config, next, at), { kind: "log", sentence }, ...answers]];
 }

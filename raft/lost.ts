@@ -7,7 +7,7 @@ import type { Effect } from "./effect.ts";
 import type { Follower, State } from "./state.ts";
 import type { Config, Durable, Position, ServerView } from "./types.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
-import { persisting, stayApart } from "./common.ts";
+import { persisting, stopReplicating } from "./common.ts";
 import { withErrant } from "./errant.ts";
 
 /** What a server wrote itself, which its leader has and it has not. */
@@ -21,7 +21,7 @@ export function lostOwn(
 }
 
 /** Only being in step with an open leader counts: a candidate may lack what was acknowledged. */
-export function inStepWithLeader(state: State, view: ServerView): state is Follower {
+export function caughtUpWithLeader(state: State, view: ServerView): state is Follower {
   if (!view.inStep || state.role !== "follower" || state.leader === null) return false;
   const { leader, durable } = state;
   const address = addressOf(leader.source);
@@ -49,19 +49,19 @@ export function noticeSkipped<S extends State>(
   if (state.role !== "follower") return [state, []];
   const { server, invalid } = state;
   if (invalid !== null && view.origin !== server.origin) return [{ ...state, invalid: null }, []];
-  if (invalid !== null || !server.inStep || !inStepWithLeader(state, view)) return [state, []];
+  if (invalid !== null || !server.inStep || !caughtUpWithLeader(state, view)) return [state, []];
   const missing = missingOf(config, state, view);
-  return missing === EMPTY_POSITION ? [state, []] : giveUpCopy(config, state, missing);
+  return missing === EMPTY_POSITION ? [state, []] : markInvalid(config, state, missing);
 }
 
 /** It counts as acknowledged here: without it this node neither stands, nor votes for one that lacks it. */
-export function giveUpCopy(
+export function markInvalid(
   config: Config,
   state: Follower,
   set: Position,
 ): readonly [Follower, readonly Effect[]] {
   const [bound, written] = promise(config, state, set);
-  const [apart, effects] = stayApart(bound);
+  const [apart, effects] = stopReplicating(bound);
   return [{ ...apart, invalid: { kind: "lost", set } }, [...written, ...effects]];
 }
 

@@ -6,7 +6,7 @@ import type { Common, State, Unfollowable } from "./state.ts";
 import type { Config, Durable, ServerView } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { acknowledgedPart, committedLacking } from "./committed.ts";
-import { closedBy } from "./priority.ts";
+import { readOnlyPolicy } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { voterRefusal } from "./vote.ts";
@@ -19,7 +19,7 @@ function barred({ witness }: Config, { disabled }: Durable): Reason | null {
 }
 
 /** Why this node may not stand; null when it may. */
-export function standRefusal(config: Config, state: State): Reason | null {
+export function campaignRefusal(config: Config, state: State): Reason | null {
   const { durable, server } = state;
   const noVote = voterRefusal(config, durable);
   if (noVote !== null) return noVote;
@@ -46,7 +46,7 @@ export function standRefusal(config: Config, state: State): Reason | null {
  * Why this node could not lead for good; null when it could. One that only never takes writes may still stand, see
  * interim.ts, so that comes last.
  */
-export function unfitNow(
+export function ineligibleReason(
   config: Config,
   state: Common & { readonly invalid?: Unfollowable | null },
 ): Reason | null {
@@ -64,7 +64,7 @@ export function unfitNow(
   if (durable.uncertain !== null) {
     return { name: "transactions_uncertain", because: durable.uncertain };
   }
-  return serverUnfit(server) ?? divergedBy(config, server) ?? closedBy(config);
+  return serverUnfit(server) ?? divergedBy(config, server) ?? readOnlyPolicy(config);
 }
 
 /** Why this server could not lead, as the agent saw it; null when it could. */

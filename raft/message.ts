@@ -3,7 +3,7 @@
  * is a sentence, and beside it the name of the reason (see `reason.ts`), which earlier versions do not say.
  */
 import type { ListVersion } from "./list_version.ts";
-import type { Durable, Founding, Membership, Millis, NodeId, Position, Source } from "./types.ts";
+import type { Bootstrap, Durable, Membership, Millis, NodeId, Position, Source } from "./types.ts";
 
 /** Around every message. A message of another cluster is refused before it is looked at. */
 export interface Envelope {
@@ -23,9 +23,9 @@ export type Message =
   | VoteReply
   | Resign
   | ResignReply
-  | Consent
+  | TransferGrant
   | Takeover
-  | FoundingMessage
+  | BootstrapMessage
   | Survey
   | SurveyReply
   | OverrideRequest
@@ -59,19 +59,19 @@ export interface Heartbeat {
    */
   readonly forHeld?: { readonly spare: boolean; readonly purged: Position };
   /** A planned hand-over is being prepared: these nodes replicate from the candidate meanwhile. */
-  readonly handover: Handover | null;
-  readonly pause?: PauseWord;
+  readonly handover: TransferNotice | null;
+  readonly pause?: PauseNotice;
 }
 
 /** See `Pause`. The clocks of two hosts may differ, so what is left of it is said. */
-export interface PauseWord {
+export interface PauseNotice {
   readonly number: number;
   /** 0 ends it. */
   readonly leftMs: Millis;
   readonly reason: string;
 }
 
-export interface Handover {
+export interface TransferNotice {
   readonly candidate: Source;
   readonly repointed: readonly NodeId[];
 }
@@ -115,7 +115,7 @@ export interface HeartbeatReply {
   /** Left out for the highest, as by earlier versions; here and in others. */
   readonly priority?: number;
   readonly zone?: string;
-  readonly pause?: PauseWord;
+  readonly pause?: PauseNotice;
 }
 
 /** "Would you vote for me in this term?" Stops nothing and promises nothing. */
@@ -129,7 +129,7 @@ export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly unapplied: number;
   readonly priority?: number;
   readonly zone?: string;
-  readonly pause?: PauseWord;
+  readonly pause?: PauseNotice;
 }
 
 export interface PreVoteReply {
@@ -144,7 +144,7 @@ export interface PreVoteReply {
   /** See committed.ts for both. */
   readonly committed?: Position;
   readonly restarted?: boolean;
-  readonly pause?: PauseWord;
+  readonly pause?: PauseNotice;
 }
 
 export interface Vote extends Partial<Pick<Durable, "checked">> {
@@ -203,7 +203,7 @@ export interface ResignReply {
  * vote. In a planned hand-over the old leader's server is closed and was read after that, so its
  * vote, already on disk, travels along; it counts once the candidate holds `until`.
  */
-export interface Consent {
+export interface TransferGrant {
   readonly kind: "consent";
   readonly term: number;
   /** The candidate stands once it holds this (planned hand-over); empty: at once. */
@@ -225,8 +225,8 @@ export interface Takeover {
  * go. Nobody stands before all have stored the same list. Where one of them did not promise, the
  * founder gives the others their promise back.
  */
-export type FoundingMessage =
-  | { readonly kind: "foundingPromise"; readonly founding: Founding }
+export type BootstrapMessage =
+  | { readonly kind: "foundingPromise"; readonly founding: Bootstrap }
   | { readonly kind: "foundingRelease"; readonly cluster: string }
   /** `begun`: the list is stored on another node already, so no other founding can complete any more. */
   | { readonly kind: "foundingStore"; readonly membership: Membership; readonly begun: boolean }
@@ -275,5 +275,5 @@ export interface Verdict {
   readonly held: Position;
   readonly member: string;
   readonly membership: Membership | null;
-  readonly founding: Founding | null;
+  readonly founding: Bootstrap | null;
 }

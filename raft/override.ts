@@ -12,13 +12,13 @@ import type { Config, Durable, Member, Membership, Millis, NodeId, Position } fr
 import { persisting, type Step, verdict, withTerm } from "./common.ts";
 import { committedLacking } from "./committed.ts";
 import { isNewer } from "./list_version.ts";
-import { standRefusal } from "./may_lead.ts";
+import { campaignRefusal } from "./may_lead.ts";
 import { memberOf, quorum, replicaOf, voters, votesNeeded } from "./quorum.ts";
 import type { Reason, ReasonName } from "./reason.ts";
-import { toldUnfit } from "./reason_words.ts";
+import { reportedIneligibility } from "./reason_words.ts";
 import { electionTimer } from "./timing.ts";
 import { EMPTY_POSITION } from "./types.ts";
-import { copyRefusal, strayPart } from "./stray.ts";
+import { divergedPart, divergedRefusal } from "./stray.ts";
 import { dataRefusal, liveLeader, voterRefusal } from "./vote.ts";
 
 /** What this node knows, for whoever considers to give a majority up. */
@@ -42,7 +42,9 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
     uncertain: durable.uncertain !== null,
     ready: hasVote ? votes : alive,
     votes,
-    ...toldUnfit(standRefusal(config, { ...state, durable: withVote(config, durable) })),
+    ...reportedIneligibility(
+      campaignRefusal(config, { ...state, durable: withVote(config, durable) }),
+    ),
   };
 }
 
@@ -59,7 +61,7 @@ function withVote({ id }: Config, durable: Durable): Durable {
 type Judge = Pick<Config, "positions">;
 
 /** What each member said that answered. */
-export type Surveyed = ReadonlyMap<NodeId, SurveyReply>;
+export type SurveyResult = ReadonlyMap<NodeId, SurveyReply>;
 
 export interface Assessment {
   /** The newest list that any of them has. */
@@ -72,7 +74,7 @@ export interface Assessment {
 }
 
 /** What can be done for `id` to lead; null where nobody knows a cluster. */
-export function assess(config: Judge, id: NodeId, surveyed: Surveyed): Assessment | null {
+export function assess(config: Judge, id: NodeId, surveyed: SurveyResult): Assessment | null {
   const membership = newestList(surveyed);
   if (membership === null) return null;
   const silent = membership.members.map((member) => member.id).filter((one) => !surveyed.has(one));
@@ -89,10 +91,10 @@ export function assess(config: Judge, id: NodeId, surveyed: Surveyed): Assessmen
 
 interface Known {
   readonly membership: Membership;
-  readonly surveyed: Surveyed;
+  readonly surveyed: SurveyResult;
 }
 
-function newestList(surveyed: Surveyed): Membership | null {
+function newestList(surveyed: SurveyResult): Membership | null {
   return [...surveyed.values()].reduce<Membership | null>(
     (newest, { membership }) =>
       membership !== null && isNewer(membership, newest) ? membership : newest,
@@ -111,7 +113,7 @@ function isElectable(config: Judge, id: NodeId, { membership, surveyed }: Known)
     if (reply?.votes !== true) return [];
     const promised = config.positions.union(reply.promised, reply.held);
     const copies = { candidate: own, voter: { ...reply, promised, held: promised } };
-    return copyRefusal(config, membership.cluster, copies) === null ? [reply] : [];
+    return divergedRefusal(config, membership.cluster, copies) === null ? [reply] : [];
   });
   const led = own.lastLeader?.id === id;
   const full = grants.filter(({ uncertain, lastLeader }) =>
@@ -168,15 +170,15 @@ function besideSurvivor(
   >,
 ): Reason | null {
   const { subtract } = config.positions;
-  const mine = strayPart(config, cluster, { copy: own, sound: other });
+  const mine = divergedPart(config, cluster, { copy: own, sound: other });
   if (mine !== EMPTY_POSITION) return { name: "survivor_stray", node: id, transactions: mine };
-  const theirs = strayPart(config, cluster, { copy: other, sound: own });
+  const theirs = divergedPart(config, cluster, { copy: other, sound: own });
   const promised = subtract(other.held, theirs);
   if (dataRefusal(config, cluster, { candidate: own.held, promised }) !== null) {
     return { name: "survivor_ahead", node, transactions: subtract(promised, own.held) };
   }
   const voter = { ...other, promised: other.held };
-  const votes = copyRefusal(config, cluster, { candidate: own, voter }) === null;
+  const votes = divergedRefusal(config, cluster, { candidate: own, voter }) === null;
   return votes ? null : { name: "survivor_stray", node, transactions: theirs };
 }
 
@@ -191,7 +193,7 @@ const termsApart = 100;
 export function listWithout(
   id: NodeId,
   { membership }: Assessment,
-  surveyed: Surveyed,
+  surveyed: SurveyResult,
 ): Membership {
   const { unsettled: _, newVoter: __, ...before } = membership;
   const epoch = before.epoch + 1;
@@ -212,7 +214,7 @@ function staying(
   member: Member,
   { id, surveyed, epoch }: {
     readonly id: NodeId;
-    readonly surveyed: Surveyed;
+    readonly surveyed: SurveyResult;
     readonly epoch: number;
   },
 ): readonly Member[] {
@@ -225,7 +227,7 @@ function staying(
 }
 
 /** Stores the list that leaves the lost nodes out, unless this node knows better. */
-export function overridden(
+export function onForcedQuorum(
   config: Config,
   state: Follower,
   asked: { readonly wish: OverrideRequest; readonly request: number | null; readonly at: Millis },

@@ -4,12 +4,12 @@
  * promotion is judged in another way, so nothing that keeps writes safe depends on it, nor on any clock.
  */
 import type { Event } from "./event.ts";
-import type { PauseWord, PreVote } from "./message.ts";
+import type { PauseNotice, PreVote } from "./message.ts";
 import type { Common, State } from "./state.ts";
 import type { Config, Durable, Millis } from "./types.ts";
 import { persisting, type Step } from "./common.ts";
 import type { Reason } from "./reason.ts";
-import { spanInWords } from "./reason_words.ts";
+import { formatDuration } from "./reason_words.ts";
 import { electionTimer } from "./timing.ts";
 
 /** Called before every event: a pause ends by itself, whoever is awake. */
@@ -23,11 +23,11 @@ export function pauseWatched(config: Config, state: State, at: Millis): Step {
  * Takes an operator's word over, from himself or from another node; the last one counts. How much of a pause is left
  * is the leader's to say: the clock of this host may have been wrong when its agent started.
  */
-export function pauseHeard(
+export function onPauseNotice(
   config: Config,
   state: State,
   heard: {
-    readonly word: PauseWord | undefined;
+    readonly word: PauseNotice | undefined;
     readonly at: Millis;
     readonly fromLeader?: boolean;
   },
@@ -44,7 +44,7 @@ export function pauseHeard(
   const written = persisting(durable);
   if (leftMs > 0) {
     const because = reason === "" ? "" : `: ${reason}`;
-    const sentence = `failovers are paused for ${spanInWords(leftMs)}${because}`;
+    const sentence = `failovers are paused for ${formatDuration(leftMs)}${because}`;
     return [{ ...state, durable, paused: true }, [written, { kind: "log", sentence }]];
   }
   if (!state.paused) return [{ ...state, durable }, [written]];
@@ -55,7 +55,7 @@ export function pauseHeard(
 /** Clocks and messages that are a little late are no difference. */
 const agreedMs = 2_000;
 
-function differs(state: State, { leftMs }: PauseWord, at: Millis): boolean {
+function differs(state: State, { leftMs }: PauseNotice, at: Millis): boolean {
   const { pause } = state.durable;
   if (leftMs === 0 || pause === null) return state.paused;
   return Math.abs(at + state.dateAhead + leftMs - pause.until) > agreedMs;
@@ -71,17 +71,17 @@ function pauseOver(config: Config, state: State, at: Millis): Step {
 }
 
 /** An operator begins, changes or ends a pause. */
-export function pauseSaid(
+export function onPauseRequest(
   config: Config,
   state: State,
   { word, at, request }: Event & { readonly kind: "pause" },
 ): Step {
-  const [next, effects] = pauseHeard(config, state, { word, at });
+  const [next, effects] = onPauseNotice(config, state, { word, at });
   return [next, [...effects, { kind: "answer", request, refused: null }]];
 }
 
 /** What the other nodes are told with each message that may matter for it. */
-export function pauseWord(state: Common, at: Millis): { readonly pause?: PauseWord } {
+export function pauseField(state: Common, at: Millis): { readonly pause?: PauseNotice } {
   const { pause } = state.durable;
   if (pause === null) return {};
   const { number, reason, until } = pause;

@@ -49,18 +49,18 @@ export function preferred(
 }
 
 /** Why no client ever writes to this server, though the node may lead for a moment; null for most. */
-export function closedBy({ priority, superIdle }: Config): Reason | null {
+export function readOnlyPolicy({ priority, superIdle }: Config): Reason | null {
   if (superIdle) return { name: "super_idle" };
   return priority === 0 ? { name: "priority_zero" } : null;
 }
 
 /** Is that all that stands against a node, by what it told? */
-export function isOnlyClosed({ unfitName }: { readonly unfitName?: string }): boolean {
+export function isNeverWritable({ unfitName }: { readonly unfitName?: string }): boolean {
   return unfitName === "super_idle" || unfitName === "priority_zero";
 }
 
 /** What the others are told. */
-export function policyWord({ priority, superIdle, zone }: Config): Policy {
+export function policyField({ priority, superIdle, zone }: Config): Policy {
   const told = superIdle ? 0 : priority;
   return { ...told === PRIORITY_MAX ? {} : { priority: told }, ...zone === "" ? {} : { zone } };
 }

@@ -84,7 +84,7 @@ export function memberOf(membership: Membership | null, id: NodeId): Member | un
 }
 
 /** Was this node given up with a lost majority, and not taken back since? */
-export function wasLeftOut(membership: Membership | null, id: NodeId): boolean {
+export function wasEvicted(membership: Membership | null, id: NodeId): boolean {
   return memberOf(membership, id) === undefined &&
     membership?.override?.former.some((former) => former.id === id) === true;
 }
@@ -102,6 +102,6 @@ export function othersCanElect(membership: Membership): boolean {
  * How many of the voters that answer may be lost before no election can be won any more. Negative:
  * it is impossible already.
  */
-export function margin(membership: Membership, answering: number): number {
+export function toleratedFailures(membership: Membership, answering: number): number {
   return answering - quorum(membership).q;
 }

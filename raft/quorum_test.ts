@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { margin, othersCanElect, quorum, quorumOf, votesNeeded } from "./quorum.ts";
+import { othersCanElect, quorum, quorumOf, toleratedFailures, votesNeeded } from "./quorum.ts";
 import type { Member, MemberKind, Membership, NodeId } from "./types.ts";
 
 const votersMax = 16;
@@ -86,8 +86,8 @@ Deno.test("a leader needs a lease wherever the others could elect", () => {
 });
 
 Deno.test("the margin is what may still be lost before no election can be won", () => {
-  assert.equal(margin(votersOf(3), 3), 1);
-  assert.equal(margin(votersOf(5), 5), 2);
-  assert.equal(margin(votersOf(5), 3), 0);
-  assert.equal(margin(votersOf(3), 1), -1);
+  assert.equal(toleratedFailures(votersOf(3), 3), 1);
+  assert.equal(toleratedFailures(votersOf(5), 5), 2);
+  assert.equal(toleratedFailures(votersOf(5), 3), 0);
+  assert.equal(toleratedFailures(votersOf(3), 1), -1);
 });

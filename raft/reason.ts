@@ -10,7 +10,7 @@ export type Cause = Reason | string;
 
 /** A name, and the facts that belong to it. */
 export type Reason =
-  | { readonly name: keyof typeof plainWords }
+  | { readonly name: keyof typeof fixedMessages }
   | { readonly [Name in keyof Facts]: { readonly name: Name } & Facts[Name] }[keyof Facts];
 
 export type ReasonName = Reason["name"];
@@ -23,7 +23,7 @@ type Term = { readonly term: number };
 type Transactions = { readonly transactions: Position };
 
 /** Reasons that say nothing besides their name, and their sentences. */
-export const plainWords = {
+export const fixedMessages = {
   // The agent and its server.
   agent_stopping: "the agent is told to stop",
   server_unseen: "the server has not been seen yet",

@@ -1,18 +1,18 @@
 /** The sentences of reasons, in the first person of the node that has them. */
 import { counted } from "./quorum.ts";
-import { type Cause, type Facts, plainWords, type Reason, type ReasonName } from "./reason.ts";
+import { type Cause, type Facts, fixedMessages, type Reason, type ReasonName } from "./reason.ts";
 import type { Millis } from "./types.ts";
 
 /** The sentence of a reason, in the first person of the node that has it. */
-export function say(cause: Cause): string {
+export function reasonMessage(cause: Cause): string {
   if (typeof cause === "string") return cause;
-  if (isPlain(cause)) return plainWords[cause.name];
+  if (isPlain(cause)) return fixedMessages[cause.name];
   // Each name has the words for its own facts, which the compiler cannot follow through the union.
   return (words[cause.name] as (facts: Reason) => string)(cause);
 }
 
 /** A span of time as people say it: "1 h 58 min". */
-export function spanInWords(ms: Millis): string {
+export function formatDuration(ms: Millis): string {
   const minutes = Math.round(ms / 60_000);
   if (minutes < 1) return `${Math.ceil(ms / 1000)} s`;
   const [hours, rest] = [Math.floor(minutes / 60), minutes % 60];
@@ -28,33 +28,35 @@ const ofOthers: { readonly [Name in ReasonName]?: string } = {
 };
 
 /** The sentence of a reason as the others say it of this node. */
-export function sayOfIt(cause: Cause): string {
-  return (typeof cause === "string" ? undefined : ofOthers[cause.name]) ?? say(cause);
+export function peerReasonMessage(cause: Cause): string {
+  return (typeof cause === "string" ? undefined : ofOthers[cause.name]) ?? reasonMessage(cause);
 }
 
 /** A refusal for another node: agents of earlier versions send, and understand, the sentence alone. */
-export function toldRefusal(
+export function reportedRefusal(
   refused: Reason | null,
 ): { readonly refused: string | null; readonly refusedName?: ReasonName } {
-  return refused === null ? { refused } : { refused: say(refused), refusedName: refused.name };
+  return refused === null
+    ? { refused }
+    : { refused: reasonMessage(refused), refusedName: refused.name };
 }
 
 /** The same for the reason why this node could not lead. */
-export function toldUnfit(
+export function reportedIneligibility(
   unfit: Reason | null,
 ): { readonly unfit: string | null; readonly unfitName?: ReasonName } {
-  return unfit === null ? { unfit } : { unfit: sayOfIt(unfit), unfitName: unfit.name };
+  return unfit === null ? { unfit } : { unfit: peerReasonMessage(unfit), unfitName: unfit.name };
 }
 
-function isPlain(reason: Reason): reason is { readonly name: keyof typeof plainWords } {
-  return Object.hasOwn(plainWords, reason.name);
+function isPlain(reason: Reason): reason is { readonly name: keyof typeof fixedMessages } {
+  return Object.hasOwn(fixedMessages, reason.name);
 }
 
 const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } = {
   agent_started: ({ witness }) => witness ? "started" : "the agent starts",
   server_unavailable: ({ health }) => `my server is ${health ?? "not alive"}`,
-  server_unfit: ({ because }) => say(because),
-  replication_held: ({ because }) => say(because),
+  server_unfit: ({ because }) => reasonMessage(because),
+  replication_held: ({ because }) => reasonMessage(because),
   replica_delayed: ({ seconds }) => `it is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>
     `my server lost ${transactions}, which it may have acknowledged`,
@@ -67,27 +69,27 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   transactions_extra: ({ transactions }) => `it holds ${transactions}, which the leader lacks`,
   transactions_skipped: ({ transactions }) =>
     `it lacks ${transactions}, written under its own server_id`,
-  transactions_uncertain: ({ because }) => say(because),
+  transactions_uncertain: ({ because }) => reasonMessage(because),
   diverged: ({ node, transactions }) =>
     `errant transactions may have changed data on ${node}: ${transactions}`,
-  freeze_failed: ({ because }) => `I could not freeze my server: ${say(because)}`,
-  promotion_failed: ({ because }) => `the promotion failed: ${say(because)}`,
-  last_promotion_failed: ({ because }) => `its last promotion failed: ${say(because)}`,
-  leading_vetoed: ({ because }) => `its leader-check-command said no: ${say(because)}`,
-  fence_failed: ({ because }) => say(because),
+  freeze_failed: ({ because }) => `I could not freeze my server: ${reasonMessage(because)}`,
+  promotion_failed: ({ because }) => `the promotion failed: ${reasonMessage(because)}`,
+  last_promotion_failed: ({ because }) => `its last promotion failed: ${reasonMessage(because)}`,
+  leading_vetoed: ({ because }) => `its leader-check-command said no: ${reasonMessage(because)}`,
+  fence_failed: ({ because }) => reasonMessage(because),
 
   quorum_silent: ({ ms }) => `no quorum answered for ${ms} ms`,
   successor_missing: ({ because, wish }) =>
     `${wish === "leave" ? "the agent stops" : "it leads"} and nobody could take over: ${
-      say(because)
+      reasonMessage(because)
     }`,
-  leader_resigned: ({ because }) => `the leader gave up: ${say(because)}`,
+  leader_resigned: ({ because }) => `the leader gave up: ${reasonMessage(because)}`,
   later_term: ({ node, term }) => `${node} is in term ${term}`,
   later_leader: ({ node, term }) => `${node} leads term ${term}`,
 
-  not_standing: ({ because }) => `not standing: ${say(because)}`,
-  not_elected: ({ because }) => `not elected: ${say(because)}`,
-  vote_refused: ({ node, because }) => `${node}: ${say(because)}`,
+  not_standing: ({ because }) => `not standing: ${reasonMessage(because)}`,
+  not_elected: ({ because }) => `not elected: ${reasonMessage(because)}`,
+  vote_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
   votes_conditional: ({ nodes }) =>
     `the votes of ${
       nodes.join(", ")
@@ -117,8 +119,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   standing: ({ term }) => `I stand myself for term ${term}`,
   leading: ({ term }) => `I lead term ${term}`,
 
-  heartbeat_refused: ({ node, because }) => `${node}: ${say(because)}`,
-  stranger_refused: ({ node, because }) => `${node}: ${say(because)}`,
+  heartbeat_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
+  stranger_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
   other_cluster: ({ cluster, theirs }) =>
     `this node belongs to cluster ${cluster}, not to ${theirs}`,
   not_leading: ({ role }) => `I do not lead, I am ${role}: ask the leader`,
@@ -158,35 +160,39 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
   voted: ({ node }) => `voted for ${node}`,
 
   handed_over: ({ node }) => `handed over to ${node}`,
-  handover_given_up: ({ because }) => `hand-over given up, I go on leading: ${say(because)}`,
-  takeover_refused: ({ because }) => say(because),
+  handover_given_up: ({ because }) =>
+    `hand-over given up, I go on leading: ${reasonMessage(because)}`,
+  takeover_refused: ({ because }) => reasonMessage(because),
   handover_pending: ({ node }) => `a hand-over to ${node} is in progress`,
   handover_vetoed: ({ because }) =>
-    `the handover-check-command of the leader said no: ${say(because)}`,
-  successors_refused: ({ causes }) => [...new Set(causes.map(say))].join("; "),
+    `the handover-check-command of the leader said no: ${reasonMessage(because)}`,
+  successors_refused: ({ causes }) => [...new Set(causes.map(reasonMessage))].join("; "),
   successor_awaited: ({ because, causes }) => {
     if (typeof because === "object" && because.name === "diverged") {
-      return [`${say(because)}; it stays read-only until another node can take over`, ...causes]
-        .map(say).join("; ");
+      return [
+        `${reasonMessage(because)}; it stays read-only until another node can take over`,
+        ...causes,
+      ]
+        .map(reasonMessage).join("; ");
     }
     if (causes.length === 0) {
       return `${
-        say(because)
+        reasonMessage(because)
       }, and no other voter takes any: set [raft] priority above 0 on one of them ` +
         "and restart its agent";
     }
     const setting = typeof because === "object" && because.name === "super_idle"
       ? "super-idle = false"
       : "priority above 0";
-    return `${say(because)}, and nobody can take over yet: ${
-      causes.map(say).join("; ")
+    return `${reasonMessage(because)}, and nobody can take over yet: ${
+      causes.map(reasonMessage).join("; ")
     }; to write here, ` +
       `set [raft] ${setting} and restart my agent`;
   },
   successor_without_vote: ({ node, kind }) => `${node} is ${kind ?? "no member"}`,
   successor_silent: ({ node, before }) => `${node} does not answer${before ? " any more" : ""}`,
   successor_list_outdated: ({ node }) => `${node} has not stored the present member list yet`,
-  successor_unfit: ({ node, because }) => `${node} cannot lead: ${say(because)}`,
+  successor_unfit: ({ node, because }) => `${node} cannot lead: ${reasonMessage(because)}`,
   successor_login_failed: ({ node }) =>
     `the agent of ${node} could not open its MySQL, as new logins fail there: see its status`,
   successor_out_of_reach: ({ node, transactions }) =>
@@ -211,7 +217,8 @@ const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } 
     ];
     return `the change of ${node} waits until ${counted(acknowledgements, one, many)}`;
   },
-  change_failed: ({ node, because }) => `membership change of ${node} waits: ${say(because)}`,
+  change_failed: ({ node, because }) =>
+    `membership change of ${node} waits: ${reasonMessage(because)}`,
   agents_outdated: ({ nodes }) =>
     `an earlier version of xenon still runs on ${nodes.join(", ")}: update all agents first`,
   member_not_idle: ({ kind }) =>

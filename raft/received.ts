@@ -12,25 +12,25 @@ import type {
 } from "./message.ts";
 import type { Candidate, State } from "./state.ts";
 import type { Config } from "./types.ts";
-import { giveWay, hasEnoughWilling, preVoteAnswered, voteAnswered } from "./candidate.ts";
-import { committedWord } from "./committed.ts";
-import { refuseVote, settleWish, type Step, verdict } from "./common.ts";
-import { consented, leaderResigned } from "./follower.ts";
-import { foundedAlready, founding } from "./founding.ts";
-import { beginHandover } from "./handover.ts";
+import { hasPreVoteQuorum, preVoteAnswered, voteAnswered, yieldToRival } from "./candidate.ts";
+import { committedField } from "./committed.ts";
+import { finishRequest, refuseVote, type Step, verdict } from "./common.ts";
+import { onLeaderResigned, onTransferGrant } from "./follower.ts";
+import { isBootstrapped, onBootstrapMessage } from "./founding.ts";
+import { beginTransfer } from "./handover.ts";
 import { followerHeartbeat, heartbeatReply } from "./heartbeat.ts";
-import { closeServer, heartbeatAnswered } from "./leader.ts";
-import { relieved } from "./operator.ts";
-import { overridden, survey } from "./override.ts";
-import { pauseHeard, pauseWord } from "./pause.ts";
-import { comparePreference, policyWord } from "./priority.ts";
+import { fenceServer, heartbeatAnswered } from "./leader.ts";
+import { onSuccessorReady } from "./operator.ts";
+import { onForcedQuorum, survey } from "./override.ts";
+import { onPauseNotice, pauseField } from "./pause.ts";
+import { comparePreference, policyField } from "./priority.ts";
 import { memberOf } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { toldRefusal } from "./reason_words.ts";
-import { asVoter, isStray } from "./stray.ts";
+import { reportedRefusal } from "./reason_words.ts";
+import { asVoter, isDiverged } from "./stray.ts";
 import { resignAnswered } from "./succession.ts";
 import { dataRefusal } from "./vote.ts";
-import { answerPreVote, followerVote, standSoonIfAhead } from "./voting.ts";
+import { answerPreVote, campaignSoonIfAhead, followerVote } from "./voting.ts";
 import { isNewer } from "./list_version.ts";
 
 type Received = Event & { readonly kind: "received" };
@@ -40,7 +40,7 @@ type Request = Message & {
 };
 
 /** The next state and the answer, if one was waited for. */
-export function received(config: Config, state: State, event: Received): Step {
+export function onMessage(config: Config, state: State, event: Received): Step {
   const stranger = strangerRefusal(config, state, event.envelope);
   if (stranger !== null) {
     const why = { name: "stranger_refused", node: event.envelope.from, because: stranger } as const;
@@ -49,7 +49,7 @@ export function received(config: Config, state: State, event: Received): Step {
   const { message } = event.envelope;
   const word = "pause" in message ? message.pause : undefined;
   const fromLeader = message.kind === "heartbeat" && message.term >= state.durable.term;
-  const [known, told] = pauseHeard(config, state, { word, at: event.at, fromLeader });
+  const [known, told] = onPauseNotice(config, state, { word, at: event.at, fromLeader });
   const [next, effects] = understood(config, known, event);
   return [next, [...told, ...effects]];
 }
@@ -114,7 +114,7 @@ function heartbeat(
     }
     case "candidate": {
       const why = { name: "later_leader", node: from, term: message.term } as const;
-      const [follower, answers] = giveWay(config, state, { at, why });
+      const [follower, answers] = yieldToRival(config, state, { at, why });
       const [next, effects] = followerHeartbeat(config, follower, beat);
       return [next, [...answers, ...effects]];
     }
@@ -123,7 +123,7 @@ function heartbeat(
         return [state, refuse({ name: "leading", term: message.term })];
       }
       const why = { name: "later_leader", node: from, term: message.term } as const;
-      const [next, effects] = closeServer(state, why);
+      const [next, effects] = fenceServer(state, why);
       return [next, [...effects, ...refuse({ name: "server_closing" })]];
     }
     case "fencing":
@@ -139,7 +139,7 @@ function afterHeartbeat(
 ): Step {
   const [state, effects] = heard;
   if (!message.opened || state.durable.resigned === message.term) return heard;
-  const [next, answers] = relieved(config, state);
+  const [next, answers] = onSuccessorReady(config, state);
   return [next, [...effects, ...answers]];
 }
 
@@ -156,7 +156,7 @@ function preVote(
   const { event, message } = heard;
   const { at, envelope: { from } } = event;
   const [asked, answers] = givesWay(config, state, heard)
-    ? giveWay(config, state as Candidate, { at, why: { name: "rival_asking", node: from } })
+    ? yieldToRival(config, state as Candidate, { at, why: { name: "rival_asking", node: from } })
     : [state, []];
   const refused = preVoteRefusal(config, asked, heard);
   const { term } = message;
@@ -165,14 +165,14 @@ function preVote(
   const replied = reply(event, {
     kind: "preVoteReply",
     term,
-    ...toldRefusal(refused),
+    ...reportedRefusal(refused),
     termOfVoter,
     membership,
-    ...committedWord(state),
-    ...pauseWord(state, event.at),
+    ...committedField(state),
+    ...pauseField(state, event.at),
   });
   if (refused === null) return [asked, [...answers, ...replied]];
-  return [standSoonIfAhead(config, state, { held: message.held, at }), replied];
+  return [campaignSoonIfAhead(config, state, { held: message.held, at }), replied];
 }
 
 function givesWay(
@@ -191,15 +191,15 @@ function givesWay(
   const cluster = envelope.cluster ?? "";
   const mine = state.server.held;
   const own = asVoter(config, state.durable, mine);
-  if (isStray(config, cluster, { copy: message, sound: own })) return false;
-  if (isStray(config, cluster, { copy: own, sound: message })) return true;
+  if (isDiverged(config, cluster, { copy: message, sound: own })) return false;
+  if (isDiverged(config, cluster, { copy: own, sound: message })) return true;
   if (dataRefusal(config, cluster, { candidate: mine, promised: message.held }) !== null) {
     return true;
   }
   const behind = dataRefusal(config, cluster, { candidate: message.held, promised: mine }) !== null;
   // A rival that deferred on purpose, such as an uncertain one, must not overtake during that wait.
-  if (behind || hasEnoughWilling(state)) return false;
-  const mineIs = { ...policyWord(config), unapplied: state.unapplied };
+  if (behind || hasPreVoteQuorum(state)) return false;
+  const mineIs = { ...policyField(config), unapplied: state.unapplied };
   return (comparePreference(message, mineIs) || (envelope.from < config.id ? -1 : 1)) < 0;
 }
 
@@ -234,7 +234,7 @@ function vote(
         return [state, [refuse({ name: "standing", term: state.durable.term })]];
       }
       const why = { name: "rival_standing", node: envelope.from, term: message.term } as const;
-      const [follower, answers] = giveWay(config, state, { at, why });
+      const [follower, answers] = yieldToRival(config, state, { at, why });
       const [next, effects] = followerVote(config, follower, {
         envelope,
         vote: message,
@@ -262,9 +262,9 @@ function override(
   }
   const why = { name: "majority_given_up" } as const;
   const [follower, answers] = state.role === "candidate"
-    ? giveWay(config, state, { at, why })
+    ? yieldToRival(config, state, { at, why })
     : [state, []];
-  const [next, effects] = overridden(config, follower, { wish: message, request, at });
+  const [next, effects] = onForcedQuorum(config, follower, { wish: message, request, at });
   return [next, [...answers, ...effects]];
 }
 
@@ -278,10 +278,10 @@ function request(
   const refuse = (because: Reason): Step => [state, reply(event, verdict(state, because))];
   if (message.kind === "takeover") {
     if (state.role !== "leader") return refuse({ name: "not_leading", role: state.role });
-    return beginHandover(config, state, { candidate: from, takeover: request, at });
+    return beginTransfer(config, state, { candidate: from, takeover: request, at });
   }
   if (state.role !== "follower") {
-    const done = foundedAlready(state.durable, message);
+    const done = isBootstrapped(state.durable, message);
     return done
       ? [state, reply(event, verdict(state, null))]
       : refuse({ name: "busy", role: state.role });
@@ -290,15 +290,15 @@ function request(
     case "resign": {
       const follows = state.leader?.id === from && state.leader.term === message.term;
       if (!follows || request === null) return refuse({ name: "not_following", node: from });
-      return leaderResigned(config, state, { term: message.term, request, at });
+      return onLeaderResigned(config, state, { term: message.term, request, at });
     }
     case "consent":
-      return consented(config, state, { consent: message, from, request, at });
+      return onTransferGrant(config, state, { consent: message, from, request, at });
     case "foundingPromise":
     case "foundingRelease":
     case "foundingStore":
     case "foundingGo":
-      return founding(config, state, { message, from, request, at });
+      return onBootstrapMessage(config, state, { message, from, request, at });
   }
 }
 
@@ -327,7 +327,7 @@ function answered(
       // The leader refused a takeover; an accepted one ends with this node leading.
       return message.refused === null || state.role !== "follower"
         ? [state, []]
-        : settleWish(state, {
+        : finishRequest(state, {
           kind: "stand",
           refused: {
             name: "takeover_refused",

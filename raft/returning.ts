@@ -6,7 +6,7 @@ import type { Event } from "./event.ts";
 import type { Fencing, Leader, State } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, ServerView } from "./types.ts";
 import { commonOf, type Step } from "./common.ts";
-import { beginning, closeServer, heartbeats } from "./leader.ts";
+import { beginning, fenceServer, heartbeats } from "./leader.ts";
 import { sameRun } from "./restart.ts";
 
 /** A server that is not seen for so long after the start is closed, as without a pause. */
@@ -16,7 +16,7 @@ const lookMs = 5_000;
  * Did this node lead when its agent ended, and may it go on? `date` is the time by the wall clock. Under a list that
  * is not settled the lists before it may still elect, and nobody remembers them here.
  */
-export function mayReturn(id: NodeId, durable: Durable, date: Millis): boolean {
+export function mayResume(id: NodeId, durable: Durable, date: Millis): boolean {
   const { pause, lastLeader, term, votedFor, resigned, disabled, membership } = durable;
   const settled = membership !== null && membership.unsettled !== true;
   return pause !== null && date < pause.until && settled && !disabled &&
@@ -24,7 +24,7 @@ export function mayReturn(id: NodeId, durable: Durable, date: Millis): boolean {
 }
 
 /** Nothing is closed and nothing is promised until the server was looked at. */
-export function returning(state: State, at: Millis): Step {
+export function beginResume(state: State, at: Millis): Step {
   const because = { name: "agent_returns" } as const;
   const waiting: Fencing = {
     ...commonOf(state),
@@ -39,14 +39,14 @@ export function returning(state: State, at: Millis): Step {
 }
 
 /** The first look: an open server of the same run was open all the time, and leads on. */
-export function returned(
+export function onResumed(
   config: Config,
   state: Fencing,
   { view, at }: Event & { readonly kind: "server" },
 ): Step {
   if (view.health === "unknown") return [state, []];
-  const may = mayReturn(config.id, state.durable, at + state.dateAhead);
-  if (!may || !isOpenStill(state.durable, view)) return notReturned({ ...state, server: view });
+  const may = mayResume(config.id, state.durable, at + state.dateAhead);
+  if (!may || !isOpenStill(state.durable, view)) return onResumeFailed({ ...state, server: view });
   const leader: Leader = {
     ...commonOf(state),
     server: view,
@@ -69,12 +69,12 @@ export function returned(
 }
 
 /** As at every start without a pause. */
-export function notReturned(state: Fencing): Step {
-  return closeServer(state, { name: "agent_started", witness: false });
+export function onResumeFailed(state: Fencing): Step {
+  return fenceServer(state, { name: "agent_started", witness: false });
 }
 
 /** Does the server stay open if the agent is stopped now? The next one leads on. */
-export function leadsOn(state: State): boolean {
+export function keepsLeading(state: State): boolean {
   if (state.role === "fencing") return state.lookBy !== null;
   return state.role === "leader" && state.paused && state.stage === "leading" &&
     state.handover === null;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mayReturn } from "./returning.ts";
+import { mayResume } from "./returning.ts";
 import { type Durable, freshDurable, type Member, type NodeId } from "./types.ts";
 
 const id = "a" as NodeId;
@@ -29,7 +29,7 @@ const cases: readonly (readonly [string, Durable, boolean])[] = [
 
 for (const [what, durable, may] of cases) {
   Deno.test(`the next agent of a leader that ${what} ${may ? "may" : "may not"} lead on`, () => {
-    assert.equal(mayReturn(id, durable, 500), may);
-    assert.equal(mayReturn(id, durable, 1_000), false, "the pause is over");
+    assert.equal(mayResume(id, durable, 500), may);
+    assert.equal(mayResume(id, durable, 1_000), false, "the pause is over");
   });
 }

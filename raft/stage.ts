@@ -2,7 +2,7 @@
 import type { Leader, State } from "./state.ts";
 
 /** Does this node lead, and has it opened its server? */
-export function takesWrites(state: State): state is Leader & { readonly stage: "leading" } {
+export function acceptsWrites(state: State): state is Leader & { readonly stage: "leading" } {
   return state.role === "leader" && state.stage === "leading";
 }
 

@@ -1,9 +1,9 @@
 /** What a node knows, by role. Only a leader has a leader's fields, so a "writable follower" cannot be written down. */
 import type {
-  Handover,
   Heartbeat,
   HeartbeatReply,
   ResignReply,
+  TransferNotice,
   Vote,
   VoteReply,
 } from "./message.ts";
@@ -40,7 +40,7 @@ export interface Common {
   /** When a leader was last heard, or this node was elected; null when never. Survives changes of role. */
   readonly leaderHeardAt: Millis | null;
   /** What an operator (or a stop signal) asked for and has not been answered yet. */
-  readonly wish: Wish | null;
+  readonly wish: PendingRequest | null;
   /** The latest reason for not doing more; part of the cycle's sentence. */
   readonly why: Reason | null;
   /** What the wall clock of this host is ahead of its monotonic one. */
@@ -78,7 +78,7 @@ export interface KnownLeader {
   readonly opened: boolean;
   /** Its promotion is complete and its server stays closed; see interim.ts. */
   readonly interim: boolean;
-  readonly handover: Handover | null;
+  readonly handover: TransferNotice | null;
   readonly forHeld?: Heartbeat["forHeld"];
 }
 
@@ -137,14 +137,14 @@ export interface Leader extends Common {
   readonly replies: Readonly<Record<NodeId, HeartbeatReply>>;
   /** Since when commits wait and a quorum of voters cannot receive from this server; null when fine. */
   readonly deafSince: Millis | null;
-  readonly handover: LeaderHandover | null;
+  readonly handover: LeaderTransfer | null;
   readonly change: LeaderChange | null;
   /** The lists before the present one, back to the last that was stored, while this leader knows them. */
   readonly previous: readonly Membership[];
 }
 
 /** A planned hand-over, before its point of no return (the sending of the consent). */
-export interface LeaderHandover {
+export interface LeaderTransfer {
   readonly candidate: NodeId;
   readonly stage: "pointing" | "closing";
   readonly repointed: readonly NodeId[];
@@ -183,7 +183,7 @@ export interface Fencing extends Common {
   readonly because: Reason;
 }
 
-export interface Wish {
+export interface PendingRequest {
   /** disable: hand over first, then neither vote nor acknowledge. */
   readonly kind: "stand" | "leave" | "disable";
   readonly request: number;

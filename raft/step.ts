@@ -8,20 +8,20 @@ import type { Follower, State } from "./state.ts";
 import type { Config, Durable, Millis, ServerView } from "./types.ts";
 import { EMPTY_POSITION, UNSEEN_SERVER } from "./types.ts";
 import { ballotFrozen } from "./ballot.ts";
-import { candidateFrozen, candidateTick, giveWay } from "./candidate.ts";
+import { candidateFrozen, candidateTick, yieldToRival } from "./candidate.ts";
 import { checkState } from "./check.ts";
-import { failureOf, persisting, settleWish, type Step, toFollower } from "./common.ts";
-import { followerTick, leaderGone } from "./follower.ts";
-import { leaveClosed } from "./handover.ts";
+import { failureOf, finishRequest, persisting, type Step, toFollower } from "./common.ts";
+import { followerTick, onLeaderGone } from "./follower.ts";
+import { leaveDemoted } from "./handover.ts";
 import { unreachable } from "./invariant.ts";
-import { closeServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
-import { inStepWithLeader, missingOf, noticeSkipped } from "./lost.ts";
+import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
+import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
 import { isManaged } from "./managed.ts";
-import { notHandedOver, wished } from "./operator.ts";
+import { onOperatorRequest, onTransferFailed } from "./operator.ts";
 import { pauseWatched } from "./pause.ts";
 import { receiptSeen } from "./receipt.ts";
-import { received } from "./received.ts";
-import { mayReturn, notReturned, returned, returning } from "./returning.ts";
+import { onMessage } from "./received.ts";
+import { beginResume, mayResume, onResumed, onResumeFailed } from "./returning.ts";
 import { runSeen, sameRun, withoutTaken } from "./restart.ts";
 import { successionReady, successionTick } from "./succession.ts";
 
@@ -63,8 +63,8 @@ export function start(
     const why = { name: "agent_started", witness: config.witness } as const;
     return [toFollower(config, blank, { at: begin.at, why }), []];
   }
-  if (mayReturn(config.id, durable, begin.date)) return returning(blank, begin.at);
-  return closeServer(blank, { name: "agent_started", witness: false });
+  if (mayResume(config.id, durable, begin.date)) return beginResume(blank, begin.at);
+  return fenceServer(blank, { name: "agent_started", witness: false });
 }
 
 /** Advances the node by one event. */
@@ -81,7 +81,7 @@ export function step(config: Config, state: State, event: Event): Step {
 function watchLease(config: Config, state: State, at: Millis): Step {
   if (state.role !== "leader") return [state, []];
   const lost = leaseLost(config, state, at);
-  return lost === null ? [state, []] : closeServer(state, lost);
+  return lost === null ? [state, []] : fenceServer(state, lost);
 }
 
 /** An operator does not wait for ever. */
@@ -89,11 +89,11 @@ function watchWish(config: Config, state: State, at: Millis): Step {
   if (state.wish === null || at < state.wish.giveUpAt) return [state, []];
   const refused = state.why ?? { name: "request_expired" };
   if (state.wish.kind === "leave") {
-    if (state.role === "leader") return leaveClosed(config, state, { at, because: refused });
+    if (state.role === "leader") return leaveDemoted(config, state, { at, because: refused });
     // An agent does not end before it has closed its server.
     if (state.role === "fencing") return [state, []];
   }
-  return settleWish(state, { kind: state.wish.kind, refused });
+  return finishRequest(state, { kind: state.wish.kind, refused });
 }
 
 function dispatch(config: Config, state: State, event: Event): Step {
@@ -103,11 +103,11 @@ function dispatch(config: Config, state: State, event: Event): Step {
     case "server":
       return serverSeen(config, state, event);
     case "received":
-      return received(config, state, event);
+      return onMessage(config, state, event);
     case "peerGone": {
       const known: State = { ...state, gone: { ...state.gone, [event.peer]: event.at } };
       return known.role === "follower" && known.leader?.id === event.peer
-        ? leaderGone(config, known, event.at)
+        ? onLeaderGone(config, known, event.at)
         : [known, []];
     }
     case "tookBack": {
@@ -130,7 +130,7 @@ function dispatch(config: Config, state: State, event: Event): Step {
     case "leave":
     case "pause":
     case "changeMember":
-      return wished(config, state, event);
+      return onOperatorRequest(config, state, event);
     default:
       return unreachable(event);
   }
@@ -151,14 +151,14 @@ function roleTick(config: Config, state: State, at: Millis): Step {
     case "leader":
       return leaderTick(config, state, at);
     case "fencing":
-      return state.lookBy !== null && at >= state.lookBy ? notReturned(state) : [state, []];
+      return state.lookBy !== null && at >= state.lookBy ? onResumeFailed(state) : [state, []];
   }
 }
 
 /** The agent looked at the server: a restart is noticed, and an open server that should be closed. */
 function serverSeen(config: Config, state: State, event: Event & { kind: "server" }): Step {
   if (state.role === "leader") return leaderServer(config, state, event);
-  if (state.role === "fencing" && state.lookBy !== null) return returned(config, state, event);
+  if (state.role === "fencing" && state.lookBy !== null) return onResumed(config, state, event);
   const { view, at } = event;
   const durable = incarnationSeen(config, state, view);
   const changed = durable !== state.durable;
@@ -171,14 +171,16 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
   const written = [...(changed ? [persisting(durable)] : []), ...noticing];
   if (seen.role === "candidate" && seen.phase === "voting" && frozen === null && !view.open) {
     // What it asked the votes with holds no longer.
-    const [lost, told] = giveWay(config, seen, { at, why: { name: "vote_interrupted" } });
+    const [lost, told] = yieldToRival(config, seen, { at, why: { name: "vote_interrupted" } });
     return [lost, [...written, ...told]];
   }
   const mustFence = isManaged(durable) && view.open && view.health !== "dead";
   if (seen.role === "fencing" || !mustFence) return [seen, written];
   const why = { name: "server_open" } as const;
-  const from = seen.role === "candidate" ? giveWay(config, seen, { at, why }) : [seen, []] as const;
-  const [closing, effects] = closeServer(from[0], why);
+  const from = seen.role === "candidate"
+    ? yieldToRival(config, seen, { at, why })
+    : [seen, []] as const;
+  const [closing, effects] = fenceServer(from[0], why);
   return [closing, [...written, ...from[1], ...effects]];
 }
 
@@ -195,7 +197,7 @@ function incarnationSeen(config: Config, state: State, view: ServerView): Durabl
   // Outside a cluster the server acknowledged nothing that counts, so a restart or a reset loses nothing.
   if (durable.membership === null) return run === durable ? run : { ...run, uncertain: null };
   const next = receiptSeen(config, state, { durable: run, view });
-  if (!inStepWithLeader(state, view)) return next;
+  if (!caughtUpWithLeader(state, view)) return next;
   if (missingOf(config, state, view) !== EMPTY_POSITION) return next;
   const kept = config.positions.contains(view.held, next.promised);
   if (next.uncertain === null && kept) return next;
@@ -216,12 +218,12 @@ function operationDone(config: Config, state: State, event: OperationDone): Step
         return successionReady(config, { ...state, released: true }, event.at);
       }
       if (event.kind !== "fenced") {
-        return closeServer(state, { name: "fence_failed", because: failureOf(event) });
+        return fenceServer(state, { name: "fence_failed", because: failureOf(event) });
       }
       const closed: State = { ...state, server: { ...state.server, open: false, writable: false } };
       const next = toFollower(config, closed, { at: event.at, why: state.because });
       // Whoever waits to leave stays until a successor was named, and leads, or there is none.
-      const [settled, answers] = next.succession === null ? notHandedOver(next) : [next, []];
+      const [settled, answers] = next.succession === null ? onTransferFailed(next) : [next, []];
       const [after, effects] = successionReady(config, settled, event.at);
       return [after, [...answers, ...effects]];
     }

@@ -12,7 +12,7 @@ import { withErrant } from "./errant.ts";
 type Judge = Pick<Config, "positions">;
 
 /** What a node has, and what its agent knows of the way that this came. Earlier versions do not tell that. */
-export interface Copy extends Partial<Pick<Durable, "checked">> {
+export interface ReplicaData extends Partial<Pick<Durable, "checked">> {
   readonly held: Position;
   readonly errantSet?: Position;
 }
@@ -35,7 +35,7 @@ export function checkedBy(
 export function isUnchecked(
   { positions }: Judge,
   cluster: string,
-  { held, checked }: Copy,
+  { held, checked }: ReplicaData,
 ): boolean {
   return checked !== undefined && (checked.at(-1)?.term ?? 0) < positions.markerTerm(held, cluster);
 }
@@ -44,10 +44,10 @@ export function isUnchecked(
  * What `copy` has of former leaders that the leader of its marker began without, as `sound` shows, which followed
  * that one. Errant transactions, and those of servers outside, are no sign of it.
  */
-export function strayPart(
+export function divergedPart(
   config: Judge,
   cluster: string,
-  { copy, sound }: { readonly copy: Copy; readonly sound: Copy },
+  { copy, sound }: { readonly copy: ReplicaData; readonly sound: ReplicaData },
 ): Position {
   const { markerTerm, subtract, withoutOrigin } = config.positions;
   const leader = markerLeader(config, cluster, sound);
@@ -63,28 +63,28 @@ export function strayPart(
 }
 
 /** Is `copy` a stray, as `sound` shows? */
-export function isStray(...asked: Parameters<typeof strayPart>): boolean {
-  return strayPart(...asked) !== EMPTY_POSITION;
+export function isDiverged(...asked: Parameters<typeof divergedPart>): boolean {
+  return divergedPart(...asked) !== EMPTY_POSITION;
 }
 
 /**
  * The marker rule where one of the two may be a stray. Nobody votes for one. A stray that never read from the leader of
  * its marker acknowledged nothing in that term, and what it acknowledged before is in every copy with that marker.
  */
-export function copyRefusal(
+export function divergedRefusal(
   config: Judge,
   cluster: string,
   { candidate, voter }: {
-    readonly candidate: Copy;
-    readonly voter: Copy & Pick<Durable, "promised" | "lastLeader">;
+    readonly candidate: ReplicaData;
+    readonly voter: ReplicaData & Pick<Durable, "promised" | "lastLeader">;
   },
 ): Reason | null {
-  const transactions = strayPart(config, cluster, { copy: candidate, sound: voter });
+  const transactions = divergedPart(config, cluster, { copy: candidate, sound: voter });
   if (transactions !== EMPTY_POSITION) return { name: "candidate_stray", transactions };
   const { lastLeader, promised } = voter;
   const secondHand = lastLeader !== null &&
     lastLeader.id !== markerLeader(config, cluster, candidate)?.id;
-  if (secondHand && isStray(config, cluster, { copy: voter, sound: candidate })) return null;
+  if (secondHand && isDiverged(config, cluster, { copy: voter, sound: candidate })) return null;
   const all = withErrant(config, candidate.held, candidate.errantSet);
   return dataRefusal(config, cluster, { candidate: all, promised });
 }
@@ -101,7 +101,7 @@ export function asVoter<Known extends Pick<Durable, "promised">>(
 function markerLeader(
   { positions }: Judge,
   cluster: string,
-  { held, checked }: Copy,
+  { held, checked }: ReplicaData,
 ): Leadership | undefined {
   const marker = positions.markerTerm(held, cluster);
   return checked?.find(({ term }) => term === marker);

@@ -6,8 +6,8 @@ import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import type { Step } from "./common.ts";
 import { ackers, quorum, voters } from "./quorum.ts";
-import { notHandedOver } from "./operator.ts";
-import { comparePreference, isOnlyClosed } from "./priority.ts";
+import { onTransferFailed } from "./operator.ts";
+import { comparePreference, isNeverWritable } from "./priority.ts";
 import { dataRefusal } from "./vote.ts";
 import { released, successionDeadline } from "./timing.ts";
 
@@ -50,7 +50,7 @@ function decide(config: Config, state: State, succession: Succession): Step {
   const decided: State = { ...state, succession: null };
   const best = bestOf(config, state, succession);
   if (best === null || state.durable.term !== succession.term) {
-    return state.role === "fencing" ? [decided, []] : notHandedOver(decided);
+    return state.role === "fencing" ? [decided, []] : onTransferFailed(decided);
   }
   const message = {
     kind: "consent",
@@ -79,7 +79,7 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
   const able = answered.filter((id) => {
     const reply = succession.replies[id];
     if (reply?.unfitName === "diverged") return true;
-    return reply?.unfit === null || (reply !== undefined && isOnlyClosed(reply));
+    return reply?.unfit === null || (reply !== undefined && isNeverWritable(reply));
   });
   const whole = able.filter((id) => {
     const candidate = succession.replies[id]?.held ?? EMPTY_POSITION;

@@ -1,7 +1,7 @@
 /** Deadlines. The loop sleeps until the soonest one, or until something happens. */
 import type { Common, State } from "./state.ts";
 import type { Config, Membership, Millis, NodeId } from "./types.ts";
-import { closedBy, priorityWaitMs } from "./priority.ts";
+import { priorityWaitMs, readOnlyPolicy } from "./priority.ts";
 import { spread } from "./prng.ts";
 import { othersCanElect, quorum, voters } from "./quorum.ts";
 import { divergedBy } from "./errant.ts";
@@ -95,7 +95,7 @@ function deferenceMs(config: Config, { durable, server, second }: Common): Milli
   // does not know any more whom its receiver follows.
   if (uncertain !== null && lastLeader?.id !== config.id) return config.electionMs;
   // Elected, it only keeps the place for one that takes writes.
-  if ((divergedBy(config, server) ?? closedBy(config)) !== null) return config.electionMs;
+  if ((divergedBy(config, server) ?? readOnlyPolicy(config)) !== null) return config.electionMs;
   // Elected, it would have to apply all that before it opens. It loses nothing, as it applies meanwhile.
   const applyingMs = Math.min(server.unapplied * applyMs, config.electionMs / 2);
   return Math.max(applyingMs, priorityWaitMs(config), second ? config.electionMs / 2 : 0);

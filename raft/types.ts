@@ -251,7 +251,7 @@ export interface Durable {
   /** UUID of the server that the promise is about; another one means that its data was replaced. */
   readonly origin: string;
   /** A founding that this fresh node promised itself to. */
-  readonly founding: Founding | null;
+  readonly founding: Bootstrap | null;
 }
 
 /** Who led a term, and the UUID that its transactions carry. */
@@ -271,7 +271,7 @@ export interface Pause {
 }
 
 /** A founding in progress: one list of members, one cluster UUID, one node that carries it out. */
-export interface Founding {
+export interface Bootstrap {
   readonly cluster: string;
   readonly founder: NodeId;
   readonly members: readonly NodeId[];

@@ -2,7 +2,7 @@
 import type { Vote } from "./message.ts";
 import type { Common, Follower } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
-import { canVote, memberOf, wasLeftOut } from "./quorum.ts";
+import { canVote, memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { isNewer, type ListVersion } from "./list_version.ts";
 
@@ -31,7 +31,7 @@ export function voterRefusal(config: Config, durable: Durable): Reason | null {
   if (durable.membership === null) return { name: "no_cluster" };
   const mine = memberOf(durable.membership, config.id);
   if (mine === undefined) {
-    if (!wasLeftOut(durable.membership, config.id)) return { name: "no_member" };
+    if (!wasEvicted(durable.membership, config.id)) return { name: "no_member" };
     return { name: "left_out", self: config.id, node: null, transactions: null };
   }
   if (mine.member !== durable.member) return { name: "state_file_new" };

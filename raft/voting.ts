@@ -16,7 +16,7 @@ import {
 import { binding } from "./held.ts";
 import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
-import { asVoter, copyRefusal, isStray, isUnchecked } from "./stray.ts";
+import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./stray.ts";
 import { electionTimer } from "./timing.ts";
 import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./list_version.ts";
@@ -36,7 +36,7 @@ export function answerPreVote(
     candidateRefusal(durable, candidate) ??
     liveLeader(config, state, at) ??
     pauseUnknown(state, ask) ??
-    copyRefusal(config, cluster, {
+    divergedRefusal(config, cluster, {
       candidate: ask,
       voter: asVoter(config, durable, state.server.held),
     });
@@ -66,7 +66,7 @@ export function followerVote(
   const { envelope, vote, request, at } = asked;
   const refused = voteRefusal(config, state, asked);
   if (refused !== null) {
-    const next = standSoonIfAhead(config, state, { held: vote.held, at });
+    const next = campaignSoonIfAhead(config, state, { held: vote.held, at });
     return [next, [refuseVote(state, { request, term: vote.term, refused })]];
   }
   const ask = { request, from: envelope.from, vote };
@@ -93,7 +93,7 @@ export function followerVote(
 }
 
 /** Whoever asks lacks what this follower has: it must stand itself, and soon. */
-export function standSoonIfAhead(
+export function campaignSoonIfAhead(
   config: Config,
   state: State,
   asked: { readonly held: Position; readonly at: Millis },
@@ -128,7 +128,7 @@ function voteRefusal(
     candidateRefusal(durable, candidate) ??
     (handedOver(state, vote) ? null : liveLeader(config, state, at)) ??
     // Known already to be hopeless: do not freeze for it.
-    copyRefusal(config, envelope.cluster ?? "", {
+    divergedRefusal(config, envelope.cluster ?? "", {
       candidate: vote,
       voter: asVoter(config, durable, state.server.held),
     });
@@ -170,8 +170,8 @@ export function decideVote(
   const promised = positions.union(termed.promised, binding(config, state, held));
   const { cluster } = vote.membership;
   const voter = { ...termed, promised, held: promised };
-  const refused = copyRefusal(config, cluster, { candidate: vote, voter });
-  const stray = isStray(config, cluster, { copy: voter, sound: vote });
+  const refused = divergedRefusal(config, cluster, { candidate: vote, voter });
+  const stray = isDiverged(config, cluster, { copy: voter, sound: vote });
   const [seed, electionAt] = electionTimer(config, state, at);
   if (refused !== null) {
     const ahead = !stray && positions.contains(promised, vote.held);

@@ -5,8 +5,8 @@ import type { Message } from "../raft/message.ts";
 import type { State } from "../raft/state.ts";
 import { start, step } from "../raft/step.ts";
 import { freshDurable, type NodeId } from "../raft/types.ts";
-import { form } from "../agent/members/formation.ts";
-import type { FormationOptions, Formed, Introduction } from "../agent/members/introduction.ts";
+import { addMembers } from "../agent/members/formation.ts";
+import type { FormationOptions, Formed, NodeInfo } from "../agent/members/introduction.ts";
 import { decodeEnvelope, encodeEnvelope } from "../agent/rpc/wire_raft.ts";
 
 const silent = { failed: { kind: "timeout", because: "no answer" } } as const;
@@ -28,7 +28,7 @@ class Nodes {
   }
 
   form(self: string, others: readonly string[]): Promise<Formed> {
-    return form(this.#options(self), others);
+    return addMembers(this.#options(self), others);
   }
 
   /** What a founder had said when its agent was killed. */
@@ -113,7 +113,7 @@ class Nodes {
     return step(config, state, { kind: "fenced", at: 10, op: 1 })[0];
   }
 
-  #introduce(id: string): Introduction {
+  #introduce(id: string): NodeInfo {
     const { membership, founding } = this.state(id).durable;
     return {
       id,

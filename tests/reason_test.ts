@@ -1,8 +1,8 @@
 /** Reasons as scripts find them: names and facts, whatever the sentences say. */
 import assert from "node:assert/strict";
 import { reasonOf } from "../raft/describe.ts";
-import { chain, plainWords, type Reason } from "../raft/reason.ts";
-import { say } from "../raft/reason_words.ts";
+import { chain, fixedMessages, type Reason } from "../raft/reason.ts";
+import { reasonMessage } from "../raft/reason_words.ts";
 import type { State } from "../raft/state.ts";
 import type { Config, NodeId, Position } from "../raft/types.ts";
 
@@ -14,7 +14,7 @@ Deno.test("a chain of reasons leads from what came of it to what another node sa
     name: "not_elected",
     because: { name: "vote_refused", node: b, because: refused, reason: "candidate_lacks" },
   };
-  assert.equal(say(why), `not elected: b:8801: ${refused}`);
+  assert.equal(reasonMessage(why), `not elected: b:8801: ${refused}`);
   assert.deepEqual(chain(why), [
     { name: "not_elected" },
     { name: "vote_refused", node: b, because: refused, reason: "candidate_lacks" },
@@ -64,5 +64,5 @@ Deno.test("the reason of a state is what its sentence says", () => {
 });
 
 Deno.test("names of reasons are words in snake case", () => {
-  for (const name of Object.keys(plainWords)) assert.match(name, /^[a-z]+(_[a-z]+)*$/);
+  for (const name of Object.keys(fixedMessages)) assert.match(name, /^[a-z]+(_[a-z]+)*$/);
 });

@@ -4,7 +4,7 @@ import { type Listener, serveHttp } from "../agent/real/http.ts";
 import { createPeers, type Peers } from "../agent/real/peers.ts";
 import { Secret } from "../agent/config/secret.ts";
 import { createHandler } from "../agent/rpc/handler.ts";
-import { pagesOf } from "../agent/status/pages.ts";
+import { endpointsOf } from "../agent/status/pages.ts";
 import { statusOf } from "../cmd/fake_cluster.ts";
 
 const secret = new Secret("the same on every node");
@@ -250,7 +250,7 @@ function serve({ host, port }: { readonly host: string; readonly port: number })
       large: () => Promise.resolve("z".repeat(500_000)),
     },
     onFault,
-    pages: pagesOf({
+    pages: endpointsOf({
       status: () => statusOf(self, {}),
       leader: () => ({ leader: self, mysql: "127.0.0.1:3306", term: 7 }),
       open: () => false,

@@ -1,6 +1,6 @@
 /** The commands of a story, each one event for the node that it tells about. */
 import type { Event, MemberChange } from "../raft/event.ts";
-import type { Message, PauseWord } from "../raft/message.ts";
+import type { Message, PauseNotice } from "../raft/message.ts";
 import type { Policy } from "../raft/priority.ts";
 import type { State } from "../raft/state.ts";
 import type {
@@ -253,7 +253,7 @@ function toMessage(words: Words, state: State): Message {
 }
 
 /** `pause=2/5000`: the second word, and it is to last another 5000 ms. */
-function pauseWord(words: Words): { readonly pause?: PauseWord } {
+function pauseWord(words: Words): { readonly pause?: PauseNotice } {
   const [number, leftMs] = text(words, "pause", "").split("/").map(Number);
   return number && leftMs !== undefined ? { pause: { number, leftMs, reason: "" } } : {};
 }

@@ -11,8 +11,8 @@ import {
   type Position,
 } from "../raft/types.ts";
 import type { Reason, ReasonName } from "../raft/reason.ts";
-import { say } from "../raft/reason_words.ts";
-import { checkedBy, copyRefusal } from "../raft/stray.ts";
+import { reasonMessage } from "../raft/reason_words.ts";
+import { checkedBy, divergedRefusal } from "../raft/stray.ts";
 import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/vote.ts";
 
 const cluster = "cluster";
@@ -36,7 +36,7 @@ function durable(change: Partial<Durable> = {}): Durable {
 }
 
 function said(refused: Reason | null): string | null {
-  return refused === null ? null : say(refused);
+  return refused === null ? null : reasonMessage(refused);
 }
 
 Deno.test("a higher marker wins, then the candidate must hold what the voter promised", () => {
@@ -168,7 +168,7 @@ Deno.test("a stray gets no vote, and gives one only where it acknowledged nothin
     [sound, copy("m1,m2,a1,b1,x1", "b", 2), "candidate_lacks"],
   ] as const;
   for (const [index, [candidate, voter, expected]] of cases.entries()) {
-    const refused = copyRefusal({ positions: listPositions }, cluster, { candidate, voter });
+    const refused = divergedRefusal({ positions: listPositions }, cluster, { candidate, voter });
     assert.equal(refused?.name ?? null, expected, `case ${index}`);
   }
 });

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { parseVersion, type Version } from "../mysql/version.ts";
-import { has, type Word } from "../mysql/since.ts";
+import { type Capability, has } from "../mysql/since.ts";
 import { optionsFor, saidTo } from "./words/said.ts";
 import { absentStatements, hole, strangeOption, strangersIn } from "./words/judge.ts";
 import { type SourceText, sourceTexts, textsOf } from "./words/source_texts.ts";
@@ -29,7 +29,7 @@ const openName = new RegExp(
   `(@@(GLOBAL\\.)?|SET (GLOBAL|SESSION|PERSIST\\w*) |(SHOW|START|STOP|RESET|PLUGIN) )${hole}`,
 );
 /** Files that only ever speak to servers that have something; their own tests show that. */
-const saidOnlyTo: Readonly<Record<string, Word>> = {
+const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "backup/clone.ts": "the plugin clone",
   "backup/clone_statement.ts": "the plugin clone",
   "mysql/cloning.ts": "the plugin clone",

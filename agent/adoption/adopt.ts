@@ -6,18 +6,18 @@ import * as v from "valibot";
 import { messageOf } from "../../mysql/message_of.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
-import { type Contested, storeList } from "../members/founding_steps.ts";
-import type { FormationOptions, Formed, Introduction } from "../members/introduction.ts";
-import { extraOver } from "./choose_primary.ts";
+import { type BootstrapConflict, storeList } from "../members/founding_steps.ts";
+import type { FormationOptions, Formed, NodeInfo } from "../members/introduction.ts";
+import { extraTransactions } from "./choose_primary.ts";
 import { NotCaughtUp, readTopology, runStep, untilCaughtUp, verifyTables } from "./node_calls.ts";
 import type { StartPlan } from "./start_plan.ts";
 import { attachedSchema } from "./wire_steps.ts";
 
 export async function adopt(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   plan: StartPlan,
-): Promise<Formed | Contested> {
+): Promise<Formed | BootstrapConflict> {
   const formed = await attachAndLead(options, nodes, plan).catch((error): Formed => {
     const kind = error instanceof NotCaughtUp ? "pending" : "interrupted";
     return { kind, because: [messageOf(error)] };
@@ -31,9 +31,9 @@ export async function adopt(
 
 async function attachAndLead(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   plan: StartPlan,
-): Promise<Formed | Contested> {
+): Promise<Formed | BootstrapConflict> {
   const { primary: { id: primary }, k } = plan;
   await attach(options, plan);
   await recordErrant(options, plan);
@@ -75,6 +75,6 @@ async function recordErrant(options: FormationOptions, plan: StartPlan): Promise
   if (unread !== undefined) throw new Error(`${unread.id}: ${unread.error}`);
   const [primary = plan.primary, ...replicas] = servers;
   for (const node of replicas) {
-    await runStep(options, node.id, { step: "errant", gtids: extraOver(node, primary) });
+    await runStep(options, node.id, { step: "errant", gtids: extraTransactions(node, primary) });
   }
 }

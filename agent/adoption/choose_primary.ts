@@ -1,25 +1,25 @@
 /** Which server a new cluster starts from. The current primary stays the primary, and nothing is guessed. */
 import type { Position } from "../../raft/types.ts";
-import type { Introduction } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/introduction.ts";
 import { gtidPositions, position } from "../positions.ts";
 import type { Topology, TopologyServer } from "./topology.ts";
 import { formatAddress } from "../../mysql/address_text.ts";
 
 const { contains, ofOrigin, subtract, union } = gtidPositions;
 
-export type Choice =
+export type PrimaryChoice =
   | { readonly kind: "refused"; readonly because: readonly string[] }
   /** adopt: it takes writes now, and continues to. bootstrap: it is the first candidate of an election. */
   | { readonly kind: "adopt" | "bootstrap"; readonly primary: TopologyServer };
 
-type Candidate = Pick<Introduction, "id" | "takesNoWrites" | "priority">;
+type Candidate = Pick<NodeInfo, "id" | "takesNoWrites" | "priority">;
 
 /** `named` is the operator's `--primary`. */
 export function choosePrimary(
   topology: Topology,
   nodes: readonly Candidate[],
   named: string | undefined,
-): Choice {
+): PrimaryChoice {
   const chosen = named === undefined ? inferred(topology, nodes) : byName(topology, named);
   if (typeof chosen === "string") return { kind: "refused", because: [chosen] };
   const adopts = !chosen.server.readOnly && !(chosen.empty && named === undefined);
@@ -40,9 +40,9 @@ export function choosePrimary(
 }
 
 /** What `node` has executed or received, and `primary` lacks. */
-export function extraOver(node: TopologyServer, primary: TopologyServer): Position {
+export function extraTransactions(node: TopologyServer, primary: TopologyServer): Position {
   if (node.id === primary.id) return position("");
-  const extra = subtract(heldBy(node), heldBy(primary));
+  const extra = subtract(heldSetOf(node), heldSetOf(primary));
   // The primary's newest commits may have reached a replica since the primary was read.
   const receives = node.sources.some(({ channel }) => channel.receiver === "running");
   return receives && !primary.server.readOnly
@@ -51,7 +51,7 @@ export function extraOver(node: TopologyServer, primary: TopologyServer): Positi
 }
 
 /** Executed, received, or about to commit. */
-export function heldBy({ server }: TopologyServer): Position {
+export function heldSetOf({ server }: TopologyServer): Position {
   return [server.gtidExecuted, server.gtidOwned, ...server.channels.map((one) => one.retrieved)]
     .map(position).reduce(union);
 }
@@ -85,11 +85,14 @@ function inferred(topology: Topology, nodes: readonly Candidate[]): TopologyServ
   if (writable.length === 0) return mostAdvanced(topology, nodes);
   const sources = writable.filter(({ id }) => primaries.includes(id));
   const isBehind = (one: TopologyServer, other: TopologyServer) =>
-    one.server.readers.length === 0 && extraOver(one, other) === "" && extraOver(other, one) !== "";
+    one.server.readers.length === 0 && extraTransactions(one, other) === "" &&
+    extraTransactions(other, one) !== "";
   const found = sources.find((one) => sources.every((it) => it === one || isBehind(it, one)));
   if (found !== undefined) return found;
   for (const one of sources) {
-    const other = sources.find((it) => extraOver(it, one) !== "" && extraOver(one, it) !== "");
+    const other = sources.find((it) =>
+      extraTransactions(it, one) !== "" && extraTransactions(one, it) !== ""
+    );
     if (other !== undefined) return bothWritable(one, other);
   }
   const names = (sources.length > 0 ? sources : writable).map(({ id }) => id).join(", ");
@@ -101,7 +104,7 @@ function inferred(topology: Topology, nodes: readonly Candidate[]): TopologyServ
 function mostAdvanced(topology: Topology, nodes: readonly Candidate[]): TopologyServer | string {
   const { servers } = topology;
   const errant = (node: TopologyServer) => writtenAsReplica(topology, node);
-  const sound = (node: TopologyServer) => subtract(heldBy(node), errant(node));
+  const sound = (node: TopologyServer) => subtract(heldSetOf(node), errant(node));
   const has = (one: TopologyServer, other: TopologyServer) => contains(sound(one), sound(other));
   const rank = (node: TopologyServer) => {
     const { takesNoWrites = false, priority = 0 } = nodes.find(({ id }) => id === node.id) ?? {};
@@ -159,7 +162,7 @@ function conflict(
     readonly named: boolean;
   },
 ): string | null {
-  const extra = extraOver(node, primary);
+  const extra = extraTransactions(node, primary);
   if (extra === "") return null;
   if (!node.server.readOnly && !primary.server.readOnly) return bothWritable(primary, node);
   const lost = ofOrigin(extra, primary.server.serverUuid);
@@ -178,6 +181,6 @@ function conflict(
 
 function bothWritable(one: TopologyServer, other: TopologyServer): string {
   return `${one.id} and ${other.id} are both writable and their data differs: only ${other.id} ` +
-    `has ${extraOver(other, one)}; move the applications to one of them, run ` +
+    `has ${extraTransactions(other, one)}; move the applications to one of them, run ` +
     "SET GLOBAL super_read_only = ON on the other, and add the nodes again with --primary NODE";
 }

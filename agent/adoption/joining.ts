@@ -1,8 +1,8 @@
 /** Prepares servers that join a running cluster: replicas that were set up by hand, and empty hosts. */
 import type { Position } from "../../raft/types.ts";
-import type { FormationOptions, Introduction } from "../members/introduction.ts";
+import type { FormationOptions, NodeInfo } from "../members/introduction.ts";
 import { gtidPositions } from "../positions.ts";
-import { descendsFrom, extraOver, heldBy } from "./choose_primary.ts";
+import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "./topology_text.ts";
@@ -22,8 +22,8 @@ export interface Joiner {
 /** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
 export async function readJoiners(
   options: FormationOptions,
-  leader: Introduction,
-  strangers: readonly Introduction[],
+  leader: NodeInfo,
+  strangers: readonly NodeInfo[],
 ): Promise<{ readonly joiners: readonly Joiner[]; readonly report: readonly string[] }> {
   const ids = strangers.filter((node) => node.cluster === null && node.priority !== undefined)
     .map(({ id }) => id);
@@ -37,7 +37,7 @@ export async function readJoiners(
   const joiners = primary === undefined
     ? []
     : topology.servers.filter(({ id }) => ids.includes(id)).map((node) => {
-      const extra = extraOver(node, primary);
+      const extra = extraTransactions(node, primary);
       const isAhead = gtidPositions.ofOrigin(extra, primary.server.serverUuid) !== "";
       return {
         id: node.id,
@@ -53,11 +53,11 @@ export async function readJoiners(
 /** The leader's introduction is a moment old, and a replica may already have its newest commits. */
 export async function withCurrentSet(
   options: FormationOptions,
-  leader: Introduction,
-): Promise<Introduction> {
+  leader: NodeInfo,
+): Promise<NodeInfo> {
   if (leader.priority === undefined) return leader;
   const { servers: [primary] } = await readTopology(options, [leader.id]);
-  return primary === undefined ? leader : { ...leader, held: heldBy(primary) };
+  return primary === undefined ? leader : { ...leader, held: heldSetOf(primary) };
 }
 
 /** Sets super_read_only without ending a session, and records the errant transactions. */

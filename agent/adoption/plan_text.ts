@@ -1,7 +1,7 @@
 /** The changes and warnings of a plan for `cluster add`, as lines for a terminal. */
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { adoptionTimeoutMs } from "../../mysql/plans/plan_adopt.ts";
-import type { Introduction } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/introduction.ts";
 import type { PlannedReplica, StartPlan } from "./start_plan.ts";
 import { formatAddress } from "../../mysql/address_text.ts";
 
@@ -67,7 +67,7 @@ function primaryAfter({ primary: { vip }, k }: StartPlan): readonly string[] {
     "and apply [mysql] master-sysvars",
     k === 0
       ? "commit an empty transaction, the term marker"
-      : `turn semi-sync on (AFTER_SYNC, ${counted(k, "acknowledgement")}), commit the term ` +
+      : `turn semi-sync on (AFTER_SYNC, ${plural(k, "acknowledgement")}), commit the term ` +
         "marker, and remove the timeout once it is acknowledged",
   ];
   if (vip === null) return lines;
@@ -80,7 +80,7 @@ function primaryAfter({ primary: { vip }, k }: StartPlan): readonly string[] {
 }
 
 /** What the operator should attend to afterwards. */
-export function warningLines(plan: StartPlan, nodes: readonly Introduction[]): readonly string[] {
+export function warningLines(plan: StartPlan, nodes: readonly NodeInfo[]): readonly string[] {
   const { primary, replicas, k } = plan;
   const restart = nodes.find(({ id }) => id === primary.id)?.needRestart ?? [];
   return [

@@ -1,5 +1,5 @@
 /** When a member may leave its cluster for a release, and how it answers from then on. */
-import { takesWrites } from "../../raft/stage.ts";
+import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
 import { decodeEnvelope } from "../rpc/wire_raft.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
@@ -11,7 +11,7 @@ const unfinished = 'A release is not finished: repeat "xenon cluster release"';
 /** Why the member cannot leave now; null if it can. */
 export function memberBlocker(state: State): string | null {
   if (state.role === "follower") return null;
-  if (state.role !== "leader" || !takesWrites(state)) {
+  if (state.role !== "leader" || !acceptsWrites(state)) {
     return "an election or a fence is in progress";
   }
   if (state.handover !== null) return "a switchover is in progress";

@@ -1,7 +1,7 @@
 /** Starts a cluster from nodes that are in none: adopts their running primary, or elects the first one. */
 import { messageOf } from "../../mysql/message_of.ts";
-import { type Contested, found } from "../members/founding_steps.ts";
-import type { FormationOptions, Formed, Introduction } from "../members/introduction.ts";
+import { bootstrapCluster, type BootstrapConflict } from "../members/founding_steps.ts";
+import type { FormationOptions, Formed, NodeInfo } from "../members/introduction.ts";
 import { adopt } from "./adopt.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { changeLines, warningLines } from "./plan_text.ts";
@@ -19,7 +19,7 @@ export type PlannedStart =
  */
 export async function readPlan(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   given: StartOptions,
 ): Promise<PlannedStart | null> {
   const old = nodes.filter(({ priority }) => priority === undefined).map(({ id }) => id);
@@ -48,7 +48,7 @@ export async function readPlan(
 /** The topology alone, for a dry run that is refused before there is a plan. */
 export async function describeNodes(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
 ): Promise<readonly string[]> {
   return topologyLines(await readTopology(options, nodes.map(({ id }) => id)));
 }
@@ -56,7 +56,7 @@ export async function describeNodes(
 /** The answer to `--dry-run`. */
 export function describePlan(
   plan: PlannedStart & StartPlan,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
 ): Formed {
   const changes = changeLines(plan).map((line) => `  ${line}`);
   const verdict = plan.kind === "adopt"
@@ -71,9 +71,9 @@ export function describePlan(
 
 export async function startCluster(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   plan: PlannedStart & StartPlan,
-): Promise<Formed | Contested> {
+): Promise<Formed | BootstrapConflict> {
   const formed = await (plan.kind === "adopt" ? adopt : bootstrap)(options, nodes, plan);
   if (formed.kind !== "done") return formed;
   return { ...formed, sentences: [...formed.sentences, ...warningLines(plan, nodes)] };
@@ -81,9 +81,9 @@ export async function startCluster(
 
 async function bootstrap(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   { primary, replicas }: StartPlan,
-): Promise<Formed | Contested> {
+): Promise<Formed | BootstrapConflict> {
   try {
     await Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
       await runStep(options, node.id, { step: "fence" });
@@ -92,5 +92,5 @@ async function bootstrap(
   } catch (error) {
     return { kind: "interrupted", because: [messageOf(error)] };
   }
-  return await found(options, nodes, primary);
+  return await bootstrapCluster(options, nodes, primary);
 }

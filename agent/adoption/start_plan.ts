@@ -1,11 +1,11 @@
 /** What `cluster add` will do to start a cluster from the existing servers, or what prevents it. */
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { formatLine, fromInterval, lastOf, parse } from "../../mysql/gtid.ts";
 import { quorumOf } from "../../raft/quorum.ts";
 import type { Position } from "../../raft/types.ts";
-import type { Introduction } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/introduction.ts";
 import { gtidPositions, position } from "../positions.ts";
-import { choosePrimary, descendsFrom, extraOver, heldBy } from "./choose_primary.ts";
+import { choosePrimary, descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import type { Topology, TopologyServer } from "./topology.ts";
 
 export interface StartOptions {
@@ -35,7 +35,7 @@ export type Planned = StartPlan | { readonly kind: "refused"; readonly because: 
 
 export function planStart(
   topology: Topology,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   options: StartOptions,
 ): Planned {
   const choice = choosePrimary(topology, nodes, options.primary);
@@ -43,7 +43,7 @@ export function planStart(
   const { kind, primary } = choice;
   const replicas = topology.servers.filter((node) => node !== primary).map((node) => ({
     node,
-    errant: extraOver(node, primary),
+    errant: extraTransactions(node, primary),
     stopped: descendsFrom(topology, node, primary) &&
       node.sources.some(({ channel }) => [channel.receiver, channel.applier].includes("stopped")),
   }));
@@ -60,7 +60,7 @@ export function planStart(
 }
 
 /** A running primary keeps such settings until it has been switched over. */
-function needsRestart({ id, needRestart = [] }: Introduction, plan: StartPlan): readonly string[] {
+function needsRestart({ id, needRestart = [] }: NodeInfo, plan: StartPlan): readonly string[] {
   if (plan.kind === "adopt" && id === plan.primary.id) return [];
   return needRestart.map((problem) => `${id}: ${problem}`);
 }
@@ -70,7 +70,7 @@ export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): st
   const { subtract } = gtidPositions;
   const byPosition = node.sources.some(({ channel }) => !channel.autoPosition);
   // A change to auto-position discards the relay log.
-  const kept = byPosition ? position(node.server.gtidExecuted) : heldBy(node);
+  const kept = byPosition ? position(node.server.gtidExecuted) : heldSetOf(node);
   const command = `run "xenon mysql rebuildme --from=${primary.id}" on ${node.id}`;
   // A read-only server cannot create the account that a rebuild logs in with.
   const rebuild = primary.server.readOnly
@@ -90,11 +90,11 @@ export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): st
 /** The primary's transactions that are older than the first one that the replica has of the same server. */
 function skippedBy(node: TopologyServer, primary: TopologyServer): Position {
   const { subtract, union } = gtidPositions;
-  const held = parse(heldBy(node));
+  const held = parse(heldSetOf(node));
   const older = [...held.sources.keys()].map((source) =>
     position(formatLine(fromInterval(source, { first: 1n, last: lastOf(held, source) })))
   ).reduce(union, position(""));
-  const missing = subtract(position(primary.server.gtidExecuted), heldBy(node));
+  const missing = subtract(position(primary.server.gtidExecuted), heldSetOf(node));
   const atEnd = node.sources.some(({ node: source, channel: { read } }) =>
     source === primary.id && read.file === primary.server.binlogEnd?.file &&
     read.position >= primary.server.binlogEnd.position
@@ -113,7 +113,7 @@ function brokenReplicas({ replicas, k }: StartPlan): readonly string[] {
   const stopped = replicas.filter((one) => one.stopped).map(({ node }) => node.id);
   if (failed.length > 0 || replicas.length - stopped.length >= k) return failed;
   return [
-    `commits will need ${counted(k, "acknowledgement")}, but replication is stopped on ` +
+    `commits will need ${plural(k, "acknowledgement")}, but replication is stopped on ` +
     `${stopped.join(", ")}: start it there`,
   ];
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ReplicationState } from "../../mysql/replication_state.ts";
-import type { Introduction } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/introduction.ts";
 import { fakeChannel as from, fakeReplication as node, uuidOf } from "./fake_replication.ts";
 import { planStart, type StartOptions } from "./start_plan.ts";
 import { topologyOf } from "./topology.ts";
@@ -16,13 +16,13 @@ const readOnly = (number: number, gtidExecuted: string) =>
   node(number, { readOnly: true, gtidExecuted });
 
 interface Given extends StartOptions {
-  readonly of?: Readonly<Record<string, Partial<Introduction>>>;
+  readonly of?: Readonly<Record<string, Partial<NodeInfo>>>;
 }
 
 /** "adopt db2:8801", with the errant sets after it, or the reasons of a refusal. */
 function planned(answers: readonly NodeReplication[], given: Given = {}): string {
   const nodes = answers.map(({ id }) =>
-    ({ id, priority: 100, takesNoWrites: false, ...given.of?.[id] }) as Introduction
+    ({ id, priority: 100, takesNoWrites: false, ...given.of?.[id] }) as NodeInfo
   );
   const plan = planStart(topologyOf(answers), nodes, given);
   if (plan.kind === "refused") return plan.because.join("\n");

@@ -1,5 +1,5 @@
 /** A topology as lines for a terminal: each replica is indented under its source. */
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import type {
   BinlogReader,
@@ -100,7 +100,7 @@ function semiSyncLines(server: ReplicationState): readonly string[] {
     const state = source.active ? "on" : "enabled, but fell back to asynchronous";
     lines.push(
       `semi-sync source: ${state}, ${source.waitPoint}, waits for ${source.waitCount} of ` +
-        `${counted(source.clients, "replica")}, timeout ${source.timeoutMs} ms`,
+        `${plural(source.clients, "replica")}, timeout ${source.timeoutMs} ms`,
     );
   }
   if (replica?.active) lines.push("semi-sync replica: on");
@@ -110,7 +110,7 @@ function semiSyncLines(server: ReplicationState): readonly string[] {
 function errantLines(errant: string): readonly string[] {
   if (errant === "") return [];
   const set = errant.length > setCharactersMax ? `${errant.slice(0, setCharactersMax)}...` : errant;
-  return [`${counted(count(parse(errant)), "errant transaction")}: ${set}`];
+  return [`${plural(count(parse(errant)), "errant transaction")}: ${set}`];
 }
 
 function hostLines({ vip, managers }: NodeReplication): readonly string[] {

@@ -29,20 +29,24 @@ export interface FileFindings {
 }
 
 /** Something to say about one key. */
-export interface Remark extends Place {
+export interface ConfigMessage extends Place {
   /** `section.key`, or a section, or "" for the file. */
   readonly key: string;
   readonly sentence: string;
 }
 
 export type ConfigResult =
-  | { readonly kind: "config"; readonly config: Config; readonly warnings: readonly Remark[] }
-  | { readonly kind: "wrong"; readonly problems: readonly Remark[] };
+  | {
+    readonly kind: "config";
+    readonly config: Config;
+    readonly warnings: readonly ConfigMessage[];
+  }
+  | { readonly kind: "wrong"; readonly problems: readonly ConfigMessage[] };
 
 interface Findings {
   readonly places: ReadonlyMap<string, Place>;
-  readonly problems: Remark[];
-  readonly warnings: Remark[];
+  readonly problems: ConfigMessage[];
+  readonly warnings: ConfigMessage[];
 }
 
 /** Reads a configuration. Keys that are absent have the defaults of config.example.toml. */
@@ -80,21 +84,23 @@ export function readConfigText(typed: string): DetailedResult {
     const list = severity === "problem" ? findings.problems : findings.warnings;
     list.push(remark(findings, key, sentence));
   }
-  const byLine = (left: Remark, right: Remark) => left.line - right.line;
+  const byLine = (left: ConfigMessage, right: ConfigMessage) => left.line - right.line;
   return findings.problems.length > 0
     ? { kind: "wrong", problems: findings.problems.sort(byLine) }
     : { kind: "config", config, values, given, warnings: findings.warnings.sort(byLine) };
 }
 
 /** One line for people: `xenon.toml:12:1 raft.heartbeat-timeout: sentence`. */
-export function describeRemark(fileName: string, remark: Remark): string {
+export function describeConfigMessage(fileName: string, remark: ConfigMessage): string {
   const place = remark.line > 0 ? `:${remark.line}:${remark.column}` : "";
   return `${fileName}${place} ${remark.key === "" ? "" : `${remark.key}: `}${remark.sentence}`;
 }
 
 type Sections = Readonly<Record<string, unknown>>;
 
-function parseToml(text: string): { readonly sections: Sections } | { readonly problem: Remark } {
+function parseToml(
+  text: string,
+): { readonly sections: Sections } | { readonly problem: ConfigMessage } {
   const whole = { line: 0, column: 0, key: "" };
   if (text.length > TEXT_CHARACTERS_MAX) {
     const sentence = `File has ${text.length} characters, the most is ${TEXT_CHARACTERS_MAX}`;
@@ -181,7 +187,7 @@ function wrongValue(key: Key, present: unknown): string {
   return `Expected ${key.wanted}, found ${shown.slice(0, shownMax)}`;
 }
 
-function remark({ places }: Findings, key: string, sentence: string): Remark {
+function remark({ places }: Findings, key: string, sentence: string): ConfigMessage {
   const section = key.split(".")[0] ?? "";
   const place = places.get(key) ?? places.get(section) ?? { line: 0, column: 0 };
   return { ...place, key, sentence };

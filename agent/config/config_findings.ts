@@ -1,14 +1,19 @@
 /** Everything that is to be said about a configuration and the files that it names, in one list. */
-import { describeRemark, type DetailedResult, type FileFindings, type Remark } from "./config.ts";
+import {
+  type ConfigMessage,
+  describeConfigMessage,
+  type DetailedResult,
+  type FileFindings,
+} from "./config.ts";
 
 /** With a problem no agent starts, and one that runs does not take the file over. */
-export interface Finding extends Remark {
+export interface Finding extends ConfigMessage {
   readonly severity: "problem" | "warning";
 }
 
 /** Problems first. */
 export function findingsOf(read: DetailedResult, files: FileFindings): readonly Finding[] {
-  const list = (severity: Finding["severity"], remarks: readonly Remark[]) =>
+  const list = (severity: Finding["severity"], remarks: readonly ConfigMessage[]) =>
     remarks.map((remark): Finding => ({ severity, ...remark }));
   const unit = files.unit === undefined ? [] : [files.unit];
   return [
@@ -19,13 +24,13 @@ export function findingsOf(read: DetailedResult, files: FileFindings): readonly 
   ];
 }
 
-function aboutFile(sentence: string): Remark {
+function aboutFile(sentence: string): ConfigMessage {
   return { line: 0, column: 0, key: "", sentence };
 }
 
 /** `problem: /etc/xenon/xenon.toml:12:1 raft.witness: sentence`. */
 export function describeFinding(path: string, finding: Finding): string {
-  return `${finding.severity}: ${describeRemark(path, finding)}`;
+  return `${finding.severity}: ${describeConfigMessage(path, finding)}`;
 }
 
 /** How many of them keep the configuration from being used. */

@@ -6,7 +6,7 @@
 import { keys } from "./config_schema.ts";
 import type { Config, Values } from "./config_shape.ts";
 import { parseEndpoint } from "./endpoint.ts";
-import { doubtfulBlank, hasDoubtfulBlank, hasLostLetters } from "./file_text.ts";
+import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
 import { parseSysvars } from "../../mysql/sysvars.ts";
 import { isIpv6, isLoopback } from "./endpoint.ts";
 import { messageOf } from "../../mysql/message_of.ts";
@@ -161,10 +161,10 @@ function checkTexts({ values, given }: RuleInput): readonly RuleFinding[] {
       const what = secret ? "what looks like a placeholder" : `the placeholder ${placeholder}`;
       findings.push(say(path, `Holds ${what}: write the real value in its place`));
     }
-    if (hasLostLetters(text)) {
+    if (hasReplacementCharacters(text)) {
       findings.push(say(path, "Holds letters of an old code page: save the file as UTF-8"));
     }
-    if (secret && hasDoubtfulBlank(text)) findings.push(say(path, `Has ${doubtfulBlank}`));
+    if (secret && hasUnusualSpace(text)) findings.push(say(path, `Has ${unusualSpace}`));
     return findings;
   });
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { inspect } from "node:util";
-import { type ConfigResult, describeRemark, parseConfig } from "./config.ts";
+import { type ConfigResult, describeConfigMessage, parseConfig } from "./config.ts";
 import { keys } from "./config_schema.ts";
 import type { Config } from "./config_shape.ts";
 
@@ -308,12 +308,12 @@ function problemsOf(text: string): readonly string[] {
   const result = parseConfig(text);
   assert.equal(result.kind, "wrong", text);
   return result.kind === "wrong"
-    ? result.problems.map((remark) => describeRemark("x.toml", remark))
+    ? result.problems.map((remark) => describeConfigMessage("x.toml", remark))
     : [];
 }
 
 function warningsOf(text: string): readonly string[] {
-  return right(text).warnings.map((remark) => describeRemark("x.toml", remark));
+  return right(text).warnings.map((remark) => describeConfigMessage("x.toml", remark));
 }
 
 function configOf(text: string): Config {
@@ -324,7 +324,7 @@ function right(text: string): Extract<ConfigResult, { kind: "config" }> {
   const result = parseConfig(text);
   if (result.kind === "config") return result;
   throw new Error(
-    `${text}\n${result.problems.map((one) => describeRemark("x.toml", one)).join("\n")}`,
+    `${text}\n${result.problems.map((one) => describeConfigMessage("x.toml", one)).join("\n")}`,
   );
 }
 

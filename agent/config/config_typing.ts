@@ -6,7 +6,7 @@
 import * as v from "valibot";
 import { findFirst } from "./config_places.ts";
 import { type Key, keys } from "./config_schema.ts";
-import { hasLostLetters } from "./file_text.ts";
+import { hasReplacementCharacters } from "./file_text.ts";
 
 /** Texts and comments, which stay as they are. */
 const kept = /"""[\s\S]*?"""|'''[\s\S]*?'''|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#[^\n]*/.source;
@@ -74,7 +74,7 @@ export function explainSyntax(
   if (first !== null && first.line < line && said.includes("already defined")) {
     return `${first.path} stands twice, first in line ${first.line}: keep one of them`;
   }
-  if (hasLostLetters(text.split("\n")[line - 1] ?? "")) {
+  if (hasReplacementCharacters(text.split("\n")[line - 1] ?? "")) {
     return "Holds letters of an old code page, or is no text: save the file as UTF-8";
   }
   const advice = adviseOn(text.split("\n")[line - 1] ?? "");

@@ -9,16 +9,16 @@ export function decodeFileText(bytes: Uint8Array): string {
 }
 
 /** True where letters were in no encoding that can be told from the file. */
-export function hasLostLetters(text: string): boolean {
+export function hasReplacementCharacters(text: string): boolean {
   return text.includes("\ufffd");
 }
 
 /** True for a secret with a blank that an editor or a web page may have left in it. */
-export function hasDoubtfulBlank(secret: string): boolean {
+export function hasUnusualSpace(secret: string): boolean {
   return secret.trim() !== secret || /[\u00a0\u2000-\u200b\u202f\u3000]/.test(secret);
 }
 
-export const doubtfulBlank =
+export const unusualSpace =
   "a blank at an end, or a no-break one, which counts: remove it if it slipped in";
 
 /** Without a mark the zeros tell: our files begin with ASCII, whose other half is 0 in UTF-16. */

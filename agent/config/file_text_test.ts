@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { decodeFileText, hasLostLetters } from "./file_text.ts";
+import { decodeFileText, hasReplacementCharacters } from "./file_text.ts";
 
 const text = 'passwd = "größer"\r\n';
 
@@ -19,6 +19,6 @@ Deno.test("decodeFileText() reads UTF-8, and shows letters of an older code page
   assert.equal(decodeFileText(Uint8Array.of(0xef, 0xbb, 0xbf, ...plain)), text);
   assert.equal(decodeFileText(new Uint8Array()), "");
   const latin = Uint8Array.from([...text].map((letter) => letter.charCodeAt(0)));
-  assert.equal(hasLostLetters(decodeFileText(latin)), true);
-  assert.equal(hasLostLetters(text), false);
+  assert.equal(hasReplacementCharacters(decodeFileText(latin)), true);
+  assert.equal(hasReplacementCharacters(text), false);
 });

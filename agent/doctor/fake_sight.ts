@@ -3,9 +3,9 @@ import type { ServerFacts } from "../../mysql/facts.ts";
 import { followerWith } from "../../mysql/fake_server.ts";
 import { parseConfig } from "../config/config.ts";
 import type { Config } from "../config/config_shape.ts";
-import type { HostSight, LoginSight } from "./host_checks.ts";
+import type { HostFacts, LoginFacts } from "./host_checks.ts";
 import type { OptionPlace } from "./mending.ts";
-import type { ServerSight } from "./server_settings.ts";
+import type { ServerSettingFacts } from "./server_settings.ts";
 
 export function configOf(text = ""): Config {
   const result = parseConfig(`[server]\nendpoint = "10.0.0.1:8801"\n${text}`);
@@ -16,8 +16,8 @@ export function configOf(text = ""): Config {
 /** Facts of the server, then anything else that is seen there. */
 export function serverWith(
   facts: Parameters<typeof followerWith>[0] = {},
-  changes: Partial<ServerSight> = {},
-): ServerSight {
+  changes: Partial<ServerSettingFacts> = {},
+): ServerSettingFacts {
   const durability = { ...followerWith({}).durability, syncRelayLog: 1 };
   const seen: ServerFacts = followerWith({ durability, ...facts });
   const word = seen.version.major < 8 ? "slave" : "replica";
@@ -57,11 +57,11 @@ export function placeWith(changes: Partial<OptionPlace> = {}): OptionPlace {
   };
 }
 
-export function loginWith(server = serverWith(), options = placeWith()): LoginSight {
+export function loginWith(server = serverWith(), options = placeWith()): LoginFacts {
   return { kind: "in", greetingMs: 2, server, options };
 }
 
-export function hostWith(changes: Partial<HostSight> = {}): HostSight {
+export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
   return {
     config: configOf(),
     login: loginWith(),

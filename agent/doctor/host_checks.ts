@@ -1,5 +1,5 @@
 /** What is checked of a host beside its configuration: facts in, findings out. Pure. */
-import { whyUnfit } from "../../backup/xtrabackup.ts";
+import { toolVersionProblem } from "../../backup/xtrabackup.ts";
 import { fenceCosts } from "../../mysql/privileges.ts";
 import { has } from "../../mysql/since.ts";
 import type { Config, VipConfig } from "../config/config_shape.ts";
@@ -7,25 +7,25 @@ import { formatEndpoint, isIpv6 } from "../config/endpoint.ts";
 import { isOn, type ListedAddress, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import { engineFindings } from "./engine_check.ts";
 import { type Finding, good } from "./finding.ts";
-import { type Mend, type OptionPlace, remedyFor } from "./mending.ts";
+import { type OptionPlace, remedyFor, type SettingFix } from "./mending.ts";
 import { type RewindCheck, rewindFindings } from "./rewind_findings.ts";
-import { otherMisfits, type ServerSight, wishes } from "./server_settings.ts";
-import { stopHookFindings, type StopHookSight } from "./stop_hook.ts";
+import { otherMismatches, requiredSettings, type ServerSettingFacts } from "./server_settings.ts";
+import { type StopHookFacts, stopHookFindings } from "./stop_hook.ts";
 
 /** What a new login came to. */
-export type LoginSight =
+export type LoginFacts =
   | {
     readonly kind: "in";
     /** Until the server's first word. */
     readonly greetingMs: number;
-    readonly server: ServerSight;
+    readonly server: ServerSettingFacts;
     readonly options: OptionPlace;
   }
   | { readonly kind: "refused"; readonly because: string; readonly cure: string }
   | { readonly kind: "silent"; readonly because: string };
 
 /** What copies data from server to server. */
-export interface CopySight {
+export interface RebuildToolFacts {
   /** The library of the plugin clone is there. */
   readonly clone: boolean;
   /** Of xtrabackup; null where there is none. */
@@ -35,7 +35,7 @@ export interface CopySight {
 }
 
 /** A unit of systemd that runs the agent. */
-export interface UnitSight {
+export interface UnitFacts {
   /** Units that stop after it. */
   readonly after: readonly string[];
   /** Empty for root. */
@@ -44,15 +44,15 @@ export interface UnitSight {
   readonly capabilities: readonly string[];
 }
 
-export interface HostSight {
+export interface HostFacts {
   readonly config: Config;
   /** Null for a witness. */
-  readonly login: LoginSight | null;
+  readonly login: LoginFacts | null;
   /** The server takes connections at the address that other nodes use; null where nobody tried. */
   readonly reachable: boolean | null;
   /** Both halves of semi-sync are installed, or can be. */
   readonly semiSync: boolean;
-  readonly copies: CopySight | null;
+  readonly copies: RebuildToolFacts | null;
   /** A directory of the server whose disk is nearly full. */
   readonly scarceFolder: string | null;
   readonly addresses: readonly ListedAddress[];
@@ -64,13 +64,13 @@ export interface HostSight {
   readonly clockKept: boolean | null;
   /** Why the agent could not listen; null where it can, or does. */
   readonly port: "taken" | "foreign" | null;
-  readonly unit: UnitSight | null;
+  readonly unit: UnitFacts | null;
   /** The unit of the server; null where the agent starts that. */
   readonly service: string | null;
   /** Why its unit should not start it by itself, and what ends that. */
   readonly ownStart: { readonly because: string; readonly cure: string } | null;
   /** Null if systemd does not run the server. */
-  readonly stopHook: StopHookSight | null;
+  readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are off, or the server does not answer. */
   readonly rewind: RewindCheck | null;
   /** Where the agent could not write, by key. */
@@ -79,11 +79,11 @@ export interface HostSight {
 
 /** A finding, and what `--fix` can do about it. */
 export interface HostFinding extends Finding {
-  readonly mend?: Mend | null;
+  readonly mend?: SettingFix | null;
 }
 
 /** Everything, also what is right. */
-export function checkHost(sight: HostSight): readonly HostFinding[] {
+export function checkHost(sight: HostFacts): readonly HostFinding[] {
   return [
     ...serverFindings(sight),
     ...port(sight),
@@ -96,7 +96,7 @@ export function checkHost(sight: HostSight): readonly HostFinding[] {
   ];
 }
 
-function serverFindings(sight: HostSight): readonly HostFinding[] {
+function serverFindings(sight: HostFacts): readonly HostFinding[] {
   const { login } = sight;
   if (login === null) return [];
   // A server without room to start answers nobody.
@@ -104,7 +104,7 @@ function serverFindings(sight: HostSight): readonly HostFinding[] {
   return [
     ...settingFindings(login.server, login.options),
     ...greeting(login.greetingMs),
-    ...otherMisfits(login.server).map(({ because, cure }) =>
+    ...otherMismatches(login.server).map(({ because, cure }) =>
       error("server_unfit", because, { fix: cure })
     ),
     ...fences(login.server),
@@ -118,7 +118,7 @@ function serverFindings(sight: HostSight): readonly HostFinding[] {
   ];
 }
 
-function keys({ keylessTables }: ServerSight): readonly Finding[] {
+function keys({ keylessTables }: ServerSettingFacts): readonly Finding[] {
   if (keylessTables.length === 0) return [good("keyless_tables", "all tables have a key")];
   const about = keylessTables.join(", ");
   const sentence = "followers read the whole table for each changed row of tables without a key, " +
@@ -127,8 +127,8 @@ function keys({ keylessTables }: ServerSight): readonly Finding[] {
 }
 
 function notIn(
-  login: LoginSight & { readonly kind: "refused" | "silent" },
-  { service }: HostSight,
+  login: LoginFacts & { readonly kind: "refused" | "silent" },
+  { service }: HostFacts,
 ): Finding {
   if (login.kind === "refused") {
     const sentence = `MySQL does not let the agent in: ${login.because}`;
@@ -142,10 +142,10 @@ function notIn(
 
 /** The variables of a server, also the right ones. */
 export function settingFindings(
-  server: ServerSight,
+  server: ServerSettingFacts,
   options: OptionPlace,
 ): readonly HostFinding[] {
-  return wishes(server).map((wish): HostFinding => {
+  return requiredSettings(server).map((wish): HostFinding => {
     const { name, severity, fulfilled, because } = wish;
     if (fulfilled) return good("setting", `${name} is as it should be`, name);
     const remedy = remedyFor(wish, server.facts.version, options);
@@ -153,7 +153,7 @@ export function settingFindings(
   });
 }
 
-function fences({ facts }: ServerSight): readonly Finding[] {
+function fences({ facts }: ServerSettingFacts): readonly Finding[] {
   const costs = fenceCosts(facts.privileges);
   if (costs === null) return [good("privilege_missing", "the agent's account has what it needs")];
   return [warning("privilege_missing", costs.because, { fix: costs.cure })];
@@ -169,7 +169,7 @@ function greeting(ms: number): readonly Finding[] {
   return [warning("login_slow", sentence, { fix })];
 }
 
-function reach({ config, reachable }: HostSight, { door }: ServerSight): readonly Finding[] {
+function reach({ config, reachable }: HostFacts, { door }: ServerSettingFacts): readonly Finding[] {
   const { server: { endpoint }, mysql } = config;
   if (door.port !== mysql.port) {
     const sentence = `MySQL listens on port ${door.port}, and the other nodes would look for it ` +
@@ -188,7 +188,7 @@ function reach({ config, reachable }: HostSight, { door }: ServerSight): readonl
   ];
 }
 
-function semiSync({ semiSync }: HostSight): readonly Finding[] {
+function semiSync({ semiSync }: HostFacts): readonly Finding[] {
   if (semiSync) return [good("semi_sync_missing", "semi-sync is there")];
   const sentence = "the plugins of semi-sync are not in plugin_dir, and no commit could wait for " +
     "another server";
@@ -196,17 +196,17 @@ function semiSync({ semiSync }: HostSight): readonly Finding[] {
 }
 
 /** Are copies of this server made by xtrabackup? */
-export function needsXtrabackup({ copies, login, config }: HostSight): boolean {
+export function needsXtrabackup({ copies, login, config }: HostFacts): boolean {
   if (copies === null || login?.kind !== "in") return false;
   // Whoever has given it a key wants that method.
   return !canClone(copies, login.server) || config.backup.sshKey !== null;
 }
 
-function canClone(copies: CopySight, { facts }: ServerSight): boolean {
+function canClone(copies: RebuildToolFacts, { facts }: ServerSettingFacts): boolean {
   return has(facts.version, "the plugin clone") && copies.clone;
 }
 
-function copies(sight: HostSight, server: ServerSight): readonly Finding[] {
+function copies(sight: HostFacts, server: ServerSettingFacts): readonly Finding[] {
   const { copies, config } = sight;
   if (copies === null) return [];
   if (!needsXtrabackup(sight)) return [good("copy_tool", "copies are made by clone")];
@@ -214,7 +214,7 @@ function copies(sight: HostSight, server: ServerSight): readonly Finding[] {
   const { version } = server.facts;
   const { xtrabackupFolder: folder } = config.backup;
   const { xtrabackup, ssh, xbstream } = copies;
-  const unfit = xtrabackup === null ? null : whyUnfit(xtrabackup, version);
+  const unfit = xtrabackup === null ? null : toolVersionProblem(xtrabackup, version);
   const missing = [
     ...xtrabackup === null ? [`${folder}/xtrabackup`] : [],
     ...xbstream ? [] : [`${folder}/xbstream`],
@@ -231,7 +231,7 @@ function copies(sight: HostSight, server: ServerSight): readonly Finding[] {
   return [warning("copy_tool", sentence, { fix, about: missing.join(", ") })];
 }
 
-function disk({ scarceFolder }: HostSight): readonly Finding[] {
+function disk({ scarceFolder }: HostFacts): readonly Finding[] {
   if (scarceFolder === null) {
     return [good("disk_nearly_full", "the disks of MySQL have free space")];
   }
@@ -240,7 +240,7 @@ function disk({ scarceFolder }: HostSight): readonly Finding[] {
   return [error("disk_nearly_full", sentence, { fix: "free some space there" })];
 }
 
-function port({ port, config }: HostSight): readonly Finding[] {
+function port({ port, config }: HostFacts): readonly Finding[] {
   const { rpc: { bindHost }, server: { endpoint } } = config;
   const place = formatEndpoint({ ...endpoint, host: bindHost });
   if (port === "taken") {
@@ -255,7 +255,7 @@ function port({ port, config }: HostSight): readonly Finding[] {
   return [good("agent_port", `the agent can listen at ${place}`)];
 }
 
-function folders({ closedFolders }: HostSight): readonly Finding[] {
+function folders({ closedFolders }: HostFacts): readonly Finding[] {
   if (closedFolders.length === 0) {
     return [good("folder_closed", "the agent can write its state and its log")];
   }
@@ -267,7 +267,7 @@ function folders({ closedFolders }: HostSight): readonly Finding[] {
   );
 }
 
-function clock({ clockKept }: HostSight): readonly Finding[] {
+function clock({ clockKept }: HostFacts): readonly Finding[] {
   if (clockKept === null) return [];
   if (clockKept) return [good("clock_free", "the clock of this host is kept right")];
   const sentence =
@@ -277,7 +277,7 @@ function clock({ clockKept }: HostSight): readonly Finding[] {
   return [{ severity: "note", name: "clock_free", about: "", sentence, fix }];
 }
 
-function virtualAddress(sight: HostSight): readonly Finding[] {
+function virtualAddress(sight: HostFacts): readonly Finding[] {
   const { config: { vip, raft }, addresses, addressPrograms, unit } = sight;
   if (vip === null || raft.witness) return [];
   const bad = (sentence: string, fix: string) =>
@@ -301,7 +301,7 @@ function virtualAddress(sight: HostSight): readonly Finding[] {
   return [warning("virtual_address", sentence, { fix, about: vip.address })];
 }
 
-function mayChange(unit: UnitSight | null): boolean {
+function mayChange(unit: UnitFacts | null): boolean {
   const needed = ["cap_net_admin", "cap_net_raw"];
   return unit === null || unit.user === "" || unit.user === "root" ||
     needed.every((name) => unit.capabilities.includes(name));
@@ -334,14 +334,14 @@ function placeOf(
   }];
 }
 
-function unitStarts({ ownStart, service }: HostSight): readonly Finding[] {
+function unitStarts({ ownStart, service }: HostFacts): readonly Finding[] {
   if (ownStart !== null) {
     return [warning("unit_starts", ownStart.because, { fix: ownStart.cure, about: service ?? "" })];
   }
   return service === null ? [] : [good("unit_starts", "only the agent starts MySQL", service)];
 }
 
-function unitOrder({ unit, service }: HostSight): readonly Finding[] {
+function unitOrder({ unit, service }: HostFacts): readonly Finding[] {
   if (unit === null || service === null) return [];
   const name = `${service.replace(/\.service$/, "")}.service`;
   if (unit.after.includes(name)) {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { configOf, hostWith, loginWith, placeWith, serverWith } from "./fake_sight.ts";
-import { checkHost, type HostSight } from "./host_checks.ts";
+import { checkHost, type HostFacts } from "./host_checks.ts";
 
 /** What is not good, as "severity name". */
-function complaints(changes: Partial<HostSight>): readonly string[] {
+function complaints(changes: Partial<HostFacts>): readonly string[] {
   return checkHost(hostWith(changes)).filter(({ severity }) => severity !== "good")
     .map(({ severity, name }) => `${severity} ${name}`);
 }
 
 /** The fix of the only complaint. */
-function fixOf(changes: Partial<HostSight>): string {
+function fixOf(changes: Partial<HostFacts>): string {
   const [first, ...more] = checkHost(hostWith(changes)).filter(({ severity }) =>
     severity !== "good"
   );
@@ -25,7 +25,7 @@ Deno.test("checkHost() has nothing to say against a good host, and tells what it
   assert.ok(checkHost(hostWith()).length > 20);
 });
 
-const cases: Readonly<Record<string, readonly [Partial<HostSight>, string, RegExp]>> = {
+const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegExp]>> = {
   "no server": [
     { login: { kind: "silent", because: "connect ENOENT" } },
     "error server_silent",
@@ -37,7 +37,7 @@ const cases: Readonly<Record<string, readonly [Partial<HostSight>, string, RegEx
     /^check mysql\.passwd$/,
   ],
   "a silent name server": [
-    { login: { ...loginWith(), greetingMs: 10_012 } as HostSight["login"] },
+    { login: { ...loginWith(), greetingMs: 10_012 } as HostFacts["login"] },
     "warning login_slow",
     /skip_name_resolve/,
   ],

@@ -6,7 +6,7 @@ import type { ServerOptions } from "../../mysql/server/option_files.ts";
 import { has } from "../../mysql/since.ts";
 import type { SettingLine } from "../../mysql/unfit.ts";
 import type { Version } from "../../mysql/version.ts";
-import { isSame, type Wish } from "./server_settings.ts";
+import { isSame, type RequiredSetting } from "./server_settings.ts";
 
 /** Where the server's options are written. */
 export interface OptionPlace {
@@ -23,7 +23,7 @@ export interface OptionPlace {
 }
 
 /** What `--fix` can do by itself. */
-export type Mend =
+export type SettingFix =
   | { readonly kind: "statement"; readonly sql: string }
   | ({ readonly kind: "line" } & SettingLine);
 
@@ -33,14 +33,14 @@ export interface Remedy {
   /** It counts after the next start of the server. */
   readonly restart: boolean;
   /** Null where somebody must decide, or only a restart is left to do. */
-  readonly mend: Mend | null;
+  readonly mend: SettingFix | null;
 }
 
 /** What makes the wish true. */
-export function remedyFor(wish: Wish, version: Version, place: OptionPlace): Remedy {
+export function remedyFor(wish: RequiredSetting, version: Version, place: OptionPlace): Remedy {
   const { name, value, live, first } = wish;
   const { written, persisted, ownLines, ownFile, file } = place;
-  const byRestart = (fix: string, mend: Mend | null = null) => ({ fix, restart: true, mend });
+  const byRestart = (fix: string, mend: SettingFix | null = null) => ({ fix, restart: true, mend });
   const before = first === null ? "" : `${first}; then `;
   if (has(version, "SET PERSIST") && (live || persisted.has(name))) {
     const sql = `SET PERSIST${live ? "" : "_ONLY"} ${name} = ${quoted(value)}`;

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { ownFile, placeWith } from "./fake_sight.ts";
 import { ownFileText, readOwnLines, remedyFor } from "./mending.ts";
-import type { Wish } from "./server_settings.ts";
+import type { RequiredSetting } from "./server_settings.ts";
 
 const nine = { major: 9, minor: 7, patch: 4, text: "9.7.4" };
 const old = { major: 5, minor: 7, patch: 44, text: "5.7.44" };
 
-function wish(name: string, value: string, changes: Partial<Wish> = {}): Wish {
+function wish(
+  name: string,
+  value: string,
+  changes: Partial<RequiredSetting> = {},
+): RequiredSetting {
   const judged = { severity: "warning", fulfilled: false, because: "" } as const;
   return { name, value, live: false, first: null, ...judged, ...changes };
 }

@@ -7,12 +7,12 @@ import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { verbosityMin } from "../../mysql/leader_settings.ts";
 import { has } from "../../mysql/since.ts";
 import type { Survey } from "../../mysql/survey.ts";
-import { type Misfit, misfits, type SettingLine } from "../../mysql/unfit.ts";
+import { type SettingLine, type SettingMismatch, settingMismatches } from "../../mysql/unfit.ts";
 import { listensLocally } from "../members/unreached.ts";
 import type { Severity } from "./finding.ts";
 
 /** What is known of a server that lets the agent in. */
-export interface ServerSight extends Survey {
+export interface ServerSettingFacts extends Survey {
   /** The agent is let in as an account of localhost without the socket, by a look at its name. */
   readonly knownByName: boolean;
   /** The address where other hosts reach it; null where it is for its own host only. */
@@ -24,7 +24,7 @@ export interface ServerSight extends Survey {
 }
 
 /** A variable, and what it should be. */
-export interface Wish extends SettingLine {
+export interface RequiredSetting extends SettingLine {
   readonly severity: Exclude<Severity, "good">;
   readonly fulfilled: boolean;
   /** What is so, and what comes of it. */
@@ -39,9 +39,9 @@ export interface Wish extends SettingLine {
 const workersMin = 16;
 
 /** Every variable that matters, also those that are right. */
-export function wishes(sight: ServerSight): readonly Wish[] {
+export function requiredSettings(sight: ServerSettingFacts): readonly RequiredSetting[] {
   const { facts } = sight;
-  const demanded = misfits(facts).flatMap(({ because, line }) =>
+  const demanded = settingMismatches(facts).flatMap(({ because, line }) =>
     line === null ? [] : [wish(line, { severity: "error", fulfilled: false, because })]
   );
   return [
@@ -55,18 +55,20 @@ export function wishes(sight: ServerSight): readonly Wish[] {
 }
 
 /** What keeps the server from being a member and is no variable. */
-export function otherMisfits({ facts }: ServerSight): readonly Misfit[] {
-  return misfits(facts).filter(({ line }) => line === null);
+export function otherMismatches({ facts }: ServerSettingFacts): readonly SettingMismatch[] {
+  return settingMismatches(facts).filter(({ line }) => line === null);
 }
 
-type Judged = Pick<Wish, "severity" | "fulfilled" | "because"> & Partial<Wish>;
+type Judged =
+  & Pick<RequiredSetting, "severity" | "fulfilled" | "because">
+  & Partial<RequiredSetting>;
 
-function wish(line: SettingLine, judged: Judged): Wish {
+function wish(line: SettingLine, judged: Judged): RequiredSetting {
   return { live: false, first: null, ...line, ...judged };
 }
 
 /** So that what is right can be listed. */
-function fulfilledDemands(facts: ServerFacts): readonly Wish[] {
+function fulfilledDemands(facts: ServerFacts): readonly RequiredSetting[] {
   const right = [
     ["gtid_mode", facts.gtidMode === "ON"],
     ["enforce_gtid_consistency", facts.enforceGtidConsistency === "ON"],
@@ -79,7 +81,9 @@ function fulfilledDemands(facts: ServerFacts): readonly Wish[] {
 }
 
 /** Every server needs its own, and all that nobody set have the same. */
-function serverNumber({ facts, untouched, address }: ServerSight): readonly Wish[] {
+function serverNumber(
+  { facts, untouched, address }: ServerSettingFacts,
+): readonly RequiredSetting[] {
   const name = "server_id";
   if (facts.serverId === 0) return [];
   const own = address === null ? null : numberOf(address);
@@ -101,7 +105,7 @@ function numberOf(address: string): number | null {
 }
 
 /** How others get in. */
-function ways(sight: ServerSight): readonly Wish[] {
+function ways(sight: ServerSettingFacts): readonly RequiredSetting[] {
   const { door, address, variables } = sight;
   const local = listensLocally(door);
   const ownHost = address === null;
@@ -130,7 +134,7 @@ function ways(sight: ServerSight): readonly Wish[] {
 }
 
 /** Who would not be let in any more. */
-function beforeNamesGo({ knownByName, namedAccounts }: ServerSight): string | null {
+function beforeNamesGo({ knownByName, namedAccounts }: ServerSettingFacts): string | null {
   const steps = [
     ...knownByName
       ? [
@@ -147,7 +151,7 @@ function beforeNamesGo({ knownByName, namedAccounts }: ServerSight): string | nu
 }
 
 /** What a crash leaves. */
-function durability({ facts, followerSets }: ServerSight): readonly Wish[] {
+function durability({ facts, followerSets }: ServerSettingFacts): readonly RequiredSetting[] {
   const { syncBinlog, flushLogAtTrxCommit, relayLogRecovery, syncRelayLog } = facts.durability;
   const { logErrorVerbosity } = facts;
   // Whoever lets followers sync rarely has decided that a crash of the host makes them uncertain.
@@ -190,7 +194,9 @@ function durability({ facts, followerSets }: ServerSight): readonly Wish[] {
   ];
 }
 
-function replication({ facts, variables, startsClosed }: ServerSight): readonly Wish[] {
+function replication(
+  { facts, variables, startsClosed }: ServerSettingFacts,
+): readonly RequiredSetting[] {
   const { version } = facts;
   const word = has(version, "variables with replica and source") ? "replica" : "slave";
   const workers = Number(variables.get(`${word}_parallel_workers`) ?? 0);
@@ -226,7 +232,7 @@ function replication({ facts, variables, startsClosed }: ServerSight): readonly 
 }
 
 /** Without both, workers do not share the work, or commit in an order of their own. */
-function ordered(variables: ServerVariables): readonly Wish[] {
+function ordered(variables: ServerVariables): readonly RequiredSetting[] {
   const lines = [
     { name: "slave_parallel_type", value: "LOGICAL_CLOCK" },
     { name: "slave_preserve_commit_order", value: "ON" },

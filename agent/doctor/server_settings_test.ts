@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { followerWith } from "../../mysql/fake_server.ts";
 import { serverWith } from "./fake_sight.ts";
-import { isSame, type ServerSight, wishes } from "./server_settings.ts";
+import { isSame, requiredSettings, type ServerSettingFacts } from "./server_settings.ts";
 
 const { durability } = followerWith({});
 const old = { major: 5, minor: 7, patch: 44, text: "5.7.44" };
 const local = { port: 3306, bindAddress: "127.0.0.1,::1", skipNetworking: false, files: {} };
 
 /** What is not as it should be, as "severity name = value". */
-function unfulfilled(sight: ServerSight): readonly string[] {
-  return wishes(sight).filter(({ fulfilled }) => !fulfilled)
+function unfulfilled(sight: ServerSettingFacts): readonly string[] {
+  return requiredSettings(sight).filter(({ fulfilled }) => !fulfilled)
     .map(({ severity, name, value }) => `${severity} ${name} = ${value}`);
 }
 
-const cases: readonly (readonly [string, ServerSight, readonly string[]])[] = [
+const cases: readonly (readonly [string, ServerSettingFacts, readonly string[]])[] = [
   ["a server with the block of the manual", serverWith(), []],
   ["no GTIDs", serverWith({ gtidMode: "OFF", enforceGtidConsistency: "OFF" }), [
     "error gtid_mode = ON",
@@ -100,8 +100,8 @@ for (const [name, sight, wanted] of cases) {
 
 Deno.test("skip_name_resolve waits for whoever is known by the name of a host", () => {
   const variables = new Map([["skip_name_resolve", "OFF"]]);
-  const firstOf = (changes: Partial<ServerSight>) =>
-    wishes(serverWith({}, { variables, ...changes })).find(({ name }) =>
+  const firstOf = (changes: Partial<ServerSettingFacts>) =>
+    requiredSettings(serverWith({}, { variables, ...changes })).find(({ name }) =>
       name === "skip_name_resolve"
     )?.first ?? "";
   assert.equal(firstOf({}), "");

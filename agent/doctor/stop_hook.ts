@@ -1,7 +1,7 @@
 /** The systemd drop-in that turns a stop of the primary's MySQL into a switchover. Pure. */
 import { type Finding, good } from "./finding.ts";
 
-export interface StopHookSight {
+export interface StopHookFacts {
   /** With ".service". */
   readonly unit: string;
   /** The unit's ExecStop commands, in the order in which they run. */
@@ -32,7 +32,7 @@ function quoted(word: string): string {
 }
 
 /** Does `doctor --fix` have to install it for this configuration file? */
-export function lacksStopHook({ commands }: StopHookSight, configPath: string): boolean {
+export function lacksStopHook({ commands }: StopHookFacts, configPath: string): boolean {
   const name = configPath.replace(/^(\.*\/)+/, "");
   return !commands.some((command) => isHook(command) && command.includes(name));
 }
@@ -41,7 +41,7 @@ function isHook(command: string): boolean {
   return command.includes("mysql prestop");
 }
 
-export function stopHookFindings(sight: StopHookSight | null): readonly Finding[] {
+export function stopHookFindings(sight: StopHookFacts | null): readonly Finding[] {
   if (sight === null) return [];
   const { unit, commands } = sight;
   const place = commands.findIndex(isHook);

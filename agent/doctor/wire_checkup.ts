@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { destinationSchema } from "../rpc/wire_sender.ts";
 import { type Finding, severities } from "./finding.ts";
-import { checkHost, type HostSight, needsXtrabackup } from "./host_checks.ts";
+import { checkHost, type HostFacts, needsXtrabackup } from "./host_checks.ts";
 
 const textMax = 4_000;
 const findingsMax = 256;
@@ -55,7 +55,7 @@ const noticed = [
 ];
 
 /** All that one host has to say. */
-export function checkupOf(sight: HostSight, date: number): Checkup {
+export function checkupOf(sight: HostFacts, date: number): Checkup {
   const { login, config: { backup } } = sight;
   const variables = login?.kind === "in" ? login.server.variables : new Map<string, string>();
   const known = noticed.flatMap((name) => {

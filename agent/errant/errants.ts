@@ -7,7 +7,7 @@ import type { ErrantServer } from "../../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { parse } from "../../mysql/gtid.ts";
 import { messageOf } from "../../mysql/message_of.ts";
-import { extraOver } from "../../raft/heartbeat.ts";
+import { extraTransactions } from "../../raft/heartbeat.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { Follower, KnownLeader } from "../../raft/state.ts";
 import type { Position } from "../../raft/types.ts";
@@ -20,7 +20,7 @@ import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
 import { commitSchema } from "./wire_errant.ts";
 import { atMost } from "../waiting.ts";
 
-export interface ErrantsOptions extends TrackerOptions {
+export interface ErrantReconcilerOptions extends TrackerOptions {
   readonly clock: Clock;
   readonly peers: Peers;
   readonly administration: { readonly errant: ErrantServer };
@@ -33,9 +33,9 @@ const refreshMs = 2_000;
 const callMs = 10_000;
 
 /** Driven by the polls of the server. */
-export class Errants {
+export class ErrantReconciler {
   readonly tracker: ErrantTracker;
-  readonly #options: ErrantsOptions;
+  readonly #options: ErrantReconcilerOptions;
   #roundAt = -Infinity;
   #running: Promise<void> | null = null;
   #nextPoll = Promise.withResolvers<void>();
@@ -45,7 +45,7 @@ export class Errants {
   /** The last set that kept this node from following, and was looked up. */
   #examined = "";
 
-  constructor(options: ErrantsOptions) {
+  constructor(options: ErrantReconcilerOptions) {
     this.#options = options;
     this.tracker = new ErrantTracker(options);
   }
@@ -166,7 +166,10 @@ export class Errants {
     if (durable.lastLeader?.term !== term || durable.membership === null) return "";
     const confirmed = this.#primary.term === term ? this.#primary.executed : "";
     const rest = record.minus(facts.executed, this.tracker.known.errant, facts.received, confirmed);
-    return extraOver(this.#options.config, rest, { base, cluster: durable.membership.cluster });
+    return extraTransactions(this.#options.config, rest, {
+      base,
+      cluster: durable.membership.cluster,
+    });
   }
 
   /** Only what this server created itself and was read whole, and the empty transactions of `skip`. */

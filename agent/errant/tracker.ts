@@ -1,6 +1,6 @@
 /** Keeps the durable record of errant transactions up to date, and tells the protocol and the status. */
 import type { LogPosition } from "../../mysql/errant/log_search.ts";
-import { applierGaveUp, type ServerFacts } from "../../mysql/facts.ts";
+import { applierHasFailed, type ServerFacts } from "../../mysql/facts.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { State } from "../../raft/state.ts";
@@ -9,7 +9,7 @@ import type { Log } from "../ports.ts";
 import type { Store } from "../store.ts";
 import type { Trouble } from "../troubles/trouble.ts";
 import * as record from "./record.ts";
-import { errantTroubles } from "./troubles.ts";
+import { errantWarnings } from "./troubles.ts";
 
 export interface TrackerOptions {
   readonly config: Config;
@@ -58,8 +58,8 @@ export class ErrantTracker {
         log.write("error", `Cannot store the errant transactions: ${messageOf(error)}`, {});
       });
     }
-    const conflict = facts.replication !== null && applierGaveUp(facts.replication);
-    this.#options.found("errant", errantTroubles({ id: config.id, conflict }, known));
+    const conflict = facts.replication !== null && applierHasFailed(facts.replication);
+    this.#options.found("errant", errantWarnings({ id: config.id, conflict }, known));
     if (found !== "") {
       log.write("warning", `Found errant transactions on this replica: ${found}`, {});
     }

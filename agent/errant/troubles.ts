@@ -11,7 +11,7 @@ export interface Replica {
 }
 
 /** Nothing for transactions that are harmless, or not classified yet. */
-export function errantTroubles(replica: Replica, known: Known): readonly Trouble[] {
+export function errantWarnings(replica: Replica, known: Known): readonly Trouble[] {
   const changed = minus(diverged(known), unclassified(known));
   if (changed !== "") {
     const what = both(changed, known.errant) === ""

@@ -13,7 +13,7 @@ export interface Change {
   readonly cause: Cause;
   /** Did its server take writes? */
   readonly opened: boolean;
-  readonly writesAway: Away | null;
+  readonly writesAway: ChangeDowntime | null;
   readonly votes: readonly GivenVote[];
   readonly steps: readonly HistoryStep[];
   /** GTIDs of the leader before that nobody had acknowledged, and that it took back. */
@@ -29,7 +29,7 @@ export interface Cause {
   readonly reasons: readonly Link[];
 }
 
-export interface Away {
+export interface ChangeDowntime {
   readonly ms: number;
   /** Counted from the last word of the leader before, as that one could not tell itself. */
   readonly atMost: boolean;
@@ -58,13 +58,13 @@ export function changesOf(parts: readonly Part[], cluster: string): readonly Cha
       at: won.at,
       leader: won.node,
       before: before?.id ?? null,
-      cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : toldCause(end),
+      cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : describeCause(end),
       opened: won.openMs !== null,
       writesAway: awayOf(won, end, own),
       votes: won.votes,
       steps: won.steps,
       givenUp: end?.givenUp ?? "",
-      ended: own === undefined ? null : { at: own.at, ...toldCause(own) },
+      ended: own === undefined ? null : { at: own.at, ...describeCause(own) },
     };
   });
   return [...told, ...untold(won, lost)].sort((left, right) => right.term - left.term);
@@ -88,19 +88,19 @@ function untold(won: readonly Won[], lost: readonly Lost[]): readonly Change[] {
       before: former?.node ?? null,
       cause: former === null
         ? { name: "unknown", sentence: `${leader.id} could not tell why`, reasons: [] }
-        : toldCause(former),
+        : describeCause(former),
       opened: awayMs !== null,
       writesAway: awayMs === null ? null : { ms: awayMs, atMost: false },
       votes: [],
       steps: [],
       givenUp: former?.givenUp ?? "",
-      ended: own === undefined ? null : { at: own.at, ...toldCause(own) },
+      ended: own === undefined ? null : { at: own.at, ...describeCause(own) },
     }];
   });
 }
 
 /** What the leader before told of its own end. */
-export function toldCause(lost: Lost): Cause {
+export function describeCause(lost: Lost): Cause {
   const { reasons, node, sentence } = lost;
   const name = reasons[0]?.name ?? "unknown";
   return { name, sentence: wordsFor(lost) ?? `${node} said: ${sentence}`, reasons };
@@ -142,7 +142,7 @@ function seenCause({ before, stood, silentMs }: Won): Cause {
   return { name: stood, sentence: sentences[stood], reasons: [] };
 }
 
-function awayOf(won: Won, end: Lost | undefined, own: Lost | undefined): Away | null {
+function awayOf(won: Won, end: Lost | undefined, own: Lost | undefined): ChangeDowntime | null {
   const { silentMs, steps, before } = won;
   // Nobody wrote to a leader that only handed over: its own change says for how long.
   const interim = end !== undefined && !end.opened && end.reasons[0]?.name === "handed_over";

@@ -1,9 +1,9 @@
 /** The protocol tells its history after each event, and an error there would end the agent, a leader's too. */
 import { messageOf } from "../../mysql/message_of.ts";
-import type { Chronicle, Log } from "../ports.ts";
+import type { HistoryRecorder, Log } from "../ports.ts";
 
 /** The same chronicle, which ends at its first error and throws none. */
-export function harmless(chronicle: Chronicle, log: Log): Chronicle {
+export function guardHistory(chronicle: HistoryRecorder, log: Log): HistoryRecorder {
   let broken = false;
   const write = (what: () => void) => {
     if (broken) return;

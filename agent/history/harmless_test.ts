@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import type { State } from "../../raft/state.ts";
 import { position } from "../positions.ts";
-import { harmless } from "./harmless.ts";
+import { guardHistory } from "./harmless.ts";
 
 Deno.test("harmless() ends a history at its first error, says so once, and the protocol goes on", () => {
   const said: string[] = [];
   const told: string[] = [];
-  const chronicle = harmless({
+  const chronicle = guardHistory({
     changed: () => void told.push("changed"),
     promotes: () => {
       throw new RangeError("no such step");

@@ -13,7 +13,7 @@ const afterChangeMs = [500, 2_500, 10_000, 30_000] as const;
 const laterMs = 600_000;
 const answerMs = 2_000;
 
-export interface HistoryRoundsOptions {
+export interface HistorySyncOptions {
   readonly self: string;
   readonly clock: Pick<Clock, "after">;
   readonly peers: Peers;
@@ -21,22 +21,22 @@ export interface HistoryRoundsOptions {
 }
 
 /** Nothing runs before the first change that it hears of. */
-export class HistoryRounds {
-  readonly #options: HistoryRoundsOptions;
+export class HistorySync {
+  readonly #options: HistorySyncOptions;
   #membership: Membership | null = null;
   #led = "";
   #rounds = 0;
   #cancel = () => {};
   #stopped = false;
 
-  constructor(options: HistoryRoundsOptions) {
+  constructor(options: HistorySyncOptions) {
     this.#options = options;
   }
 
   /** After every event of the protocol. */
   changed(state: State): void {
     this.#membership = state.durable.membership;
-    const led = openLeader(state, this.#options.self);
+    const led = writableLeader(state, this.#options.self);
     if (led === null || led === this.#led) return;
     this.#led = led;
     this.#rounds = 0;
@@ -70,7 +70,7 @@ export class HistoryRounds {
 }
 
 /** Names the leader that takes writes and its term; null while there is none. */
-export function openLeader(state: State, self: string): string | null {
+export function writableLeader(state: State, self: string): string | null {
   if (state.role === "leader") {
     return state.stage === "leading" ? `${self} ${state.durable.term}` : null;
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeClock, settle } from "../fake_clock.ts";
 import type { State } from "../../raft/state.ts";
 import type { PeerAnswer } from "../ports.ts";
-import { HistoryRounds } from "./history_rounds.ts";
+import { HistorySync } from "./history_rounds.ts";
 import type { Part } from "./part.ts";
 
 const won = {
@@ -36,7 +36,7 @@ Deno.test("the others are asked for their history after each change, and now and
     // An agent of an earlier version.
     old: { failed: { kind: "rpc", because: "Node old knows no method" } },
   };
-  const rounds = new HistoryRounds({
+  const rounds = new HistorySync({
     self: "a",
     clock,
     peers: {

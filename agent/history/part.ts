@@ -10,7 +10,7 @@ export interface Won extends Told {
   readonly kind: "won";
   /** The last leader that it knew; null at the founding. */
   readonly before: { readonly id: string; readonly term: number } | null;
-  readonly stood: Stood;
+  readonly stood: CampaignCause;
   /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
   readonly forced?: boolean;
   /** How long it had not heard that leader when it was elected; null where it never did. */
@@ -51,7 +51,7 @@ interface Told {
 }
 
 /** What made a node stand. The names are an interface: scripts find them in JSON. */
-export const stoodFor = [
+export const campaignCauses = [
   "founding",
   /** The former leader named it as its successor. */
   "named",
@@ -61,7 +61,7 @@ export const stoodFor = [
   "agent_gone",
   "silence",
 ] as const;
-export type Stood = typeof stoodFor[number];
+export type CampaignCause = typeof campaignCauses[number];
 
 export interface GivenVote {
   readonly node: string;
@@ -92,7 +92,7 @@ const wonSchema = v.object({
   kind: v.literal("won"),
   ...told,
   before: v.nullable(v.object({ id: text, term: number })),
-  stood: v.picklist(stoodFor),
+  stood: v.picklist(campaignCauses),
   forced: v.exactOptional(v.boolean()),
   silentMs: v.nullable(number),
   votes: v.array(v.object({ node: text, granted: text, held: v.nullable(text) })),
@@ -145,12 +145,12 @@ function keyOf({ cluster, term, node, kind }: Part): string {
 }
 
 /** A set that is short enough to keep. */
-export function keptSet(set: string): string | null {
+export function truncateSet(set: string): string | null {
   return set.length <= setCharactersMax ? set : null;
 }
 
 /** Reasons without facts that are too long to keep. */
-export function keptReasons(reasons: readonly Link[]): readonly Link[] {
+export function truncateReasons(reasons: readonly Link[]): readonly Link[] {
   const short = (value: unknown) => typeof value !== "string" || value.length <= setCharactersMax;
   return reasons.map(({ name, ...facts }) => {
     return {
@@ -161,13 +161,13 @@ export function keptReasons(reasons: readonly Link[]): readonly Link[] {
 }
 
 /** A sentence that is short enough to keep. */
-export function keptSentence(sentence: string): string {
+export function truncateMessage(sentence: string): string {
   const short = sentence.slice(0, sentenceCharactersMax);
   return short === sentence ? sentence : `${short}...`;
 }
 
 /** Steps as many as are kept: the first ones tell the cause, the last ones the end. */
-export function keptSteps(steps: readonly HistoryStep[]): readonly HistoryStep[] {
+export function truncateSteps(steps: readonly HistoryStep[]): readonly HistoryStep[] {
   if (steps.length <= stepsMax) return steps;
   return [...steps.slice(0, stepsMax / 2), ...steps.slice(-stepsMax / 2)];
 }

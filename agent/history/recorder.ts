@@ -3,18 +3,18 @@
  * made it stand and how it opened, or why it stopped to lead and how long writes were away.
  */
 import { chain, type Reason } from "../../raft/reason.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import type { Candidate, Leader, State } from "../../raft/state.ts";
 import type { Config, Millis, Position } from "../../raft/types.ts";
 import {
+  type CampaignCause,
   type HistoryStep,
-  keptReasons,
-  keptSentence,
-  keptSet,
-  keptSteps,
   type Lost,
   type Part,
-  type Stood,
+  truncateMessage,
+  truncateReasons,
+  truncateSet,
+  truncateSteps,
   type Won,
 } from "./part.ts";
 
@@ -32,7 +32,7 @@ export interface RecorderOptions {
 interface Standing {
   readonly at: Millis;
   readonly date: string;
-  readonly stood: Stood;
+  readonly stood: CampaignCause;
   readonly steps: HistoryStep[];
 }
 
@@ -73,7 +73,7 @@ export class Recorder {
   tookBack(before: Position, held: Position): void {
     const lost = this.#lost ?? this.#lostBefore();
     if (lost === null) return;
-    const givenUp = keptSet(this.#options.config.positions.subtract(before, held)) ?? "";
+    const givenUp = truncateSet(this.#options.config.positions.subtract(before, held)) ?? "";
     this.#tellLost({ ...lost, givenUp });
   }
 
@@ -98,7 +98,7 @@ export class Recorder {
       at: date(),
       revision: 0,
       reasons: [why],
-      sentence: say(why),
+      sentence: reasonMessage(why),
       opened: true,
       awayMs: null,
       givenUp: "",
@@ -157,7 +157,7 @@ export class Recorder {
       ...forced ? { forced } : {},
       silentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
       votes: granted.map(([node, vote]) => {
-        return { node, granted: vote.granted, held: keptSet(vote.held) };
+        return { node, granted: vote.granted, held: truncateSet(vote.held) };
       }),
       steps: [],
       openMs: null,
@@ -185,8 +185,8 @@ export class Recorder {
       node: this.#options.config.id,
       at: begun.date,
       revision: 0,
-      reasons: keptReasons(chain(why)),
-      sentence: keptSentence(say(why)),
+      reasons: truncateReasons(chain(why)),
+      sentence: truncateMessage(reasonMessage(why)),
       opened: former.stage === "leading",
       awayMs: null,
       givenUp: "",
@@ -209,13 +209,13 @@ export class Recorder {
     if (standing === null) return;
     standing.steps.push({
       name,
-      sentence: keptSentence(sentence),
+      sentence: truncateMessage(sentence),
       ms: Math.round(at - standing.at),
     });
   }
 
   #tellWon(won: Won): void {
-    const steps = keptSteps([...this.#standing?.steps ?? []]);
+    const steps = truncateSteps([...this.#standing?.steps ?? []]);
     this.#won = { ...won, steps, revision: won.revision + 1 };
     this.#options.told(this.#won);
   }
@@ -233,7 +233,7 @@ const phases = {
   voting: "votes for itself and asks the others",
 } as const;
 
-function stoodFor(former: State, state: Candidate): Stood {
+function stoodFor(former: State, state: Candidate): CampaignCause {
   if (state.consented) return "named";
   if (state.wish?.kind === "stand") return "asked";
   const { lastLeader } = former.durable;

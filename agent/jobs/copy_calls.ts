@@ -25,7 +25,7 @@ import { formatLine, parse, union } from "../../mysql/gtid.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { text } from "../../mysql/rows.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import { nobodyLeads } from "../nobody_leads.ts";
+import { noLeaderError } from "../nobody_leads.ts";
 import type { Peers } from "../ports.ts";
 import type { Secret } from "../config/secret.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
@@ -112,7 +112,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
     },
     "copy.admit": async () => {
       const leading = leader();
-      if (leading === "") refuse(new Error(nobodyLeads(true)));
+      if (leading === "") refuse(new Error(noLeaderError(true)));
       await (leading === self ? server.admit(account) : calls.admit(leading)).catch(refuse);
       return {};
     },

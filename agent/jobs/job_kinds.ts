@@ -2,12 +2,12 @@
 import * as v from "valibot";
 import { copyChoices } from "../../backup/copy_method.ts";
 import { rebuild, type RebuildOptions } from "../../backup/rebuild.ts";
-import type { RebuildWish } from "../../backup/rebuild_checks.ts";
+import type { RebuildRequest } from "../../backup/rebuild_checks.ts";
 import type { Json } from "../envelope.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
 import type { JobKind } from "./jobs.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
-import { decodeBackupWish, decodeRestoreWish } from "../../backup/backup_plan.ts";
+import { decodeBackupRequest, decodeRestoreRequest } from "../../backup/backup_plan.ts";
 
 const wishSchema = v.object({
   from: v.nullable(
@@ -27,7 +27,7 @@ export function rebuildKind(options: () => RebuildOptions): JobKind {
   };
 }
 
-function decodeWish(wish: unknown): RebuildWish {
+function decodeWish(wish: unknown): RebuildRequest {
   const result = v.safeParse(wishSchema, wish);
   if (result.success) return result.output;
   throw new RpcError("invalidParams", `Cannot rebuild so: ${v.summarize(result.issues)}`);
@@ -38,10 +38,10 @@ export type JobRun = JobKind["run"];
 
 /** `mysql backup`. */
 export function backupKind(run: JobRun): JobKind {
-  return { accept: (wish) => decodeBackupWish(wish), run };
+  return { accept: (wish) => decodeBackupRequest(wish), run };
 }
 
 /** `mysql restore`. */
 export function restoreKind(run: JobRun): JobKind {
-  return { accept: (wish) => decodeRestoreWish(wish), run };
+  return { accept: (wish) => decodeRestoreRequest(wish), run };
 }

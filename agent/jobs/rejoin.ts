@@ -15,7 +15,7 @@ export interface RejoinMemory {
 
 export const noRejoin: RejoinMemory = { invalidSince: null, failures: 0, triedAt: null };
 
-export interface RejoinSeen {
+export interface RejoinFacts {
   readonly at: number;
   readonly role: string;
   /** Empty while nobody is known to lead. */
@@ -33,7 +33,7 @@ const waitMsMax = 1_800_000;
 /** What is remembered from now on, and whether to begin a rebuild. */
 export function rejoinDue(
   memory: RejoinMemory,
-  seen: RejoinSeen,
+  seen: RejoinFacts,
 ): { readonly memory: RejoinMemory; readonly begin: boolean } {
   const { at, role, leader, jobRuns, onlyCopy } = seen;
   if (jobRuns || onlyCopy) return { memory: { ...memory, invalidSince: null }, begin: false };
@@ -59,7 +59,7 @@ export interface RejoinOptions {
   readonly log: Log;
   /** Does the configuration say so now? */
   readonly wanted: () => boolean;
-  readonly look: () => Omit<RejoinSeen, "at">;
+  readonly look: () => Omit<RejoinFacts, "at">;
   /** Begins a rebuild; rejects when that cannot be. */
   readonly begin: () => Promise<unknown>;
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { noRejoin, rejoinDue, type RejoinSeen, watchRejoin } from "./rejoin.ts";
+import { noRejoin, rejoinDue, type RejoinFacts, watchRejoin } from "./rejoin.ts";
 
 const invalid = { role: "INVALID", leader: "c:1", jobRuns: false, onlyCopy: false };
 
 /** Seconds at which a rebuild begins, when the node looks like this at each second. */
-function begun(looks: (second: number) => Omit<RejoinSeen, "at">, seconds: number): number[] {
+function begun(looks: (second: number) => Omit<RejoinFacts, "at">, seconds: number): number[] {
   let memory = noRejoin;
   const found: number[] = [];
   for (let second = 0; second < seconds; second++) {

@@ -7,11 +7,11 @@ import type {
   CopyControl,
   CopyMethod,
   CopyProgress,
-  CopyWish,
+  CopyRequest,
 } from "../../backup/copy_method.ts";
 import { EarlyCopy, untilReady } from "../../backup/early_copy.ts";
-import { whyNoPlace } from "../../backup/ssh.ts";
-import { whyUnfit } from "../../backup/xtrabackup.ts";
+import { sshTargetProblem } from "../../backup/ssh.ts";
+import { toolVersionProblem } from "../../backup/xtrabackup.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { formatEndpoint } from "../config/endpoint.ts";
 import type { Clock, PeerAnswer, Peers } from "../ports.ts";
@@ -22,13 +22,13 @@ export interface ReceiverTools {
   /** The version of xtrabackup here; null where there is none. */
   version(): Promise<string | null>;
   /** Makes the empty folder that the copy comes into. */
-  makeTarget(wish: CopyWish): Promise<void>;
+  makeTarget(wish: CopyRequest): Promise<void>;
   /** Ends what still unpacks into a target when its sender is gone. */
   endReceivers(target: string): Promise<void>;
   /** Is everything there? Gives the position; rejects with what is missing. */
   judge(target: string): Promise<Copied>;
   /** Applies the log that came with the data, and hands the files over to their owner. */
-  prepare(wish: CopyWish, signal: AbortSignal): Promise<void>;
+  prepare(wish: CopyRequest, signal: AbortSignal): Promise<void>;
 }
 
 export interface XtrabackupOptions {
@@ -69,9 +69,9 @@ export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
 
 async function check(
   { peers, tools, destination }: XtrabackupOptions,
-  { donor }: CopyWish,
+  { donor }: CopyRequest,
 ): Promise<readonly string[]> {
-  const place = whyNoPlace(destination);
+  const place = sshTargetProblem(destination);
   if (place !== null) return [`donors cannot log in here as ${place}: correct [backup] ssh-*`];
   const question = { method: "backup.check", params: { destination } };
   const [here, answer] = await Promise.all([
@@ -89,13 +89,13 @@ async function check(
 
 function unfit(tool: string, serverVersion: string): readonly string[] {
   const server = parseVersion(serverVersion);
-  const because = server.ok ? whyUnfit(tool, server.version) : server.because;
+  const because = server.ok ? toolVersionProblem(tool, server.version) : server.because;
   return because === null ? [] : [because];
 }
 
 async function copy(
   options: XtrabackupOptions,
-  { wish, donorReady }: { readonly wish: CopyWish; readonly donorReady: Promise<void> },
+  { wish, donorReady }: { readonly wish: CopyRequest; readonly donorReady: Promise<void> },
   control: CopyControl,
 ): Promise<Copied> {
   await untilReady(donorReady, control.signal);
@@ -127,7 +127,7 @@ async function follow(
   { peers, clock }: XtrabackupOptions,
   { id, wish, control }: {
     readonly id: string;
-    readonly wish: CopyWish;
+    readonly wish: CopyRequest;
     readonly control: CopyControl;
   },
 ): Promise<void> {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import type { CopyControl, CopyWish } from "../../backup/copy_method.ts";
+import type { CopyControl, CopyRequest } from "../../backup/copy_method.ts";
 import type { Peers } from "../ports.ts";
 import { Sender, type SenderTools } from "./sender.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 import { createXtrabackupMethod, type ReceiverTools } from "./xtrabackup_method.ts";
 
-const wish: CopyWish = {
+const wish: CopyRequest = {
   donor: {
     id: "donor:8801",
     mysql: { host: "donor", port: 3306 },

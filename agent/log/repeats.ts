@@ -19,7 +19,7 @@ interface Said {
 }
 
 /** Gives what belongs into the log. */
-export class Repeats {
+export class RepeatFilter {
   /** By the sentence without its terms. */
   #said = new Map<string, Said>();
   #since = 0;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { Repeats } from "./repeats.ts";
+import { RepeatFilter } from "./repeats.ts";
 
 const nobody = { role: "follower", leader: null } as const;
 const led = { role: "follower", leader: {} } as const;
 
 Deno.test("a node without a leader logs its first rounds, then how often it was said", () => {
-  const repeats = new Repeats();
+  const repeats = new RepeatFilter();
   const lines: string[] = [];
   const say = (sentence: string, state: typeof nobody | typeof led, at: number) => {
     const line = repeats.hear(sentence, state, at);
@@ -37,7 +37,7 @@ Deno.test("a node without a leader logs its first rounds, then how often it was 
 });
 
 Deno.test("who hears a leader, or leads, says everything", () => {
-  const repeats = new Repeats();
+  const repeats = new RepeatFilter();
   const leading = { role: "leader" } as const;
   for (let at = 0; at < 9; at++) {
     assert.equal(repeats.hear("Leading term 5", leading, at), "Leading term 5");

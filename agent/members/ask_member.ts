@@ -12,14 +12,14 @@ export interface AskOptions {
   readonly deadlineMs: number;
 }
 
-export type Heard =
+export type MemberReply =
   | { readonly message: Message }
   /** `name`: what kind of error an agent answered with; null where none answered. */
   | { readonly because: string; readonly name: string | null };
 
 const silences: ReadonlySet<string> = new Set(["refused", "timeout", "unreachable", "canceled"]);
 
-export async function askMember(options: AskOptions, envelope: Envelope): Promise<Heard> {
+export async function askMember(options: AskOptions, envelope: Envelope): Promise<MemberReply> {
   const { self, peers, own, deadlineMs } = options;
   if (envelope.to === self) return { message: await own(envelope) };
   const question = { method: "raft.message", params: encodeEnvelope(envelope) };

@@ -9,11 +9,11 @@ import {
   type Assessment,
   committedLost,
   listWithout,
-  type Surveyed,
+  type SurveyResult,
 } from "../../raft/override.ts";
 import { quorum } from "../../raft/quorum.ts";
 import { chain, type Reason } from "../../raft/reason.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import type { Config, Durable, Membership, NodeId } from "../../raft/types.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import type { Log, Peers } from "../ports.ts";
@@ -21,7 +21,7 @@ import type { Exchanges } from "../rpc/exchanges.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { Store } from "../store.ts";
-import { askMember, type Heard } from "./ask_member.ts";
+import { askMember, type MemberReply } from "./ask_member.ts";
 import type { FailoverSurvey } from "./wire_failover.ts";
 
 export interface FailoverOptions {
@@ -42,7 +42,7 @@ const givenUpSchema = v.object({
 });
 
 interface Found {
-  readonly surveyed: Surveyed;
+  readonly surveyed: SurveyResult;
   readonly assessment: Assessment;
   readonly silence: ReadonlyMap<NodeId, string>;
 }
@@ -65,7 +65,7 @@ export class FailoverCalls {
   /** Asks the members of the own list, then those that only a newer one has. */
   async #survey(): Promise<Found> {
     const { config, store } = this.#options;
-    const answers = new Map<NodeId, Heard>();
+    const answers = new Map<NodeId, MemberReply>();
     let asked = idsOf(store.current.durable.membership);
     while (asked.length > 0) {
       const heard = await this.#askEach(asked, { kind: "survey" });
@@ -104,7 +104,9 @@ export class FailoverCalls {
     return {
       cluster: membership.cluster,
       electable,
-      refused: refused === null ? null : { sentence: say(refused), reasons: chain(refused) },
+      refused: refused === null
+        ? null
+        : { sentence: reasonMessage(refused), reasons: chain(refused) },
       silent: silent.map((id) => ({ id, because: silence.get(id) ?? "it does not answer" })),
       lastLeader,
       silentMs: silences.length === 0 ? null : Math.min(...silences),
@@ -161,7 +163,7 @@ export class FailoverCalls {
   async #askEach(
     ids: readonly NodeId[],
     message: Message,
-  ): Promise<ReadonlyMap<NodeId, Heard>> {
+  ): Promise<ReadonlyMap<NodeId, MemberReply>> {
     const { config, store, peers, exchanges } = this.#options;
     const { membership, member } = store.current.durable;
     const own = (envelope: Envelope) => exchanges.ask(envelope);
@@ -180,7 +182,7 @@ function idsOf(membership: Membership | null): readonly NodeId[] {
 }
 
 /** Whoever lost its state file is another member, and holds no vote of this one. */
-function repliesOf(answers: ReadonlyMap<NodeId, Heard>): ReadonlyMap<NodeId, SurveyReply> {
+function repliesOf(answers: ReadonlyMap<NodeId, MemberReply>): ReadonlyMap<NodeId, SurveyReply> {
   return new Map(
     [...answers].flatMap(([id, heard]): [NodeId, SurveyReply][] => {
       if (!("message" in heard) || heard.message.kind !== "surveyReply") return [];
@@ -190,7 +192,7 @@ function repliesOf(answers: ReadonlyMap<NodeId, Heard>): ReadonlyMap<NodeId, Sur
 }
 
 /** An agent that answers with an error is not lost, unless it is of another cluster by now. */
-function refuseUnclear(answers: ReadonlyMap<NodeId, Heard>): void {
+function refuseUnclear(answers: ReadonlyMap<NodeId, MemberReply>): void {
   const errors = [...answers].flatMap(([node, heard]) =>
     "because" in heard && heard.name !== null && heard.name !== "wrongCluster"
       ? [{ node, because: heard.because, reason: heard.name }]
@@ -205,5 +207,5 @@ function refuseUnclear(answers: ReadonlyMap<NodeId, Heard>): void {
 }
 
 function refusal(reason: Reason): RpcError {
-  return new RpcError("refused", say(reason));
+  return new RpcError("refused", reasonMessage(reason));
 }

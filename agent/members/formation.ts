@@ -7,15 +7,20 @@ import { EMPTY_POSITION, type Position } from "../../raft/types.ts";
 import { type Joiner, readJoiners, withCurrentSet } from "../adoption/joining.ts";
 import { describeNodes, describePlan, readPlan, startCluster } from "../adoption/start_cluster.ts";
 import type { StartOptions } from "../adoption/start_plan.ts";
-import { type Contested, endRivals, finish, found } from "./founding_steps.ts";
 import {
+  abortRivalBootstraps,
+  bootstrapCluster,
+  type BootstrapConflict,
+  finishBootstrap,
+} from "./founding_steps.ts";
+import {
+  fetchNodeInfos,
   type FormationOptions,
   type Formed,
-  introduced,
-  type Introduction,
   leaveFirst,
+  type NodeInfo,
+  type NodeUnreachable,
   ofLeader,
-  type Silent,
 } from "./introduction.ts";
 import { gtidPositions } from "../positions.ts";
 import { wait } from "../waiting.ts";
@@ -30,7 +35,7 @@ const lines = v.optional(v.array(v.string()));
 const sentencesSchema = v.object({ sentences: lines, report: lines, obstacles: lines });
 
 /** What the operator said beside the names. */
-export interface FormWish extends StartOptions {
+export interface AddRequest extends StartOptions {
   /** A cluster of this node only is what is wanted. */
   readonly alone: boolean;
   /** Only describes what would be done. */
@@ -41,10 +46,10 @@ export interface FormWish extends StartOptions {
  * Founds a cluster of this node and `others`, or finds that only a join is left to do. Of several that
  * found the same cluster at once, all give way to the one with the lowest id, and then find it founded.
  */
-export async function form(
+export async function addMembers(
   options: FormationOptions,
   others: readonly string[],
-  wish: FormWish = { alone: false },
+  wish: AddRequest = { alone: false },
 ): Promise<Formed> {
   const place = others.filter((id) => id < options.self).length;
   let proven = false;
@@ -63,23 +68,23 @@ export async function form(
     if (turn === turnsMax) return { kind: "refused", because: formed.because };
     await wait(options.clock, turnMs * (1 + place));
     // Nobody went on with it for so long.
-    if (turn === turnsMax - 1) await endRivals(options, formed);
+    if (turn === turnsMax - 1) await abortRivalBootstraps(options, formed);
     turn++;
   }
 }
 
-type Turn = FormWish & { readonly proven: boolean; readonly begins: boolean };
-type TurnResult = Formed | Contested | { readonly kind: "proven" };
+type Turn = AddRequest & { readonly proven: boolean; readonly begins: boolean };
+type TurnResult = Formed | BootstrapConflict | { readonly kind: "proven" };
 
 async function formOnce(
   options: FormationOptions,
   others: readonly string[],
   turn: Turn,
 ): Promise<TurnResult> {
-  const { self, nodes, silent } = await introduced(options, others);
+  const { self, nodes, silent } = await fetchNodeInfos(options, others);
   const hadList = self?.cluster !== null;
   if (settled(self)) {
-    if (!turn.dryRun) await finish(options, self, nodes);
+    if (!turn.dryRun) await finishBootstrap(options, self, nodes);
     return await joiningProven(options, self, { ...turn, nodes, silent, idle: false });
   }
   const begun = nodes.some((node) => node.founding);
@@ -102,7 +107,7 @@ async function formOnce(
 
 async function start(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   turn: Turn,
 ): Promise<TurnResult> {
   const stored = nodes.find((node) => node.founding && node.cluster !== null);
@@ -124,13 +129,13 @@ async function start(
     return unproven.length > 0 ? refused(nodes, unproven) : { kind: "proven" };
   }
   if (plan !== null) return await startCluster(options, nodes, plan);
-  return await found(options, nodes, first ?? { id: options.self });
+  return await bootstrapCluster(options, nodes, first ?? { id: options.self });
 }
 
 /** By the GTID sets alone. */
 function againstElection(
-  nodes: readonly Introduction[],
-  first: Introduction | null,
+  nodes: readonly NodeInfo[],
+  first: NodeInfo | null,
 ): readonly string[] {
   if (nodes.some(settled)) return [];
   if (first === null) return [diverged(nodes)];
@@ -149,7 +154,7 @@ function slipOf(self: string, others: readonly string[], alone: boolean): string
 }
 
 /** The member that was meant by "cluster add MEMBER" on a new node; null where it was something else. */
-function homeOf(self: string, nodes: readonly Introduction[]): Introduction | null {
+function homeOf(self: string, nodes: readonly NodeInfo[]): NodeInfo | null {
   const others = nodes.filter(({ id }) => id !== self);
   const [first] = others;
   if (first === undefined) return null;
@@ -160,8 +165,8 @@ function homeOf(self: string, nodes: readonly Introduction[]): Introduction | nu
 /** A node joins through a member, which proves and decides everything. */
 async function joinThere(
   options: FormationOptions,
-  home: Introduction,
-  { dryRun }: FormWish,
+  home: NodeInfo,
+  { dryRun }: AddRequest,
 ): Promise<Formed> {
   const method = dryRun ? "cluster.planAdd" : "cluster.add";
   const question = { method, params: { nodes: [options.self] } };
@@ -183,7 +188,7 @@ async function joinThere(
 }
 
 /** With those whose agents do not know yet what their operators corrected. */
-function refused(nodes: readonly Introduction[], because: readonly string[]): Formed {
+function refused(nodes: readonly NodeInfo[], because: readonly string[]): Formed {
   const outdated = nodes.filter(({ config }) => config?.outdated === true).map(({ id }) =>
     `${id} does not use all that its configuration says: run xenon config reload there, which names ` +
     "what waits for a restart"
@@ -196,7 +201,7 @@ export async function joinIdle(
   options: FormationOptions,
   others: readonly string[],
 ): Promise<Formed> {
-  const { self, nodes, silent } = await introduced(options, others);
+  const { self, nodes, silent } = await fetchNodeInfos(options, others);
   if (settled(self)) {
     return await joiningProven(options, self, { nodes, silent, idle: true });
   }
@@ -204,20 +209,20 @@ export async function joinIdle(
   return { kind: "refused", because: [because] };
 }
 
-function settled(self: Introduction | undefined): self is Introduction {
+function settled(self: NodeInfo | undefined): self is NodeInfo {
   return self !== undefined && self.cluster !== null && !self.founding;
 }
 
-interface Asked extends Pick<FormWish, "dryRun" | "primary"> {
-  readonly nodes: readonly Introduction[];
-  readonly silent: readonly Silent[];
+interface Asked extends Pick<AddRequest, "dryRun" | "primary"> {
+  readonly nodes: readonly NodeInfo[];
+  readonly silent: readonly NodeUnreachable[];
   readonly idle: boolean;
 }
 
 /** Lets nobody join who cannot work with the members that answer. */
 async function joiningProven(
   options: FormationOptions,
-  self: Introduction,
+  self: NodeInfo,
   asked: Asked,
 ): Promise<Formed> {
   const leader = await withCurrentSet(options, await ofLeader(options) ?? self);
@@ -234,7 +239,7 @@ async function joiningProven(
   ];
   if (against.length > 0) return { ...refused(strangers, against), ...asked.dryRun && { report } };
   const isStranger = (id: string) => strangers.some((node) => node.id === id);
-  const present = await introduced(options, leader.members);
+  const present = await fetchNodeInfos(options, leader.members);
   const members = present.nodes.filter(({ id }) => leader.members.includes(id) && !isStranger(id));
   const useless = uselessWitnesses(leader, { members, strangers, idle: asked.idle });
   if (useless.length > 0) return { kind: "refused", because: useless };
@@ -248,12 +253,12 @@ async function joiningProven(
  * Who of the named nodes is still to be added through the leader, as voters to be or as idle. `self` is
  * the leader, or this node where nobody leads.
  */
-function joining(self: Introduction, asked: Asked): Formed {
+function joining(self: NodeInfo, asked: Asked): Formed {
   const { nodes, silent, idle } = asked;
   // A member that is down may be named all the same.
   const unknown = silent.filter(({ id }) => !self.members.includes(id));
   if (unknown.length > 0) return { kind: "refused", because: unknown.map((one) => one.because) };
-  const isSettled = (node: Introduction) =>
+  const isSettled = (node: NodeInfo) =>
     node.id === self.id || self.members.includes(node.id) && idle === self.idle.includes(node.id);
   const strangers = nodes.filter((node) => !isSettled(node));
   if (strangers.length === 0) {
@@ -276,10 +281,10 @@ function joining(self: Introduction, asked: Asked): Formed {
 
 /** A witness only has its vote to give, and that counts where a second server holds what the leader writes. */
 function uselessWitnesses(
-  leader: Introduction,
+  leader: NodeInfo,
   { members, strangers, idle }: {
-    readonly members: readonly Introduction[];
-    readonly strangers: readonly Introduction[];
+    readonly members: readonly NodeInfo[];
+    readonly strangers: readonly NodeInfo[];
     readonly idle: boolean;
   },
 ): readonly string[] {
@@ -299,7 +304,7 @@ function uselessWitnesses(
 }
 
 /** A node that its configuration keeps idle gets no vote, however it is added. */
-function stayingIdle(nodes: readonly Introduction[]): readonly string[] {
+function stayingIdle(nodes: readonly NodeInfo[]): readonly string[] {
   return nodes.filter(({ superIdle }) => superIdle).map(({ id }) =>
     `${id} stays idle ([raft] super-idle = true): leave it out here, ` +
     `then run "xenon cluster addidle ${id}"`
@@ -308,8 +313,8 @@ function stayingIdle(nodes: readonly Introduction[]): readonly string[] {
 
 /** A server with other data than the cluster's could only become INVALID, so it is refused before it joins. */
 function unlikeData(
-  leader: Introduction,
-  node: Introduction,
+  leader: NodeInfo,
+  node: NodeInfo,
   joiners: readonly Joiner[],
 ): readonly string[] {
   const joiner = joiners.find(({ id }) => id === node.id);
@@ -326,7 +331,7 @@ function unlikeData(
 }
 
 /** A copy that lacks what the binary logs have no more can never catch up by replication. */
-function tooOld(source: Introduction, node: Introduction): readonly string[] {
+function tooOld(source: NodeInfo, node: NodeInfo): readonly string[] {
   if (node.witness) return [];
   const lacks = gtidPositions.subtract(source.purged as Position, node.held as Position);
   if (lacks === EMPTY_POSITION) return [];
@@ -337,7 +342,7 @@ function tooOld(source: Introduction, node: Introduction): readonly string[] {
 }
 
 /** All that stands against a founding, at once. */
-function obstacles(options: FormationOptions, nodes: readonly Introduction[]): readonly string[] {
+function obstacles(options: FormationOptions, nodes: readonly NodeInfo[]): readonly string[] {
   // Somebody who heard the last word of the same founding already is no obstacle to its end.
   const begunAs = nodes.find((node) => node.founding && node.cluster !== null)?.cluster;
   const settled = nodes.filter((node) =>
@@ -370,22 +375,22 @@ function obstacles(options: FormationOptions, nodes: readonly Introduction[]): r
   return [...because, ...stayingIdle(nodes), ...problems(urgent)];
 }
 
-function problems(nodes: readonly Introduction[]): readonly string[] {
+function problems(nodes: readonly NodeInfo[]): readonly string[] {
   return nodes.flatMap((node) => node.problems.map((problem) => `${node.id}: ${problem}`));
 }
 
 /** The node that holds everything that the others hold, rather one that takes writes, ties by id; null for none. */
-function firstOf(nodes: readonly Introduction[]): Introduction | null {
+function firstOf(nodes: readonly NodeInfo[]): NodeInfo | null {
   const servers = nodes.filter((node) => !node.witness);
   const whole = servers.filter((node) => servers.every((other) => holds(node, other)));
   return whole.find((node) => !node.takesNoWrites) ?? whole[0] ?? null;
 }
 
-function holds(node: Introduction, other: Introduction): boolean {
+function holds(node: NodeInfo, other: NodeInfo): boolean {
   return gtidPositions.contains(node.held as Position, other.held as Position);
 }
 
-function diverged(nodes: readonly Introduction[]): string {
+function diverged(nodes: readonly NodeInfo[]): string {
   const [one, two] =
     nodes.flatMap((node) =>
       nodes.filter((other) => !holds(node, other) && !holds(other, node)).map((other) =>

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { NodeId } from "../../raft/types.ts";
-import { form, joinIdle } from "./formation.ts";
-import type { FormationOptions, Introduction } from "./introduction.ts";
+import { addMembers, joinIdle } from "./formation.ts";
+import type { FormationOptions, NodeInfo } from "./introduction.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 
-function introduction(id: string, change: Partial<Introduction> = {}): Introduction {
+function introduction(id: string, change: Partial<NodeInfo> = {}): NodeInfo {
   return {
     id,
     member: id,
@@ -26,8 +26,8 @@ function introduction(id: string, change: Partial<Introduction> = {}): Introduct
 
 /** This node is the first; the others introduce themselves when they are asked. */
 function options(
-  [self, ...others]: readonly Introduction[],
-  leader?: Introduction,
+  [self, ...others]: readonly NodeInfo[],
+  leader?: NodeInfo,
 ): FormationOptions {
   assert.ok(self !== undefined);
   return {
@@ -52,32 +52,35 @@ const lacks = new RegExp(
 Deno.test("a copy that is older than the binary logs is refused before it joins", async () => {
   const member = { cluster: "c", members: ["a:1"], held: `${uuid}:1-9`, purged: `${uuid}:1-5` };
   const self = introduction("a:1", member);
-  const formed = await form(options([self, introduction("b:1")]), ["b:1"]);
+  const formed = await addMembers(options([self, introduction("b:1")]), ["b:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.because.join(), lacks);
   const copied = introduction("b:1", { held: `${uuid}:1-7`, purged: `${uuid}:1-7` });
-  assert.equal((await form(options([self, copied]), ["b:1"])).kind, "join");
+  assert.equal((await addMembers(options([self, copied]), ["b:1"])).kind, "join");
 });
 
 Deno.test("a member that the leader's list has no more is added again, whatever this node knows", async () => {
   const self = introduction("a:1", { cluster: "c", members: ["a:1", "b:1", "l:1"] });
   const leader = introduction("l:1", { cluster: "c", members: ["a:1", "l:1"] });
   const removed = introduction("b:1", { cluster: "c" });
-  const formed = await form(options([self, removed, leader], leader), ["b:1"]);
+  const formed = await addMembers(options([self, removed, leader], leader), ["b:1"]);
   assert.deepEqual(formed, { kind: "join", strangers: [removed] });
-  assert.equal((await form(options([self, removed]), ["b:1"])).kind, "done");
+  assert.equal((await addMembers(options([self, removed]), ["b:1"])).kind, "done");
 });
 
 const witness = (id: string) => introduction(id, { witness: true });
 
 Deno.test("a witness joins two servers, also with the second one, and no single one", async () => {
-  const joins = async (members: readonly Introduction[], ...others: readonly Introduction[]) => {
+  const joins = async (members: readonly NodeInfo[], ...others: readonly NodeInfo[]) => {
     const [self = witness("none"), ...rest] = members.map((node) => ({
       ...node,
       cluster: "c",
       members: members.map(({ id }) => id),
     }));
-    const formed = await form(options([self, ...rest, ...others]), others.map(({ id }) => id));
+    const formed = await addMembers(
+      options([self, ...rest, ...others]),
+      others.map(({ id }) => id),
+    );
     return formed.kind === "refused" ? formed.because.join() : formed.kind;
   };
   const [a, b, w] = [introduction("a:1"), introduction("b:1"), witness("w:1")];
@@ -98,7 +101,7 @@ Deno.test("a witness is refused as an idle node", async () => {
 
 Deno.test("a founding is refused where one copy could never catch up with the first leader's", async () => {
   const self = introduction("a:1", { held: `${uuid}:1-9`, purged: `${uuid}:1-5` });
-  const formed = await form(options([self, introduction("b:1")]), ["b:1"]);
+  const formed = await addMembers(options([self, introduction("b:1")]), ["b:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.because.join(), lacks);
 });
@@ -119,7 +122,7 @@ Deno.test("a node whose agent has just started is asked again until it has seen 
       },
     },
   };
-  const formed = await form(asked, ["b:1"]);
+  const formed = await addMembers(asked, ["b:1"]);
   assert.equal(formed.kind, "join");
   assert.deepEqual(waits, [100, 100]);
 });
@@ -136,17 +139,17 @@ Deno.test("a node that never sees its server is refused with what it says", asyn
       },
     },
   };
-  assert.deepEqual(await form(asked, ["b:1"]), {
+  assert.deepEqual(await addMembers(asked, ["b:1"]), {
     kind: "refused",
     because: ["b:1: its MySQL is unknown"],
   });
 });
 
 Deno.test("a cluster of one is founded by somebody who says so, and by no slip", async () => {
-  const slip = await form(options([introduction("a:1")]), ["a:1"]);
+  const slip = await addMembers(options([introduction("a:1")]), ["a:1"]);
   assert.ok(slip.kind === "refused");
   assert.match(slip.because.join(), /a:1 is this node.*name one of its members.*--alone/);
-  const both = await form(options([introduction("a:1"), introduction("b:1")]), ["b:1"], {
+  const both = await addMembers(options([introduction("a:1"), introduction("b:1")]), ["b:1"], {
     alone: true,
   });
   assert.ok(both.kind === "refused");
@@ -166,7 +169,7 @@ Deno.test("cluster add of a member, said on a new node, joins the cluster of tha
       },
     },
   };
-  const formed = await form(asked, ["b:1"]);
+  const formed = await addMembers(asked, ["b:1"]);
   assert.deepEqual(calls, [["b:1", "cluster.add", { nodes: ["a:1"] }]]);
   assert.deepEqual(formed, {
     kind: "done",
@@ -181,7 +184,7 @@ Deno.test("nothing is founded or joined that was not proven, and who uses old se
   const prove = () => Promise.resolve(["b:1 cannot log in at the MySQL of a:1"]);
   for (const cluster of [{}, { cluster: "c", members: ["a:1"] }]) {
     const asked = { ...options([introduction("a:1", cluster), corrected]), prove };
-    const formed = await form(asked, ["b:1"]);
+    const formed = await addMembers(asked, ["b:1"]);
     assert.ok(formed.kind === "refused");
     assert.equal(formed.because[0], "b:1 cannot log in at the MySQL of a:1");
     assert.match(formed.because[1] ?? "", /^b:1 does not use all .*xenon config reload/);
@@ -192,7 +195,7 @@ Deno.test("a name that nobody answers at may be local to its own host, and an ad
   const because = "Node refused the connection: no agent runs there";
   const refusals = await Promise.all(["db2:8801", "10.0.0.2:8801"].map(async (id) => {
     const call = () => Promise.resolve({ failed: { kind: "refused", because } });
-    const formed = await form({ ...options([introduction("a:1")]), peers: { call } }, [id]);
+    const formed = await addMembers({ ...options([introduction("a:1")]), peers: { call } }, [id]);
     return formed.kind === "refused" ? formed.because.join() : "";
   }));
   assert.match(refusals[0] ?? "", /no agent runs there; .*\/etc\/hosts .* db2 is 127\.0\.1\.1/);
@@ -202,7 +205,7 @@ Deno.test("a name that nobody answers at may be local to its own host, and an ad
 Deno.test("a cluster in which no node would take writes is not founded", async () => {
   const closed = ["a:1", "b:1"].map((id) => introduction(id, { takesNoWrites: true }));
   const witness = introduction("w:1", { witness: true });
-  const formed = await form(options([...closed, witness]), ["b:1", "w:1"]);
+  const formed = await addMembers(options([...closed, witness]), ["b:1", "w:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(
     formed.because.join(),

@@ -1,25 +1,25 @@
 /** The steps of a founding, as its founder tells them to every node: promise, store, go. */
-import type { Envelope, FoundingMessage, Message } from "../../raft/message.ts";
-import type { Founding, Member, Membership, NodeId } from "../../raft/types.ts";
-import type { FormationOptions, Formed, Introduction } from "./introduction.ts";
+import type { BootstrapMessage, Envelope, Message } from "../../raft/message.ts";
+import type { Bootstrap, Member, Membership, NodeId } from "../../raft/types.ts";
+import type { FormationOptions, Formed, NodeInfo } from "./introduction.ts";
 import { askMember } from "./ask_member.ts";
 
 /** Another founding of some of these nodes is not over or was not given up; nothing was changed. */
-export interface Contested {
+export interface BootstrapConflict {
   readonly kind: "contested";
   readonly because: readonly string[];
-  readonly rivals: readonly Founding[];
+  readonly rivals: readonly Bootstrap[];
 }
 
 /**
  * Promise, store, go: each step everywhere before the next one anywhere, the first two here before
  * anywhere else. So a founding that this node has not stored can be given up, whatever came between.
  */
-export async function found(
+export async function bootstrapCluster(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   first: { readonly id: string },
-): Promise<Formed | Contested> {
+): Promise<Formed | BootstrapConflict> {
   const stored = await storeList(options, nodes);
   if (stored.kind !== "stored") return stored;
   const { cluster } = stored;
@@ -44,9 +44,9 @@ export interface Adoption {
 /** The first two steps. No node campaigns or changes its server because of them. */
 export async function storeList(
   options: FormationOptions,
-  nodes: readonly Introduction[],
+  nodes: readonly NodeInfo[],
   adoption?: Adoption,
-): Promise<Formed | Contested | { readonly kind: "stored"; readonly cluster: string }> {
+): Promise<Formed | BootstrapConflict | { readonly kind: "stored"; readonly cluster: string }> {
   const ids = nodes.map((node) => node.id as NodeId);
   const begun = nodes.find((node) => node.founding && node.cluster !== null);
   const cluster = begun?.cluster ?? options.newUuid();
@@ -85,7 +85,7 @@ async function givenUp(
     readonly cluster: string;
     readonly told: readonly Told[];
   },
-): Promise<Formed | Contested> {
+): Promise<Formed | BootstrapConflict> {
   await tellEach(options, ids, { kind: "foundingRelease", cluster });
   const others = told.filter(isRefused).flatMap(({ founding }) => founding ?? [])
     .filter((other) => other.cluster !== cluster);
@@ -102,9 +102,9 @@ async function givenUp(
  * Asks the founders of others' foundings to give them up. A founder stores its list before anybody
  * else, so without its own promise nobody ever will, and the promises of the others can end too.
  */
-export async function endRivals(
+export async function abortRivalBootstraps(
   options: FormationOptions,
-  { rivals }: Contested,
+  { rivals }: BootstrapConflict,
 ): Promise<void> {
   for (const { cluster, founder, members } of rivals) {
     const release = { kind: "foundingRelease", cluster } as const;
@@ -114,7 +114,7 @@ export async function endRivals(
   }
 }
 
-function memberOf(node: Introduction): Member {
+function memberOf(node: NodeInfo): Member {
   const kind = node.witness ? "witness" : "voter";
   return { id: node.id as NodeId, member: node.member, kind };
 }
@@ -122,7 +122,7 @@ function memberOf(node: Introduction): Member {
 interface Told {
   readonly id: NodeId;
   readonly refused: string | null;
-  readonly founding: Founding | null;
+  readonly founding: Bootstrap | null;
   readonly membership: Membership | null;
 }
 
@@ -130,7 +130,7 @@ interface Told {
 async function tellHereFirst(
   options: FormationOptions,
   ids: readonly NodeId[],
-  message: FoundingMessage,
+  message: BootstrapMessage,
 ): Promise<readonly Told[]> {
   const own = await tell(options, options.self, message);
   if (isRefused(own)) return [own];
@@ -141,7 +141,7 @@ async function tellHereFirst(
 function tellEach(
   options: FormationOptions,
   ids: readonly NodeId[],
-  message: FoundingMessage,
+  message: BootstrapMessage,
 ): Promise<readonly Told[]> {
   return Promise.all(ids.map((id) => tell(options, id, message)));
 }
@@ -149,7 +149,7 @@ function tellEach(
 async function tell(
   options: FormationOptions,
   to: NodeId,
-  message: FoundingMessage,
+  message: BootstrapMessage,
 ): Promise<Told> {
   const { member } = options.introduce();
   const envelope: Envelope = { cluster: null, from: options.self, member, to, message };
@@ -175,10 +175,10 @@ function refusals(told: readonly Told[]): readonly string[] {
 }
 
 /** Members that stored the list and did not hear the last word of the founding hear it now. */
-export async function finish(
+export async function finishBootstrap(
   options: FormationOptions,
-  self: Introduction,
-  nodes: readonly Introduction[],
+  self: NodeInfo,
+  nodes: readonly NodeInfo[],
 ): Promise<void> {
   const cluster = self.cluster ?? "";
   const waiting = nodes.filter((node) => node.founding && node.cluster === cluster);

@@ -1,16 +1,16 @@
 /** What nodes say about themselves before a cluster is founded or joined, and how they are asked. */
 import * as v from "valibot";
 import type { ServerFacts } from "../../mysql/facts.ts";
-import { needRestart, unfit } from "../../mysql/unfit.ts";
+import { needRestart, whyIneligible } from "../../mysql/unfit.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
-import { closedBy } from "../../raft/priority.ts";
-import { say } from "../../raft/reason_words.ts";
+import { readOnlyPolicy } from "../../raft/priority.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import type { Config, Durable, NodeId, ServerView } from "../../raft/types.ts";
 import { type ConfigTraits, serverTraits, type Traits } from "./alike.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Clock, Peers } from "../ports.ts";
 import type { Joiner } from "../adoption/joining.ts";
-import type { Company } from "./proof.ts";
+import type { PreflightNodes } from "./proof.ts";
 import { heldOf } from "../watch/view.ts";
 import { wait } from "../waiting.ts";
 
@@ -27,7 +27,7 @@ interface Seen {
 }
 
 /** What a node says about itself before it belongs anywhere. */
-export interface Introduction extends Traits {
+export interface NodeInfo extends Traits {
   readonly member: string;
   readonly cluster: string | null;
   /** Ids of the members of its cluster, without one that leaves; empty without a cluster. */
@@ -97,11 +97,11 @@ export interface FormationOptions {
   /** Id of the present leader; empty when nobody is known to lead. */
   readonly leader: () => string;
   readonly peers: Peers;
-  readonly introduce: () => Introduction;
+  readonly introduce: () => NodeInfo;
   /** A founding step for this node itself, answered like a peer would. */
   readonly own: (envelope: Envelope) => Promise<Message>;
   /** Everything that stands against nodes that are to work together, beside what they say of themselves. */
-  readonly prove: (company: Company) => Promise<readonly string[]>;
+  readonly prove: (company: PreflightNodes) => Promise<readonly string[]>;
   readonly newUuid: () => string;
   readonly clock: Pick<Clock, "after">;
   readonly deadlineMs: number;
@@ -123,23 +123,23 @@ export type Formed =
     /** This node is in a cluster already: the named strangers must be added by its leader. */
     | {
       readonly kind: "join";
-      readonly strangers: readonly Introduction[];
+      readonly strangers: readonly NodeInfo[];
       readonly joiners?: readonly Joiner[];
     }
   );
 
 /** The words of this node about itself. */
-export function introduce(
+export function localNodeInfo(
   { config, traits, durable }: {
     readonly config: Config;
     readonly traits: ConfigTraits;
     readonly durable: Durable;
   },
   { facts, view, errant }: Seen,
-): Introduction {
+): NodeInfo {
   const { membership, member, founding } = durable;
   const all = membership?.members ?? [];
-  const unseen = `its MySQL is ${view.health}: ${say(view.unfit ?? "no reason known")}`;
+  const unseen = `its MySQL is ${view.health}: ${reasonMessage(view.unfit ?? "no reason known")}`;
   return {
     id: config.id,
     member,
@@ -147,12 +147,12 @@ export function introduce(
     members: all.filter(({ kind }) => kind !== "leaving").map(({ id }) => id),
     idle: all.filter(({ kind }) => kind === "idle").map(({ id }) => id),
     superIdle: config.superIdle,
-    takesNoWrites: closedBy(config) !== null,
+    takesNoWrites: readOnlyPolicy(config) !== null,
     founding: founding !== null,
     witness: config.witness,
     held: facts === null ? "" : heldOf(facts, errant),
     purged: facts?.purged ?? "",
-    problems: config.witness ? [] : facts === null ? [unseen] : unfit(facts, "manage"),
+    problems: config.witness ? [] : facts === null ? [unseen] : whyIneligible(facts, "manage"),
     needRestart: facts === null || facts.readOnly ? [] : needRestart(facts),
     priority: config.priority,
     adoptedPrimary: membership?.adoptedPrimary,
@@ -167,18 +167,21 @@ function isUnseen({ unfit }: ServerView): boolean {
 }
 
 /** What the leader knows of the cluster: the list here may lack its last change. Null without a leader. */
-export async function ofLeader(options: FormationOptions): Promise<Introduction | null> {
+export async function ofLeader(options: FormationOptions): Promise<NodeInfo | null> {
   const leader = options.leader();
   if (leader === "") return null;
-  const answer = await introduction(options, leader);
+  const answer = await fetchNodeInfo(options, leader);
   return "node" in answer ? answer.node : null;
 }
 
 /** Asks all of them at once, this node included. */
-export async function introduced(options: FormationOptions, others: readonly string[]): Promise<{
-  readonly self: Introduction | undefined;
-  readonly nodes: readonly Introduction[];
-  readonly silent: readonly Silent[];
+export async function fetchNodeInfos(
+  options: FormationOptions,
+  others: readonly string[],
+): Promise<{
+  readonly self: NodeInfo | undefined;
+  readonly nodes: readonly NodeInfo[];
+  readonly silent: readonly NodeUnreachable[];
 }> {
   const ids = [...new Set([options.self as string, ...others])].sort();
   const asked = await Promise.all(ids.map((id) => patiently(options, id)));
@@ -191,25 +194,25 @@ export async function introduced(options: FormationOptions, others: readonly str
 }
 
 /** A named node that does not take part, and why not. */
-export interface Silent {
+export interface NodeUnreachable {
   readonly id: string;
   readonly because: string;
 }
 
-type Introduced = { readonly node: Introduction } | Silent;
+type Introduced = { readonly node: NodeInfo } | NodeUnreachable;
 
 /** An agent that was started a moment ago is asked again until it has seen its server. */
 async function patiently(options: FormationOptions, id: string): Promise<Introduced> {
-  let answer = await introduction(options, id);
+  let answer = await fetchNodeInfo(options, id);
   for (let time = 1; time < startingAsksMax && "node" in answer && answer.node.starting; time++) {
     await wait(options.clock, startingEveryMs);
-    answer = await introduction(options, id);
+    answer = await fetchNodeInfo(options, id);
   }
   return answer;
 }
 
 /** What one node says of itself, or why it does not. */
-export async function introduction(
+export async function fetchNodeInfo(
   options: Pick<FormationOptions, "self" | "introduce" | "peers" | "deadlineMs">,
   id: string,
 ): Promise<Introduced> {

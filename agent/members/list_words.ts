@@ -13,7 +13,7 @@ export function isWitness(membership: Membership | null, id: string): boolean {
 export type KnownChange = MemberChange & { readonly witness?: boolean };
 
 /** What a change is going to cost, by the list before it; mostly nothing. */
-export function changeMeans(
+export function describeChangeImpact(
   membership: Membership | null,
   change: KnownChange,
 ): readonly string[] {
@@ -57,7 +57,7 @@ function removalMeans(
 }
 
 /** One sentence for those that stored the list, one for those that have not yet; none elsewhere. */
-export function listSpread(config: Config, state: State): readonly string[] {
+export function describeListPropagation(config: Config, state: State): readonly string[] {
   const { membership } = state.durable;
   if (state.role !== "leader" || membership === null) return [];
   const ids = (stored: boolean) =>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { MemberChange } from "../../raft/event.ts";
 import type { Membership } from "../../raft/types.ts";
-import { changeMeans, type KnownChange } from "./list_words.ts";
+import { describeChangeImpact, type KnownChange } from "./list_words.ts";
 
 const remove = { kind: "remove", id: "b", onlyIdle: false } as MemberChange;
 
@@ -11,25 +11,25 @@ function listOf(...kinds: readonly string[]): Membership {
 }
 
 Deno.test("a removal that leaves two voters or one says what that costs", () => {
-  const [two = ""] = changeMeans(listOf("voter", "voter", "voter"), remove);
+  const [two = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), remove);
   assert.match(two, /^Two voters .*no longer wait for acknowledgements.*may lose writes/);
-  const [one = ""] = changeMeans(listOf("voter", "voter", "idle"), remove);
+  const [one = ""] = describeChangeImpact(listOf("voter", "voter", "idle"), remove);
   assert.match(one, /^One voter .*nothing survives its loss/);
 });
 
 Deno.test("a removal that costs no safety says nothing", () => {
-  assert.deepEqual(changeMeans(listOf("voter", "voter", "voter", "voter"), remove), []);
-  assert.deepEqual(changeMeans(listOf("voter", "idle", "voter"), remove), []);
-  assert.deepEqual(changeMeans(null, remove), []);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), remove), []);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "idle", "voter"), remove), []);
+  assert.deepEqual(describeChangeImpact(null, remove), []);
 });
 
 const add = { kind: "add", id: "d", member: "", idle: false, witness: true } as KnownChange;
 
 Deno.test("a witness that joins says whom it replaces, and where it helps nobody", () => {
-  assert.deepEqual(changeMeans(listOf("voter", "voter"), add), []);
-  assert.deepEqual(changeMeans(listOf("voter", "voter", "voter", "voter"), add), []);
-  const [replaced = ""] = changeMeans(listOf("voter", "voter", "witness"), add);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "voter"), add), []);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), add), []);
+  const [replaced = ""] = describeChangeImpact(listOf("voter", "voter", "witness"), add);
   assert.match(replaced, /^c was the witness until now, and leaves/);
-  const [vain = ""] = changeMeans(listOf("voter", "voter", "voter"), add);
+  const [vain = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), add);
   assert.match(vain, /^4 voters survive no more losses than 3/);
 });

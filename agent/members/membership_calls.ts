@@ -9,25 +9,30 @@ import { type Joiner, prepareJoiner } from "../adoption/joining.ts";
 import { NotCaughtUp, verifyTables } from "../adoption/node_calls.ts";
 import { errantWarning } from "../adoption/plan_text.ts";
 import type { Clock } from "../ports.ts";
-import { nobodyLeads } from "../nobody_leads.ts";
+import { noLeaderError } from "../nobody_leads.ts";
 import type { KnownChange } from "./list_words.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
-import { form, joinIdle } from "./formation.ts";
+import { addMembers, joinIdle } from "./formation.ts";
 import {
+  fetchNodeInfos,
   type FormationOptions,
   type Formed,
-  introduced,
-  type Introduction,
+  type NodeInfo,
 } from "./introduction.ts";
 import { decodeParams } from "../rpc/params.ts";
-import { type Company, examine, type Proof, prove as proveAll } from "./proof.ts";
-import { ProofCalls, type ProofOptions } from "./proof_calls.ts";
+import {
+  examine,
+  type PreflightNodes,
+  type PreflightResult,
+  runPreflight as proveAll,
+} from "./proof.ts";
+import { PreflightCalls, type PreflightCallsOptions } from "./proof_calls.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { wait } from "../waiting.ts";
 
 export interface MembershipOptions
-  extends Omit<FormationOptions, "prove">, Omit<ProofOptions, "self"> {
+  extends Omit<FormationOptions, "prove">, Omit<PreflightCallsOptions, "self"> {
   /** Asks the own protocol for a change; not refused means that it is stored. */
   readonly change: (change: MemberChange) => Promise<OperatorAnswer>;
   /** Which members stored the list of the leader, as sentences. */
@@ -80,12 +85,12 @@ const changeSchema = v.variant("kind", [
 /** The membership methods of one agent. */
 export class MembershipCalls {
   readonly #options: MembershipOptions & FormationOptions;
-  readonly #proof: ProofCalls;
+  readonly #proof: PreflightCalls;
 
   constructor(options: MembershipOptions) {
-    const proof = new ProofCalls(options);
+    const proof = new PreflightCalls(options);
     this.#proof = proof;
-    const prove = (company: Company) => proveAll({ ...options, own: proof }, company);
+    const prove = (company: PreflightNodes) => proveAll({ ...options, own: proof }, company);
     this.#options = { ...options, prove };
   }
 
@@ -105,7 +110,7 @@ export class MembershipCalls {
   }
 
   async #planAdd({ nodes, ...wish }: v.InferOutput<typeof addSchema>): Promise<unknown> {
-    const formed = await form(this.#options, nodes, { ...wish, dryRun: true });
+    const formed = await addMembers(this.#options, nodes, { ...wish, dryRun: true });
     const { report = [] } = formed;
     if (formed.kind === "done") return { report, sentences: formed.sentences };
     if (formed.kind !== "join") return { report, sentences: [], obstacles: formed.because };
@@ -120,15 +125,15 @@ export class MembershipCalls {
 
   async #add({ nodes, ...wish }: v.InferOutput<typeof addSchema>): Promise<unknown> {
     return await this.#join(
-      await form(this.#options, nodes, wish),
+      await addMembers(this.#options, nodes, wish),
       { idle: false, as: "as learner and gets its vote once it is in step with the leader" },
     );
   }
 
   /** Can all members still work together? Changes nothing. */
-  async #examine(): Promise<Proof> {
+  async #examine(): Promise<PreflightResult> {
     const { members } = this.#options.introduce();
-    const { nodes } = await introduced(this.#options, members);
+    const { nodes } = await fetchNodeInfos(this.#options, members);
     const parts = { ...this.#options, own: this.#proof };
     const leader = this.#options.leader();
     return await examine(parts, { members: [], strangers: nodes, leader, existing: true });
@@ -237,7 +242,7 @@ export class MembershipCalls {
   /** Tells where the list is stored by now, as the leader says. A leader that is lost meanwhile is no reason to fail. */
   async #throughLeader(change: KnownChange): Promise<readonly string[]> {
     const { clock, deadlineMs, introduce, leader } = this.#options;
-    if (leader() === "") throw new RpcError("refused", nobodyLeads(this.#options.member()));
+    if (leader() === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
     const giveUpAt = clock.now() + 2 * deadlineMs;
     while (true) {
       const answer = await this.#ask(leader(), change);
@@ -299,7 +304,7 @@ type ChangeAnswer =
   /** lost: the leader is, and the change may go on under the next one. */
   | { readonly because: string; readonly lost: boolean };
 
-function addition({ id, member, witness }: Introduction, idle: boolean): KnownChange {
+function addition({ id, member, witness }: NodeInfo, idle: boolean): KnownChange {
   return { kind: "add", id: id as NodeId, member, idle, ...witness && { witness } };
 }
 
@@ -310,7 +315,7 @@ function errantWarnings(joiners: readonly Joiner[] = []): readonly string[] {
 }
 
 /** Is the list of this node already as the change wants it? */
-function isDone(change: MemberChange, { members, idle }: Introduction): boolean {
+function isDone(change: MemberChange, { members, idle }: NodeInfo): boolean {
   if (change.kind === "remove") return !members.includes(change.id);
   return members.includes(change.id) && idle.includes(change.id) === change.idle;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { MemberChange } from "../../raft/event.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { MembershipCalls, type MembershipOptions } from "./membership_calls.ts";
-import type { Introduction } from "./introduction.ts";
+import type { NodeInfo } from "./introduction.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
 import type { RpcError } from "../rpc/wire_rpc.ts";
 
@@ -119,7 +119,7 @@ class Leader {
       peers: { call: () => Promise.resolve({ failed: { kind: "timeout", because: "silent" } }) },
       introduce: () => {
         if (this.asked.length > 0) {
-          return { members: this.members, idle: [] } as unknown as Introduction;
+          return { members: this.members, idle: [] } as unknown as NodeInfo;
         }
         throw new Error("not asked for");
       },

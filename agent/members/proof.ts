@@ -6,18 +6,18 @@ import * as v from "valibot";
 import { messageOf } from "../../mysql/message_of.ts";
 import { type Difference, differences, type Traits } from "./alike.ts";
 import type { Peers } from "../ports.ts";
-import { type Admission, type ProofCalls, visitMs } from "./proof_calls.ts";
-import { type Host, type Sight, unreached } from "./unreached.ts";
+import { type Admission, loginProbeMs, type PreflightCalls } from "./proof_calls.ts";
+import { type ConnectivityFacts, connectivityProblems, type Host } from "./unreached.ts";
 
-export interface ProofParts {
+export interface PreflightParts {
   readonly self: string;
   readonly peers: Peers;
   /** This node's own part. */
-  readonly own: Pick<ProofCalls, "admit" | "visit" | "dismiss">;
+  readonly own: Pick<PreflightCalls, "admit" | "visit" | "dismiss">;
 }
 
 /** Who is to work with whom. */
-export interface Company {
+export interface PreflightNodes {
   /** Nodes that work together already. */
   readonly members: readonly Traits[];
   readonly strangers: readonly Traits[];
@@ -74,20 +74,26 @@ const sightsSchema = v.object({
 });
 
 /** What stands against nodes that work together, or are to. */
-export interface Proof {
+export interface PreflightResult {
   readonly unlike: readonly Difference[];
   /** Sentences; none where something is unlike, as nobody logged in then. */
   readonly unreached: readonly string[];
 }
 
 /** Everything that stands against these strangers among these members, each with its cure. */
-export async function prove(parts: ProofParts, company: Company): Promise<readonly string[]> {
+export async function runPreflight(
+  parts: PreflightParts,
+  company: PreflightNodes,
+): Promise<readonly string[]> {
   const { unlike, unreached } = await examine(parts, company);
   return [...unlike.map(({ sentence }) => sentence), ...unreached];
 }
 
 /** The same, with what is unlike by its names. */
-export async function examine(parts: ProofParts, company: Company): Promise<Proof> {
+export async function examine(
+  parts: PreflightParts,
+  company: PreflightNodes,
+): Promise<PreflightResult> {
   const { members, strangers, leader } = company;
   const isNew = (id: string) => strangers.some((node) => node.id === id);
   const matters = (id: string) => id === leader || isNew(id);
@@ -106,7 +112,7 @@ export async function examine(parts: ProofParts, company: Company): Promise<Proo
     );
     const sights = looked.flatMap((one) => one.sights);
     // A member that no other member reaches is no worse for a new one that does not either.
-    const because = unreached(open.map(({ host }) => host), sights)
+    const because = connectivityProblems(open.map(({ host }) => host), sights)
       .filter(({ from, to }) => isNew(to) || from.every(isNew))
       .map(({ sentence }) => sentence);
     return { unlike, unreached: [...refused, ...because] };
@@ -128,11 +134,11 @@ type Admitted =
 
 interface Looked {
   readonly id: string;
-  readonly sights: readonly Sight[];
+  readonly sights: readonly ConnectivityFacts[];
   readonly refused: string | null;
 }
 
-async function admit(parts: ProofParts, node: Traits, existing: boolean): Promise<Admitted> {
+async function admit(parts: PreflightParts, node: Traits, existing: boolean): Promise<Admitted> {
   const { id } = node;
   const own = () => parts.own.admit({ existing });
   const call = { id, method: "node.admit", params: { existing }, deadlineMs: admitMs, own };
@@ -145,11 +151,11 @@ async function admit(parts: ProofParts, node: Traits, existing: boolean): Promis
   return { host: { id, serverUuid: node.server?.uuid ?? "", ...place }, user };
 }
 
-async function look(parts: ProofParts, id: string, open: readonly Open[]): Promise<Looked> {
+async function look(parts: PreflightParts, id: string, open: readonly Open[]): Promise<Looked> {
   const nodes = open.map(({ host: { id, host, port }, user }) => ({ id, host, port, user }));
   const own = () => parts.own.visit(nodes);
   const params = { nodes };
-  const call = { id, method: "node.visit", params, deadlineMs: visitMs + callMs, own };
+  const call = { id, method: "node.visit", params, deadlineMs: loginProbeMs + callMs, own };
   const asked = await ask(parts, call);
   if (typeof asked === "string") return { id, sights: [], refused: `${id}: ${asked}` };
   const result = v.safeParse(sightsSchema, asked?.ok);
@@ -157,7 +163,7 @@ async function look(parts: ProofParts, id: string, open: readonly Open[]): Promi
 }
 
 /** What cannot be dropped now is dropped by its own agent a little later. */
-async function dismiss(parts: ProofParts, { host: { id }, user }: Open): Promise<void> {
+async function dismiss(parts: PreflightParts, { host: { id }, user }: Open): Promise<void> {
   if (user === null) return;
   const own = () => parts.own.dismiss(user);
   const call = { id, method: "node.dismiss", params: { user }, deadlineMs: callMs, own };
@@ -175,7 +181,7 @@ interface Call {
 
 /** The answer, why there is none, or null where the agent does not know the question. */
 async function ask(
-  { self, peers }: ProofParts,
+  { self, peers }: PreflightParts,
   { id, own, deadlineMs, ...question }: Call,
 ): Promise<{ readonly ok: unknown } | string | null> {
   if (id === self) {

@@ -3,20 +3,20 @@
  * moment, and visits their agents and servers from where it stands. `proof.ts` leads it.
  */
 import * as v from "valibot";
-import type { Door } from "../../mysql/client/door.ts";
+import type { ListenAddress } from "../../mysql/client/door.ts";
 import { messageOf } from "../../mysql/message_of.ts";
-import type { Visited } from "../../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import { decodeParams } from "../rpc/params.ts";
-import type { Clock, Peers, Trials } from "../ports.ts";
-import type { Sight } from "./unreached.ts";
+import type { Clock, Peers, TemporaryAccountsPort } from "../ports.ts";
+import type { ConnectivityFacts } from "./unreached.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 
-export interface ProofOptions {
+export interface PreflightCallsOptions {
   readonly self: string;
   readonly peers: Peers;
   readonly clock: Pick<Clock, "after">;
   /** Null for a witness. */
-  readonly trials: Trials | null;
+  readonly trials: TemporaryAccountsPort | null;
   /** Where replicas find the server of this node. */
   readonly source: { readonly host: string; readonly port: number };
   /** Does this node belong to a cluster? */
@@ -29,11 +29,11 @@ export interface Admission {
   readonly port: number;
   /** With whose name they log in; null where there is nothing to try. */
   readonly user: string | null;
-  readonly door: Door | null;
+  readonly door: ListenAddress | null;
 }
 
 /** Whom to visit. */
-export interface VisitTarget {
+export interface LoginProbeTarget {
   readonly id: string;
   readonly host: string;
   readonly port: number;
@@ -41,7 +41,7 @@ export interface VisitTarget {
 }
 
 /** A login and a call go on side by side, and both are over by then. */
-export const visitMs = 8_000;
+export const loginProbeMs = 8_000;
 /** Whoever asked for an account is gone after so long, or has forgotten it. */
 const dismissAfterMs = 30_000;
 const targetsMax = 64;
@@ -67,10 +67,10 @@ function refuse(error: unknown): never {
 }
 
 /** One agent's part of the proof. */
-export class ProofCalls {
-  readonly #options: ProofOptions;
+export class PreflightCalls {
+  readonly #options: PreflightCallsOptions;
 
-  constructor(options: ProofOptions) {
+  constructor(options: PreflightCallsOptions) {
     this.#options = options;
   }
 
@@ -102,10 +102,10 @@ export class ProofCalls {
 
   /** Visits all of them at once. */
   async visit(
-    nodes: readonly VisitTarget[],
-  ): Promise<{ readonly sights: readonly Sight[] }> {
+    nodes: readonly LoginProbeTarget[],
+  ): Promise<{ readonly sights: readonly ConnectivityFacts[] }> {
     const others = nodes.filter(({ id }) => id !== this.#options.self);
-    const sights = await Promise.all(others.map(async (node): Promise<Sight> => {
+    const sights = await Promise.all(others.map(async (node): Promise<ConnectivityFacts> => {
       const [agent, mysql] = await Promise.all([this.#call(node.id), this.#login(node)]);
       return { from: this.#options.self, to: node.id, agent, mysql };
     }));
@@ -115,14 +115,14 @@ export class ProofCalls {
   /** An agent that answers at all can be reached, whatever it says. */
   async #call(id: string): Promise<string | null> {
     const question = { method: "node.ping", params: {} };
-    const answer = await this.#options.peers.call(id, question, { deadlineMs: visitMs });
+    const answer = await this.#options.peers.call(id, question, { deadlineMs: loginProbeMs });
     return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.because;
   }
 
-  async #login({ host, port, user }: VisitTarget): Promise<Visited | null> {
+  async #login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
     const { trials } = this.#options;
     return trials === null || user === null
       ? null
-      : await trials.visit({ host, port, user }, visitMs);
+      : await trials.visit({ host, port, user }, loginProbeMs);
   }
 }

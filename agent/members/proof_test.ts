@@ -1,10 +1,10 @@
 /** The proof as its leader sees it: agents answer in memory, their servers are a table of logins. */
 import assert from "node:assert/strict";
-import type { Visited } from "../../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import type { PeerAnswer } from "../ports.ts";
 import type { Traits } from "./alike.ts";
-import { examine, type Proof, prove } from "./proof.ts";
-import { ProofCalls } from "./proof_calls.ts";
+import { examine, type PreflightResult, runPreflight } from "./proof.ts";
+import { PreflightCalls } from "./proof_calls.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 
 const ids = ["10.0.0.1:8801", "10.0.0.2:8801", "10.0.0.3:8801"] as const;
@@ -14,7 +14,7 @@ const unknownMethod = { failed: { kind: "rpc", name: "methodNotFound", because: 
 /** Hosts, and what is wrong on the way to a server. */
 class Hosts {
   /** Logins that fail, by "FROM TO". */
-  readonly failing = new Map<string, Visited>();
+  readonly failing = new Map<string, LoginProbeResult>();
   /** Agents of an earlier version. */
   readonly old = new Set<string>();
   /** Why a server makes no account. */
@@ -30,11 +30,11 @@ class Hosts {
   prove(members: readonly string[], strangers: readonly string[]): Promise<readonly string[]> {
     const parts = { self: first, peers: { call: this.#call }, own: this.#calls(first) };
     const company = { members: members.map(traitsOf), strangers: strangers.map(traitsOf) };
-    return prove(parts, { ...company, leader: members[0] ?? "" });
+    return runPreflight(parts, { ...company, leader: members[0] ?? "" });
   }
 
   /** All of them work together already. */
-  examine(members: readonly string[]): Promise<Proof> {
+  examine(members: readonly string[]): Promise<PreflightResult> {
     const parts = { self: first, peers: { call: this.#call }, own: this.#calls(first) };
     const strangers = members.map(traitsOf);
     return examine(parts, { members: [], strangers, leader: first, existing: true });
@@ -53,9 +53,9 @@ class Hosts {
     }
   };
 
-  #calls(id: string): ProofCalls {
+  #calls(id: string): PreflightCalls {
     const at = (host: string) => `${host}:8801`;
-    return new ProofCalls({
+    return new PreflightCalls({
       self: id,
       peers: { call: this.#call },
       clock: { after: () => () => {} },
@@ -99,7 +99,7 @@ function traitsOf(id: string): Traits {
   return { id, server: { ...server, uuid: id, serverId: ids.indexOf(id as typeof first) } };
 }
 
-function failed(errorNumber: number, because: string): Visited {
+function failed(errorNumber: number, because: string): LoginProbeResult {
   const reason = errorNumber === 0 ? "refused" : "denied";
   const connected = errorNumber !== 0;
   return {

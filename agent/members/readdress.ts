@@ -21,7 +21,7 @@ export function whyNotReaddressed(members: readonly string[], addresses: Address
 }
 
 /** Every host computes the same list from the same list, so its version does not change. */
-export function readdressed(stored: Stored, addresses: Addresses): Stored {
+export function applyAddresses(stored: Stored, addresses: Addresses): Stored {
   const { membership } = stored.durable;
   if (membership === null) return stored;
   const renamed = replaced(stored, addresses) as Stored;

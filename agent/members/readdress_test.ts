@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { freshDurable, type NodeId } from "../../raft/types.ts";
 import { freshMemory, type Stored } from "../store.ts";
-import { readdressed, whyNotReaddressed } from "./readdress.ts";
+import { applyAddresses, whyNotReaddressed } from "./readdress.ts";
 
 const [a, b, z] = ["a:1", "b:1", "z:1"] as [NodeId, NodeId, NodeId];
 
@@ -18,7 +18,7 @@ Deno.test("readdressed() renames a member everywhere, keeps the vote, and can be
     },
     memory: freshMemory,
   };
-  const after = readdressed(stored, new Map([[a, z]]));
+  const after = applyAddresses(stored, new Map([[a, z]]));
   assert.deepEqual(after.durable, {
     ...stored.durable,
     votedFor: z,
@@ -30,7 +30,7 @@ Deno.test("readdressed() renames a member everywhere, keeps the vote, and can be
       override,
     },
   });
-  assert.deepEqual(readdressed(after, new Map([[a, z]])), after);
+  assert.deepEqual(applyAddresses(after, new Map([[a, z]])), after);
 });
 
 Deno.test("whyNotReaddressed() refuses unknown, taken, doubled and swapped addresses", () => {

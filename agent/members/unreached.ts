@@ -2,8 +2,8 @@
  * What came of the logins of every node at every other one's server, in sentences: who cannot reach whom,
  * with MySQL's own words and the very line to change.
  */
-import type { Door } from "../../mysql/client/door.ts";
-import type { Visited } from "../../mysql/client/visit.ts";
+import type { ListenAddress } from "../../mysql/client/door.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import { formatEndpoint, isLoopback } from "../config/endpoint.ts";
 
 /** A node that lets the others in. */
@@ -14,21 +14,21 @@ export interface Host {
   readonly port: number;
   readonly serverUuid: string;
   /** Null where the server did not say. */
-  readonly door: Door | null;
+  readonly door: ListenAddress | null;
 }
 
 /** What one node found at another one. */
-export interface Sight {
+export interface ConnectivityFacts {
   readonly from: string;
   readonly to: string;
   /** Why its agent cannot be called from there; null when it can. */
   readonly agent: string | null;
   /** Null where there is no server, or no account to try. */
-  readonly mysql: Visited | null;
+  readonly mysql: LoginProbeResult | null;
 }
 
 /** One reason why nodes cannot reach another one. */
-export interface Unreached {
+export interface ConnectivityProblem {
   readonly from: readonly string[];
   readonly to: string;
   readonly sentence: string;
@@ -38,10 +38,10 @@ export interface Unreached {
 const slowGreetingMs = 4_000;
 
 /** All reasons; nodes that fail in the same way share one. */
-export function unreached(
+export function connectivityProblems(
   hosts: readonly Host[],
-  sights: readonly Sight[],
-): readonly Unreached[] {
+  sights: readonly ConnectivityFacts[],
+): readonly ConnectivityProblem[] {
   const whys = sights.flatMap((sight) => {
     const { to, agent, mysql } = sight;
     const host = hosts.find(({ id }) => id === to);
@@ -61,7 +61,7 @@ export function unreached(
 }
 
 /** Null for a login that would do in a failover. */
-function whyNotIn(host: Host, visited: Visited): string | null {
+function whyNotIn(host: Host, visited: LoginProbeResult): string | null {
   const place = formatEndpoint(host);
   if (visited.kind === "failed") {
     const number = visited.errorNumber === 0 ? "" : ` (MySQL's error ${visited.errorNumber})`;
@@ -84,7 +84,7 @@ function shared(because: string): string {
 /** Errors of a name that nobody could look up. */
 const unknownName: ReadonlySet<string> = new Set(["ENOTFOUND", "EAI_AGAIN"]);
 
-type Failed = Visited & { readonly kind: "failed" };
+type Failed = LoginProbeResult & { readonly kind: "failed" };
 
 function cureOf(host: Host, failed: Failed): string {
   const { errorNumber, code, reason, connected, greetingMs } = failed;
@@ -99,12 +99,12 @@ function cureOf(host: Host, failed: Failed): string {
 }
 
 /** Does a server let only its own host in? */
-export function listensLocally({ bindAddress }: Pick<Door, "bindAddress">): boolean {
+export function listensLocally({ bindAddress }: Pick<ListenAddress, "bindAddress">): boolean {
   return bindAddress.split(",").every((one) => isLoopback(one.trim()));
 }
 
 /** The line to change where it does; null where it lets others in. */
-export function changeOfLocal(door: Door): string | null {
+export function changeOfLocal(door: ListenAddress): string | null {
   if (!listensLocally(door)) return null;
   const { bindAddress, files } = door;
   const file = files["bind_address"] ?? "the server's option file";

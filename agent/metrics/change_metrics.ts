@@ -1,6 +1,6 @@
 /** Changes of leadership as numbers: how many by cause, and how the last one went. */
 import type { Change } from "../history/changes.ts";
-import { type Stood, stoodFor } from "../history/part.ts";
+import { type CampaignCause, campaignCauses } from "../history/part.ts";
 import { counter, gauge, type Metric } from "./exposition.ts";
 
 /** They are there from the start, at zero: else the first of a kind would be no increase. */
@@ -40,7 +40,7 @@ export class ChangeCounts {
     for (const { term, before, cause: { name } } of changes.toReversed()) {
       if (term <= this.#countedTerm) continue;
       if (this.#next?.term !== term) this.#next = { term, since: at };
-      const told = !stoodFor.includes(name as Stood);
+      const told = !campaignCauses.includes(name as CampaignCause);
       if (!told && at - this.#next.since < toldMsMax) return;
       this.#countedTerm = term;
       if (before !== null) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);

@@ -7,7 +7,7 @@ import type { Statement } from "../../mysql/plans/plan.ts";
 import { clearDelay, resumeApplier, stopApplier } from "../../mysql/plans/plan_hold.ts";
 import type { ThreadMemory } from "../../mysql/replication_threads.ts";
 import { memberOf } from "../../raft/quorum.ts";
-import { spanInWords } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_words.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { Administration, Database, Log } from "../ports.ts";
@@ -83,7 +83,7 @@ async function hold(options: HoldOptions, { forMs, reason }: v.InferOutput<typeo
     await store.remember({ hold: before });
     throw error;
   }
-  const end = `${new Date(until).toISOString()} (${spanInWords(forMs)})`;
+  const end = `${new Date(until).toISOString()} (${formatDuration(forMs)})`;
   log.write("warning", `An operator holds the applier until ${end}`, { reason });
   const manual = store.current.memory.threads?.applier === "operator" || replication.until;
   return {

@@ -2,7 +2,7 @@
  * Everything an operator may ask of one node's server, put together: the commands about its process and
  * its settings, its accounts, the durable switches, and the removal of binary logs.
  */
-import { handoverCandidate, successorsOf } from "../../raft/handover.ts";
+import { successorsOf, transferCandidate } from "../../raft/handover.ts";
 import { isManaged } from "../../raft/managed.ts";
 import { memberOf, voters } from "../../raft/quorum.ts";
 import { chain } from "../../raft/reason.ts";
@@ -11,18 +11,18 @@ import type { Config } from "../../raft/types.ts";
 import { notesOf } from "../status/notes.ts";
 import type { Administration, Clock, Database, Log, Peers, Server } from "../ports.ts";
 import { holdMethods } from "./holds.ts";
-import { PurgeRounds } from "./purge.ts";
+import { BinlogPurger } from "./purge.ts";
 import { ServerCommands } from "./server_commands.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import type { Store } from "../store.ts";
 import { switchMethods } from "./switches.ts";
-import { TimedSwitchover } from "./timed_switchover.ts";
+import { SwitchoverScheduler } from "./timed_switchover.ts";
 import { UnitStop } from "./unit_stop.ts";
 import { UserCalls } from "./user_calls.ts";
 import type { Watch } from "../watch/watch.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { SuccessorsAnswer } from "./wire_successors.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 
 /** What the configuration says about binary logs. */
 export interface PurgeSettings {
@@ -57,8 +57,8 @@ export interface OperationsOptions {
 /** The operator's side of one node. */
 export class Operations {
   readonly #options: OperationsOptions;
-  readonly #purge: PurgeRounds;
-  readonly #switchover: TimedSwitchover;
+  readonly #purge: BinlogPurger;
+  readonly #switchover: SwitchoverScheduler;
   readonly #unitStop: UnitStop;
   readonly #methods: RpcMethods;
 
@@ -66,7 +66,7 @@ export class Operations {
     const { config } = options;
     this.#options = options;
     this.#purge = this.#createPurge();
-    this.#switchover = new TimedSwitchover(options);
+    this.#switchover = new SwitchoverScheduler(options);
     this.#unitStop = new UnitStop(options);
     const witness = config.witness;
     this.#methods = {
@@ -127,9 +127,9 @@ export class Operations {
     }).concat(this.#purge.notes);
   }
 
-  #createPurge(): PurgeRounds {
+  #createPurge(): BinlogPurger {
     const { config, store, purge, watch, state } = this.#options;
-    return new PurgeRounds({
+    return new BinlogPurger({
       ...this.#options,
       self: config.id,
       intervalMs: () => purge().intervalMs,
@@ -155,7 +155,9 @@ export class Operations {
     if (now.role !== "leader") throw new RpcError("refused", "this node does not lead");
     return successorsOf(config, now, clock.now()).map(({ refused, ...successor }) => ({
       ...successor,
-      refused: refused === null ? null : { sentence: say(refused), reasons: chain(refused) },
+      refused: refused === null
+        ? null
+        : { sentence: reasonMessage(refused), reasons: chain(refused) },
     }));
   }
 
@@ -163,8 +165,8 @@ export class Operations {
     const { config, clock, state } = this.#options;
     const now = state();
     if (now.role !== "leader") return { because: "this node does not lead any more" };
-    const found = handoverCandidate(config, now, clock.now());
-    if ("because" in found) return { because: say(found.because) };
+    const found = transferCandidate(config, now, clock.now());
+    if ("because" in found) return { because: reasonMessage(found.because) };
     if (found.replicates) return found;
     return { because: `${found.id} does not replicate from this node` };
   }

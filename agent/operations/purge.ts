@@ -8,7 +8,7 @@
  *
  * Files within the minimum retention stay for readers outside the cluster, unless the disk is short of space.
  */
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { planRetention, type Retention } from "../../mysql/plans/plan_retention.ts";
 import {
   type BinaryLog,
@@ -60,7 +60,7 @@ const purgedEarly =
   "was short of space, so readers outside the cluster may miss transactions: add space";
 
 /** The rounds of one node. */
-export class PurgeRounds {
+export class BinlogPurger {
   readonly #options: PurgeOptions;
   #held: string | null = null;
   /** The member that said nothing, where that is what is in the way. */
@@ -171,7 +171,7 @@ export class PurgeRounds {
     log.write("info", `Removed ${due} binary logs before ${to}: no member needs them`, { bytes });
     if (due <= expired) return;
     this.#purgedEarlyAt = this.#options.clock.now();
-    log.write("warning", `${counted(due - expired, "file")} too early: ${purgedEarly}`, {});
+    log.write("warning", `${plural(due - expired, "file")} too early: ${purgedEarly}`, {});
   }
 
   async #retention(logs: readonly BinaryLog[]): Promise<Retention> {

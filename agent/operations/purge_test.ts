@@ -5,7 +5,7 @@ import type { BinaryLog } from "../../mysql/plans/plan_purge.ts";
 import type { Membership } from "../../raft/types.ts";
 import { FakeClock } from "../fake_clock.ts";
 import type { Administration, PeerAnswer } from "../ports.ts";
-import { PurgeRounds } from "./purge.ts";
+import { BinlogPurger } from "./purge.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 const intervalMs = 300_000;
@@ -22,7 +22,7 @@ class World {
   readonly executed: Record<string, number | null> = { b: 45, c: 45 };
   backup = "NONE";
   membership: Membership | null = membershipOf("a", "b", "c");
-  readonly rounds = new PurgeRounds({
+  readonly rounds = new BinlogPurger({
     self: "a",
     intervalMs: () => intervalMs,
     retentionMs: () => this.retentionMs,

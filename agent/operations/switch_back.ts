@@ -3,7 +3,7 @@ import type { Clock, Log } from "../ports.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
 import type { Store } from "../store.ts";
 
-export interface SwitchBackOptions {
+export interface AutoEnableOptions {
   readonly clock: Clock;
   /** The wall clock: the host may be restarted meanwhile. */
   readonly date: () => number;
@@ -15,10 +15,10 @@ export interface SwitchBackOptions {
 const lookEveryMs = 1_000;
 
 /** One for each agent. */
-export class SwitchBack {
-  readonly #options: SwitchBackOptions;
+export class AutoEnable {
+  readonly #options: AutoEnableOptions;
 
-  constructor(options: SwitchBackOptions) {
+  constructor(options: AutoEnableOptions) {
     this.#options = options;
     this.#lookLater();
   }

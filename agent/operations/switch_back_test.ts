@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "../fake_clock.ts";
 import { Store } from "../store.ts";
-import { SwitchBack } from "./switch_back.ts";
+import { AutoEnable } from "./switch_back.ts";
 
 Deno.test("a node is switched on again when its time is over, by the next agent too", async () => {
   const disk = { text: null as string | null };
@@ -21,7 +21,7 @@ Deno.test("a node is switched on again when its time is over, by the next agent 
       return Promise.resolve({ refused: null, passing: false });
     };
     const log = { write: () => {} };
-    const back = new SwitchBack({ clock, date: clock.now, store, log, enable });
+    const back = new AutoEnable({ clock, date: clock.now, store, log, enable });
     return { back, seen, store };
   };
   const first = await life();

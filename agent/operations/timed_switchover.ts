@@ -4,15 +4,15 @@
  */
 import * as v from "valibot";
 import { successorsOf } from "../../raft/handover.ts";
-import { say, spanInWords } from "../../raft/reason_words.ts";
+import { formatDuration, reasonMessage } from "../../raft/reason_words.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { OrderedSwitchover, Store } from "../store.ts";
+import type { ScheduledSwitchover, Store } from "../store.ts";
 
-export interface TimedSwitchoverOptions {
+export interface SwitchoverSchedulerOptions {
   readonly config: Config;
   readonly clock: Clock;
   /** The wall clock of this host, which is the one that counts. */
@@ -38,11 +38,11 @@ const orderSchema = v.object({
 });
 
 /** One for each agent. */
-export class TimedSwitchover {
-  readonly #options: TimedSwitchoverOptions;
+export class SwitchoverScheduler {
+  readonly #options: SwitchoverSchedulerOptions;
   #cancel = () => {};
 
-  constructor(options: TimedSwitchoverOptions) {
+  constructor(options: SwitchoverSchedulerOptions) {
     this.#options = options;
   }
 
@@ -73,7 +73,7 @@ export class TimedSwitchover {
       throw new RpcError("refused", `by its clock it is ${isoOf(date())}: that time is over`);
     }
     if (leftMs > aheadMsMax) {
-      throw new RpcError("refused", `that is in ${spanInWords(leftMs)}, and the most is 7 days`);
+      throw new RpcError("refused", `that is in ${formatDuration(leftMs)}, and the most is 7 days`);
     }
     const successors = successorsOf(config, now, clock.now());
     if (to !== null && !successors.some(({ id }) => id === to)) {
@@ -86,7 +86,7 @@ export class TimedSwitchover {
     return { date: date(), order: shownOrder(order) };
   }
 
-  async #forget(because: string): Promise<OrderedSwitchover | null> {
+  async #forget(because: string): Promise<ScheduledSwitchover | null> {
     const { store, log } = this.#options;
     const { switchover } = store.current.memory;
     if (switchover === null) return null;
@@ -110,7 +110,7 @@ export class TimedSwitchover {
     });
   }
 
-  async #look(order: OrderedSwitchover): Promise<void> {
+  async #look(order: ScheduledSwitchover): Promise<void> {
     const { date, state, store, log } = this.#options;
     const now = state();
     const ledBy = now.role === "follower" ? now.leader?.id : undefined;
@@ -129,14 +129,16 @@ export class TimedSwitchover {
   }
 
   /** What `cluster switchover` does: looks first, then lets the successor ask. Gives why not. */
-  async #handOver({ to }: OrderedSwitchover): Promise<string | null> {
+  async #handOver({ to }: ScheduledSwitchover): Promise<string | null> {
     const { config, clock, state, peers, log } = this.#options;
     const now = state();
     if (now.role !== "leader") return "this node did not lead any more";
     const all = successorsOf(config, now, clock.now()).filter(({ id }) => to === null || id === to);
     const successor = all.find(({ refused }) => refused === null);
     if (successor === undefined) {
-      const reasons = all.flatMap(({ refused }) => refused === null ? [] : [say(refused)]);
+      const reasons = all.flatMap(({ refused }) =>
+        refused === null ? [] : [reasonMessage(refused)]
+      );
       return reasons.join("; ") || `${to ?? "nobody"} is another voter with a server`;
     }
     log.write("info", `Handing over to ${successor.id}, as ordered`, {});
@@ -147,12 +149,12 @@ export class TimedSwitchover {
 }
 
 /** The order as a status has it. */
-export function shownOrder(order: OrderedSwitchover | null) {
+export function shownOrder(order: ScheduledSwitchover | null) {
   return order === null ? null : { at: isoOf(order.at), to: order.to, refused: order.refused };
 }
 
 /** Stands behind the sentence of the leader. */
-export function wordsOf({ at, to, refused }: Omit<OrderedSwitchover, "term">): string {
+export function wordsOf({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
   const whom = to === null ? "" : ` to ${to}`;
   return refused === null
     ? `it hands over${whom} at ${isoOf(at)}, as ordered`

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { FakeClock } from "../fake_clock.ts";
 import { Store } from "../store.ts";
-import { TimedSwitchover, type TimedSwitchoverOptions } from "./timed_switchover.ts";
+import { SwitchoverScheduler, type SwitchoverSchedulerOptions } from "./timed_switchover.ts";
 
 const minute = 60_000;
 const membership = {
@@ -58,7 +58,7 @@ class Stage {
       withoutOrigin: () => "",
       contains: () => true,
     };
-    const order = new TimedSwitchover({
+    const order = new SwitchoverScheduler({
       config: { id: "a:1", source: { host: "a", port: 3306 }, leaseMs: 700, positions },
       clock: this.clock,
       date: this.clock.now,
@@ -71,7 +71,7 @@ class Stage {
       },
       log: { write: (_level: string, sentence: string) => void this.said.push(sentence) },
       state: () => this.state,
-    } as unknown as TimedSwitchoverOptions);
+    } as unknown as SwitchoverSchedulerOptions);
     order.start();
     const call = (name: string, params: unknown = {}) =>
       order.methods()[name]?.(params, {} as never);

@@ -4,9 +4,9 @@
  */
 import * as v from "valibot";
 import { shownAccount } from "../../mysql/accounts.ts";
-import type { AccountWish } from "../../mysql/accounts.ts";
+import type { AccountRequest } from "../../mysql/accounts.ts";
 import { messageOf } from "../../mysql/message_of.ts";
-import { nobodyLeads } from "../nobody_leads.ts";
+import { noLeaderError } from "../nobody_leads.ts";
 import type { Administration, Log, Peers } from "../ports.ts";
 import { type RpcContext, RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 
@@ -84,7 +84,7 @@ export class UserCalls {
       if (open()) return await here();
       throw new RpcError("refused", `the leader ${self} is not open for writes yet, try again`);
     }
-    if (id === "") throw new RpcError("refused", nobodyLeads(this.#options.member()));
+    if (id === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
     if (from !== null) throw new RpcError("refused", `${self} does not lead any more, try again`);
     const answer = await peers.call(id, question, { deadlineMs: forwardMs });
     if ("ok" in answer) return answer.ok;
@@ -96,7 +96,7 @@ export class UserCalls {
     return { accounts: await refusing(() => this.#options.administration.accounts()) };
   }
 
-  async #change(wish: AccountWish): Promise<unknown> {
+  async #change(wish: AccountRequest): Promise<unknown> {
     await refusing(() => this.#options.administration.changeAccount(wish));
     const sentence = `The account ${shownAccount(wish)} ${done[wish.kind]}`;
     this.#options.log.write("info", sentence, {});
@@ -115,7 +115,7 @@ async function refusing<T>(work: () => Promise<T>): Promise<T> {
 }
 
 /** Not `decodeParams`: its error shows what came, and that may hold a password. */
-function wishOf(params: unknown): AccountWish {
+function wishOf(params: unknown): AccountRequest {
   const result = v.safeParse(wishSchema, params);
   if (result.success) return result.output;
   throw new RpcError("invalidParams", "Expected the change of an account");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { AccountWish } from "../../mysql/accounts.ts";
+import type { AccountRequest } from "../../mysql/accounts.ts";
 import type { Administration, PeerAnswer, Peers } from "../ports.ts";
 import { UserCalls } from "./user_calls.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
@@ -21,12 +21,12 @@ interface Scene {
   readonly open?: boolean;
   readonly member?: boolean;
   readonly answer?: PeerAnswer;
-  readonly server?: (wish: AccountWish) => Promise<void>;
+  readonly server?: (wish: AccountRequest) => Promise<void>;
 }
 
 function node({ leader, open = true, member = true, answer = { ok: "passed on" }, server }: Scene) {
   const asked: (Parameters<Peers["call"]>[1] & { readonly endpoint: string })[] = [];
-  const changed: AccountWish[] = [];
+  const changed: AccountRequest[] = [];
   const logged: string[] = [];
   const calls = new UserCalls({
     self: "a",

@@ -1,10 +1,10 @@
 /** Reads the files that a configuration names, as an agent does when it starts. */
 import { type FileFindings, type FoundConfig, parseConfig } from "../config/config.ts";
-import { judgeCommands } from "../real/command_syntax.ts";
-import { heardNowhere, localAddressOf } from "../real/own_address.ts";
-import { doubtfulSecrets } from "../real/secret_doubts.ts";
+import { checkCommandSyntax } from "../real/command_syntax.ts";
+import { localAddressOf, loopbackOnlyWarning } from "../real/own_address.ts";
+import { secretWarnings } from "../real/secret_doubts.ts";
 import {
-  judgeConfigMode,
+  checkConfigMode,
   type LoadedSecrets,
   loadSecrets,
   readSecretFile,
@@ -26,9 +26,9 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
   const read = parseConfig(text);
   if (read.kind === "wrong") return { problems: [], warnings: [] };
   const { config } = read;
-  const [mode, started] = await Promise.all([judgeConfigMode(path, config), ownStart(config)]);
+  const [mode, started] = await Promise.all([checkConfigMode(path, config), ownStart(config)]);
   const unit = started === null ? {} : { unit: `${started.because}; ${started.cure}` };
-  const commands = await judgeCommands(config);
+  const commands = await checkCommandSyntax(config);
   const warnings = [
     ...commands.warnings,
     ...(mode === null ? [] : [mode]),
@@ -38,7 +38,7 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
   ];
   try {
     const secrets = await loadSecrets(config);
-    warnings.push(...doubtfulSecrets(config, secrets));
+    warnings.push(...secretWarnings(config, secrets));
     if (!config.raft.witness) {
       warnings.push(...await unknownSysvars(config, secrets.mysqlPassword));
     }
@@ -60,7 +60,7 @@ function judgeSecrets(
 
 async function ownName({ rpc }: Config): Promise<readonly string[]> {
   const address = await localAddressOf(rpc.bindHost);
-  return address === "" ? [] : [heardNowhere(rpc.bindHost, address)];
+  return address === "" ? [] : [loopbackOnlyWarning(rpc.bindHost, address)];
 }
 
 /** The agent starts without them, and finds no server to start. */

@@ -4,13 +4,13 @@ import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { gtidModeMethods } from "./gtid_mode.ts";
-import { seeHost } from "./host_sight.ts";
+import { readHostFacts } from "./host_sight.ts";
 import { readNodeReplication } from "./replication.ts";
 
 /** Whoever asks while the host is being looked over gets the same answer: each look is a login. */
 export function checkupMethods(config: Config): RpcMethods {
   let looking: Promise<Checkup> | null = null;
-  const look = () => seeHost(config).then((sight) => checkupOf(sight, Date.now()));
+  const look = () => readHostFacts(config).then((sight) => checkupOf(sight, Date.now()));
   return {
     ...gtidModeMethods(config),
     [replicationMethod]: () => readNodeReplication(config),

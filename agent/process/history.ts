@@ -1,12 +1,12 @@
 /** Puts together what this agent remembers of changes of leadership: what is written down, and who hears of it. */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { type Change, changesOf } from "../history/changes.ts";
-import { harmless } from "../history/harmless.ts";
+import { guardHistory } from "../history/harmless.ts";
 import { History } from "../history/history.ts";
-import { HistoryRounds, openLeader } from "../history/history_rounds.ts";
+import { HistorySync, writableLeader } from "../history/history_rounds.ts";
 import type { Part } from "../history/part.ts";
 import { Recorder } from "../history/recorder.ts";
-import type { Chronicle, Clock, Log, Peers } from "../ports.ts";
+import type { Clock, HistoryRecorder, Log, Peers } from "../ports.ts";
 import { gtidPositions } from "../positions.ts";
 import { read, writeDurably } from "../real/files.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
@@ -24,7 +24,7 @@ export interface HistoryParts {
 
 /** What a node is built with, what others may ask, and the end. */
 export interface OpenHistory {
-  readonly chronicle: Chronicle;
+  readonly chronicle: HistoryRecorder;
   readonly methods: RpcMethods;
   readonly parts: () => readonly Part[];
   /** What is known now, the newest first. */
@@ -51,13 +51,13 @@ export async function openHistory(
     known: parts,
     told: (part) => add([part]),
   });
-  const rounds = new HistoryRounds({ self, clock, peers, add });
+  const rounds = new HistorySync({ self, clock, peers, add });
   return {
-    chronicle: harmless({
+    chronicle: guardHistory({
       changed(state, at) {
         recorder.changed(state, at);
         rounds.changed(state);
-        webhooks.led(openLeader(state, self) !== null);
+        webhooks.led(writableLeader(state, self) !== null);
       },
       promotes: (sentence, at) => recorder.promotes(sentence, at),
       tookBack: (before, held) => recorder.tookBack(before, held),

@@ -3,10 +3,10 @@ import { toolVersionIn } from "../../backup/sending.ts";
 import { run, succeeded } from "../../mysql/process.ts";
 import { firstScarce } from "../../mysql/server/data_folder.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
-import { writtenFolders } from "../../mysql/server/server_variables.ts";
+import { writtenDirectories } from "../../mysql/server/server_variables.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Endpoint, formatEndpoint, isLoopback } from "../config/endpoint.ts";
-import type { CopySight, HostSight, LoginSight, UnitSight } from "../doctor/host_checks.ts";
+import type { HostFacts, LoginFacts, RebuildToolFacts, UnitFacts } from "../doctor/host_checks.ts";
 import { listensLocally } from "../members/unreached.ts";
 import { hostAddresses } from "../real/addresses.ts";
 import { missingHelpers, whyFailed } from "../real/neighbours.ts";
@@ -17,16 +17,16 @@ import { RPC_ANSWER_BYTES_MAX } from "../rpc/wire_rpc.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";
 import { checkRewind } from "./rewind_check.ts";
 import { ownStart, readServerPlace } from "./server.ts";
-import { seeServer } from "./server_sight.ts";
+import { readServerSettings } from "./server_sight.ts";
 
 const programMs = 5_000;
 const reachMs = 2_000;
 
 /** Everything at once, as some of it waits. */
-export async function seeHost(config: Config): Promise<HostSight> {
+export async function readHostFacts(config: Config): Promise<HostFacts> {
   const { witness } = config.raft;
   const place = await readServerPlace(config);
-  const login = witness ? null : await seeServer(config, place);
+  const login = witness ? null : await readServerSettings(config, place);
   const inside = login?.kind === "in" ? login : null;
   const [reachable, semiSync, copies, scarceFolder, addresses, helpers, clockKept, port, unit] =
     await Promise.all([
@@ -34,7 +34,7 @@ export async function seeHost(config: Config): Promise<HostSight> {
       inside === null || hasSemiSync(inside),
       inside === null ? null : seeCopies(config, inside),
       witness ? null : firstScarce(
-        inside === null ? [place.dataFolder] : writtenFolders(inside.server.variables),
+        inside === null ? [place.dataFolder] : writtenDirectories(inside.server.variables),
       ),
       hostAddresses().catch(() => []),
       config.vip === null ? [] : missingHelpers(config.vip, run),
@@ -63,7 +63,7 @@ export async function seeHost(config: Config): Promise<HostSight> {
   };
 }
 
-type Inside = LoginSight & { readonly kind: "in" };
+type Inside = LoginFacts & { readonly kind: "in" };
 
 /** Null where its own settings say already that nobody gets in, or where nobody else has to. */
 async function reaches({ server: { endpoint } }: Config, { server }: Inside) {
@@ -84,7 +84,7 @@ async function hasSemiSync({ server: { facts, variables } }: Inside): Promise<bo
   return found.includes(true);
 }
 
-async function seeCopies({ backup }: Config, { server }: Inside): Promise<CopySight> {
+async function seeCopies({ backup }: Config, { server }: Inside): Promise<RebuildToolFacts> {
   const folder = backup.xtrabackupFolder;
   const [clone, xtrabackup, xbstream, ssh] = await Promise.all([
     isThere(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
@@ -110,7 +110,7 @@ async function seeClock(): Promise<boolean | null> {
   return succeeded(result) && said !== "" ? said === "yes" : null;
 }
 
-async function seePort({ rpc, server }: Config): Promise<HostSight["port"]> {
+async function seePort({ rpc, server }: Config): Promise<HostFacts["port"]> {
   const { port } = server.endpoint;
   try {
     using listener = Deno.listen({ hostname: rpc.bindHost, port });
@@ -146,7 +146,7 @@ async function agentAt(endpoint: Endpoint): Promise<string | null> {
 }
 
 /** Null where no unit of systemd runs the agent. */
-async function seeUnit(): Promise<UnitSight | null> {
+async function seeUnit(): Promise<UnitFacts | null> {
   const properties = "--property=LoadState,After,User,AmbientCapabilities";
   const command = ["systemctl", "--no-ask-password", "show", properties, "--", "xenon"];
   const result = await run(command, { deadlineMs: programMs });
@@ -160,7 +160,7 @@ async function seeUnit(): Promise<UnitSight | null> {
   };
 }
 
-async function seeStopHook(service: string): Promise<HostSight["stopHook"]> {
+async function seeStopHook(service: string): Promise<HostFacts["stopHook"]> {
   const command = [
     "systemctl",
     "--no-ask-password",
@@ -175,7 +175,7 @@ async function seeStopHook(service: string): Promise<HostSight["stopHook"]> {
   return { unit, commands: text.match(/(?<=^ExecStop=).+/gm) ?? [] };
 }
 
-async function closedFolders({ raft, log }: Config): Promise<HostSight["closedFolders"]> {
+async function closedFolders({ raft, log }: Config): Promise<HostFacts["closedFolders"]> {
   const folders = [
     { key: "raft.meta-datadir", path: raft.metaFolder },
     ...log.file === null ? [] : [{ key: "log.file", path: parentOf(log.file) }],

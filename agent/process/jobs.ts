@@ -14,7 +14,7 @@ import { createRebuildHost, type RebuildTools } from "../jobs/rebuild_host.ts";
 import { rebuildKind } from "../jobs/job_kinds.ts";
 import { watchRejoin } from "../jobs/rejoin.ts";
 import { createClone } from "../../backup/clone.ts";
-import { realFolders } from "../../backup/real_folders.ts";
+import { realDirectories } from "../../backup/real_folders.ts";
 import type { CopyMethod } from "../../backup/copy_method.ts";
 import type { Ticker } from "../../backup/ports.ts";
 import type { RebuildOptions } from "../../backup/rebuild.ts";
@@ -104,7 +104,7 @@ function rebuildOptions(parts: JobParts): RebuildOptions {
       calls: createCopyCalls(peers),
       tools,
     }),
-    folders: realFolders,
+    folders: realDirectories,
     ticker: tickerOf(clock),
     methods: copyMethods(parts, tools),
     limits: {
@@ -126,7 +126,7 @@ function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[
   return [
     createClone({
       mysqld: place.mysqld,
-      folders: realFolders,
+      folders: realDirectories,
       ownFolder: config.raft.metaFolder,
       account: copyAccount(secrets),
       transport: config.replication.transport,

@@ -1,10 +1,10 @@
 /** Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing. */
 import { messageOf } from "../../mysql/message_of.ts";
-import { foldersOf, type ServerFolders } from "../../mysql/server/server_variables.ts";
+import { directoriesOf, type ServerDirectories } from "../../mysql/server/server_variables.ts";
 import { has } from "../../mysql/since.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { RewindCheck } from "../doctor/rewind_findings.ts";
-import type { ServerSight } from "../doctor/server_settings.ts";
+import type { ServerSettingFacts } from "../doctor/server_settings.ts";
 import { checkLogAccess } from "../real/dead_log.ts";
 import { openServer, rewindFiles, type ServerPlace, whyNoRewind } from "./server.ts";
 
@@ -12,9 +12,9 @@ import { openServer, rewindFiles, type ServerPlace, whyNoRewind } from "./server
 export async function checkRewind(
   config: Config,
   place: ServerPlace,
-  { facts, variables }: ServerSight,
+  { facts, variables }: ServerSettingFacts,
 ): Promise<RewindCheck | null> {
-  const running = foldersOf(variables);
+  const running = directoriesOf(variables);
   // A missing binary log has a finding of its own.
   if (config.raft.rejoin === "manual" || running === null || running.binaryLog === null) {
     return null;
@@ -39,7 +39,7 @@ export async function checkRewind(
 }
 
 /** The base name of the binary log, with symbolic links resolved. */
-async function logPath({ binaryLog }: ServerFolders): Promise<string> {
+async function logPath({ binaryLog }: ServerDirectories): Promise<string> {
   if (binaryLog === null) return "no binary log";
   const { folder, base } = binaryLog;
   return `${await Deno.realPath(folder).catch(() => folder)}/${base}`;

@@ -1,38 +1,38 @@
 /** The agent as a process: builds the real ports, and runs the node until it is told to stop. */
 import { formatEndpoint } from "../config/endpoint.ts";
-import { describeRemark, type DetailedConfig, type FoundConfig } from "../config/config.ts";
+import { describeConfigMessage, type DetailedConfig, type FoundConfig } from "../config/config.ts";
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import { logMethods, type LogRing } from "../log/log_ring.ts";
 import { Node } from "../node.ts";
 import type { NodeOptions } from "../node_options.ts";
 import { gtidPositions } from "../positions.ts";
-import { VirtualAddress } from "../real/address.ts";
-import { LastWill } from "../real/last_will.ts";
-import { StandingIp } from "../real/standing_ip.ts";
+import { VipLease } from "../real/address.ts";
+import { VipWatchdog } from "../real/last_will.ts";
+import { IpBatch } from "../real/standing_ip.ts";
 import { createClock, type RealClock } from "../real/clock.ts";
 import { read, writeDurably } from "../real/files.ts";
-import { judgeCommands } from "../real/command_syntax.ts";
+import { checkCommandSyntax } from "../real/command_syntax.ts";
 import { createHooks } from "../real/hooks.ts";
 import { type Listener, serveHttp } from "../real/http.ts";
-import { lockFolder } from "../real/lock.ts";
+import { lockDirectory } from "../real/lock.ts";
 import type { Logger } from "../real/log.ts";
-import { KeptPassword } from "../real/kept_password.ts";
+import { PasswordCache } from "../real/kept_password.ts";
 import { createPeers } from "../real/peers.ts";
-import { goFirst } from "../real/priority.ts";
-import { doubtfulSecrets } from "../real/secret_doubts.ts";
+import { raisePriority } from "../real/priority.ts";
+import { secretWarnings } from "../real/secret_doubts.ts";
 import {
   findServiceManager,
   isHostStopping,
   type ServiceManager,
 } from "../real/service_manager.ts";
-import { judgeConfigMode, type LoadedSecrets, loadSecrets } from "../real/secrets.ts";
+import { checkConfigMode, type LoadedSecrets, loadSecrets } from "../real/secrets.ts";
 import { copyCallMethods, createCopyCalls } from "../jobs/copy_calls.ts";
 import { jobMethods } from "../jobs/job_calls.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { createHandler } from "../rpc/handler.ts";
 import { nodeHashes } from "../rpc/hashes.ts";
-import { type Pages, pagesOf } from "../status/pages.ts";
+import { type Endpoints, endpointsOf } from "../status/pages.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { shownSettings } from "../config/config_effective.ts";
 import { Store } from "../store.ts";
@@ -43,15 +43,15 @@ import { messageOf } from "../../mysql/message_of.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { isManaged } from "../../raft/managed.ts";
-import { leadsOn, mayReturn } from "../../raft/returning.ts";
+import { keepsLeading, mayResume } from "../../raft/returning.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import {
-  deadLog,
+  offlineBinlog,
   openServer,
   ownStart,
   readServerPlace,
+  rewoundMethods,
   serverPort,
-  takenBackMethods,
 } from "./server.ts";
 import { openCertificates } from "./certificates.ts";
 import { checkupMethods } from "./checkup.ts";
@@ -84,29 +84,29 @@ export interface Start {
 
 /** Ends with 0 when it is told to stop; rejects when something it needs cannot be used. */
 export async function runProcess({ found, read, version }: Start): Promise<number> {
-  goFirst();
+  raisePriority();
   const config = new RunningConfig(read);
   const manager = findServiceManager();
-  const [loaded, commands] = await Promise.all([loadSecrets(config), judgeCommands(config)]);
+  const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
   if (commands.problems.length > 0) throw new Error(commands.problems.join("; "));
   const clock = createClock();
-  using lock = await lockFolder(config.raft.metaFolder);
+  using lock = await lockDirectory(config.raft.metaFolder);
   void lock;
   let node: Node | null = null;
   const ring = await openRing(config);
   using logger = openLog(config, { node: () => node, ring });
   for (const remark of read.warnings) {
-    logger.write("warning", describeRemark(found.path, remark), {});
+    logger.write("warning", describeConfigMessage(found.path, remark), {});
   }
   const doubt = (sentence: string) => logger.write("warning", sentence, {});
-  const mode = await judgeConfigMode(found.path, config);
+  const mode = await checkConfigMode(found.path, config);
   if (mode !== null) doubt(mode);
-  [...doubtfulSecrets(config, loaded), ...commands.warnings].forEach(doubt);
+  [...secretWarnings(config, loaded), ...commands.warnings].forEach(doubt);
   // A start does not wait for systemd's answer.
   void ownStart(config).then((one) => {
     if (one !== null) doubt(`${one.because}; ${one.cure}`);
   });
-  const password = new KeptPassword(found.path, loaded.mysqlPassword, logger);
+  const password = new PasswordCache(found.path, loaded.mysqlPassword, logger);
   await password.renew();
   const secrets = {
     ...loaded,
@@ -133,11 +133,11 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
       ...jobMethods(jobs),
       ...built.methods,
-      ...takenBackMethods(config),
+      ...rewoundMethods(config),
       ...checkupMethods(config),
     });
     const metrics = resources.use(openMetrics({ ...built.options, ...built, node }));
-    const pages = pagesOf(release.shown(node), metrics.text);
+    const pages = endpointsOf(release.shown(node), metrics.text);
     const listener = await listen({ node, methods, pages, config, secrets, clock, logger, ring });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
@@ -206,12 +206,12 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
   const vip = createAddress(parts);
   const { durable } = store.current;
   await vip.removeAtBoot(
-    !isManaged(durable) || mayReturn(config.server.id as NodeId, durable, Date.now()),
+    !isManaged(durable) || mayResume(config.server.id as NodeId, durable, Date.now()),
   );
   resources.defer(() => {
     if (!isManaged(store.current.durable)) return;
     const state = parts.node()?.state;
-    return state !== undefined && leadsOn(state) ? vip.leave() : vip.drop();
+    return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
   });
   const methods = { ...copyMethods(parts, database, peers), ...history.methods };
   const options: NodeOptions = {
@@ -239,7 +239,7 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
     fenceMs: config.raft.fenceMs,
     mysqlEndpoint: formatEndpoint({ ...config.server.endpoint, port: config.mysql.port }),
     agentVersion: version,
-    deadLog: deadLog(config, place, server),
+    deadLog: offlineBinlog(config, place, server),
     chronicle: history.chronicle,
     history: history.parts,
   };
@@ -293,10 +293,10 @@ function hooksOf(config: FileConfig): NodeOptions["hooks"] {
 
 function createAddress({ config, clock, logger, node }: Parts): VirtualIp {
   if (config.vip === null || config.raft.witness) return noVirtualIp;
-  return new VirtualAddress({
+  return new VipLease({
     vip: config.vip,
-    will: new LastWill(config.vip),
-    standingIp: new StandingIp(config.vip),
+    will: new VipWatchdog(config.vip),
+    standingIp: new IpBatch(config.vip),
     clock,
     log: logger,
     leadershipMs: config.raft.leaseMs,
@@ -334,7 +334,7 @@ interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPa
   readonly node: Node;
   readonly ring: LogRing;
   readonly methods: RpcMethods;
-  readonly pages: Pages;
+  readonly pages: Endpoints;
 }
 
 async function listen(

@@ -14,7 +14,7 @@ import { livenessOf } from "../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../mysql/server/server.ts";
 import {
   isBelow,
-  ProcessGlance,
+  ProcessCheck,
   readBootId,
   readPidFile,
 } from "../../mysql/server/server_process.ts";
@@ -22,13 +22,13 @@ import { type AnswerParts, askServer } from "../../mysql/server/server_answer.ts
 import { readPaths } from "../../mysql/server/server_place.ts";
 import { readJournal, readUnit, startsByItself } from "../../mysql/server/server_service.ts";
 import type { NodeOptions } from "../node_options.ts";
-import { laterStart, listTakenBack, openDeadLog } from "../real/dead_log.ts";
-import { loggedRecovery, mayHaveTold } from "../real/forced_shutdown.ts";
+import { laterStart, listRewound, openOfflineBinlog } from "../real/dead_log.ts";
+import { checkForcedShutdown, loggedRecovery } from "../real/forced_shutdown.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { firstScarce, holdsNoData, isFull } from "../../mysql/server/data_folder.ts";
 import {
-  foldersOf,
-  type ServerFolders,
+  directoriesOf,
+  type ServerDirectories,
   type ServerVariables,
   temporaryTablespace,
 } from "../../mysql/server/server_variables.ts";
@@ -134,7 +134,7 @@ function exists(path: string): boolean {
 const foldersMs = 300_000;
 
 export function serverPort(server: MysqlServer): NodeOptions["server"] {
-  const glance = new ProcessGlance();
+  const glance = new ProcessCheck();
   const notice = new DeathNotice();
   let known = { at: -Infinity, folders: [] as readonly string[] };
   const folderIf = async (is: (folder: string) => Promise<boolean>) => {
@@ -164,7 +164,7 @@ export function serverPort(server: MysqlServer): NodeOptions["server"] {
 }
 
 /** Its place is known from the option files only, as the server does not run. */
-export function deadLog(
+export function offlineBinlog(
   { raft }: Config,
   place: ServerPlace,
   server: MysqlServer,
@@ -177,19 +177,19 @@ export function deadLog(
       return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
     };
     const { folders } = files;
-    return await openDeadLog({ folders, keepIn: raft.metaFolder, date: localTime, refusal });
+    return await openOfflineBinlog({ folders, keepIn: raft.metaFolder, date: localTime, refusal });
   };
 }
 
 interface RewindFiles {
   readonly options: ServerVariables;
-  readonly folders: ServerFolders;
+  readonly folders: ServerDirectories;
 }
 
 /** Where a rewind looks for the files of the server. */
 export async function rewindFiles(server: MysqlServer, place: ServerPlace): Promise<RewindFiles> {
   const options = await server.variables(place.mysqld);
-  const folders = foldersOf(options);
+  const folders = directoriesOf(options);
   if (folders === null) throw new Error("the option files name no data directory");
   return { options, folders };
 }
@@ -211,13 +211,13 @@ export async function whyNoRewind(
     options,
   };
   // File times can mislead after a clock change, and a start can log elsewhere, so both are checked.
-  return await mayHaveTold(run) ??
+  return await checkForcedShutdown(run) ??
     await laterStart(binaryLog, temporaryTablespace(options, folders)) ??
     await loggedRecovery(run);
 }
 
-export function takenBackMethods({ raft }: Config): RpcMethods {
-  return { "node.takenBack": async () => ({ taken: await listTakenBack(raft.metaFolder) }) };
+export function rewoundMethods({ raft }: Config): RpcMethods {
+  return { "node.takenBack": async () => ({ taken: await listRewound(raft.metaFolder) }) };
 }
 
 /** "2026-11-23 15:58:33" in the zone of this host, for people. */

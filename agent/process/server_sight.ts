@@ -1,7 +1,7 @@
 /** Looks at the MySQL of this host by one new login, as an agent does that starts. */
 import type { Config } from "../config/config_shape.ts";
 import { isLoopback } from "../config/endpoint.ts";
-import type { LoginSight } from "../doctor/host_checks.ts";
+import type { LoginFacts } from "../doctor/host_checks.ts";
 import { type OptionPlace, readOwnLines } from "../doctor/mending.ts";
 import { isSame } from "../doctor/server_settings.ts";
 import { loadSource } from "../real/secrets.ts";
@@ -39,7 +39,7 @@ export async function connectAsAgent(
 }
 
 /** A refused login is not tried again: it may lock the account. */
-export async function seeServer(config: Config, place: ServerPlace): Promise<LoginSight> {
+export async function readServerSettings(config: Config, place: ServerPlace): Promise<LoginFacts> {
   const begunAt = performance.now();
   let greetingMs = 0;
   try {

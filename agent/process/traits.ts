@@ -4,7 +4,7 @@ import type { FoundConfig } from "../config/config.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import type { RunningConfig } from "../config/running_config.ts";
 import type { Log } from "../ports.ts";
-import { heardNowhere, localAddressOf } from "../real/own_address.ts";
+import { localAddressOf, loopbackOnlyWarning } from "../real/own_address.ts";
 
 /** Also warns where nobody else could reach this agent. */
 export async function readTraits(
@@ -14,7 +14,9 @@ export async function readTraits(
 ): Promise<() => ConfigTraits> {
   const { raft, rpc, vip } = config;
   const listensLocally = await localAddressOf(rpc.bindHost);
-  if (listensLocally !== "") log.write("warning", heardNowhere(rpc.bindHost, listensLocally), {});
+  if (listensLocally !== "") {
+    log.write("warning", loopbackOnlyWarning(rpc.bindHost, listensLocally), {});
+  }
   const traits = {
     vip: vip === null ? "" : `${vip.address}/${vip.prefix}`,
     heartbeatMs: raft.heartbeatMs,

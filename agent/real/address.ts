@@ -14,22 +14,22 @@ import {
   type Claim,
   kernelLateMs,
   type Leadership,
-  type Parting,
+  type LeaseFreshness,
+  leaseFreshness,
   renewalDue,
-  type Standing,
-  standing,
+  type VipRelease,
   type VirtualIp,
   waitBeforeAddMs,
 } from "../vip/vip.ts";
 import { atMost, waitUnless } from "../waiting.ts";
 import { KernelAddress } from "./kernel_address.ts";
-import { MovedClients, type MovedClientsOptions } from "./moved_clients.ts";
-import { Neighbours, whyFailed } from "./neighbours.ts";
-import { type Kernel, lookWhoHas, prepareLooks, silenceMs, whyNotFree } from "./occupancy.ts";
-import type { StandingIp } from "./standing_ip.ts";
+import { ClientReset, type ClientResetOptions } from "./moved_clients.ts";
+import { VipAnnouncer, whyFailed } from "./neighbours.ts";
+import { type Kernel, prepareProbes, probeHolder, probeWindowMs, whyNotFree } from "./occupancy.ts";
+import type { IpBatch } from "./standing_ip.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 
-export interface VirtualAddressOptions {
+export interface VipLeaseOptions {
   readonly vip: VipConfig;
   /** A clock that also counts the time of a suspended host. */
   readonly clock: Clock;
@@ -44,8 +44,8 @@ export interface VirtualAddressOptions {
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
   /** Without one, each renewal is a command. */
-  readonly standingIp?: StandingIp;
-  readonly will: MovedClientsOptions["will"];
+  readonly standingIp?: IpBatch;
+  readonly will: ClientResetOptions["will"];
 }
 
 /** The last holder may only just be losing it. */
@@ -60,12 +60,12 @@ const addingEndMs = 100;
 const dismissMs = 300;
 
 /** The address as a lease. One for each agent. */
-export class VirtualAddress implements VirtualIp {
-  readonly #options: VirtualAddressOptions;
+export class VipLease implements VirtualIp {
+  readonly #options: VipLeaseOptions;
   readonly #run: typeof run;
   readonly #here: KernelAddress;
-  readonly #neighbours: Neighbours;
-  readonly #moved: MovedClients;
+  readonly #neighbours: VipAnnouncer;
+  readonly #moved: ClientReset;
   /** Counts takings and droppings, so that a late one knows that it is no longer meant. */
   #turn = 0;
   #wanted = false;
@@ -84,13 +84,13 @@ export class VirtualAddress implements VirtualIp {
   /** The last failure of a renewal, so that it is not said with every heartbeat. */
   #complaint = "";
 
-  constructor(options: VirtualAddressOptions) {
+  constructor(options: VipLeaseOptions) {
     this.#options = options;
     this.#lifeMs = options.vip.leaseMs;
     this.#run = options.runCommand ?? run;
     this.#here = new KernelAddress(options.vip, this.#run, options.standingIp);
-    this.#neighbours = new Neighbours({ ...options, runCommand: this.#run });
-    this.#moved = new MovedClients({ ...options, runCommand: this.#run });
+    this.#neighbours = new VipAnnouncer({ ...options, runCommand: this.#run });
+    this.#moved = new ClientReset({ ...options, runCommand: this.#run });
   }
 
   get address(): string {
@@ -111,7 +111,7 @@ export class VirtualAddress implements VirtualIp {
     if (!stays) await this.drop();
     await this.#moved.begin();
     await this.#neighbours.check();
-    await prepareLooks(this.#options);
+    await prepareProbes(this.#options);
   }
 
   async leadOn(signal: AbortSignal): Promise<void> {
@@ -180,7 +180,7 @@ export class VirtualAddress implements VirtualIp {
     void this.#moved.admit();
   }
 
-  async drop(parting?: Parting): Promise<void> {
+  async drop(parting?: VipRelease): Promise<void> {
     const { vip, log, clock } = this.#options;
     this.#turn++;
     const had = this.holds();
@@ -241,7 +241,7 @@ export class VirtualAddress implements VirtualIp {
     let isOpen = false;
     const opened = claim.opened.then(() => isOpen = true, () => isOpen = true);
     // The probe needs some time as well, so it runs in the last part of the wait.
-    await waitUnless(signal, clock, Math.max(0, waitMs - silenceMs));
+    await waitUnless(signal, clock, Math.max(0, waitMs - probeWindowMs));
     await this.#proveFree(signal);
     await waitUnless(signal, clock, Math.max(0, freeAt - clock.now()));
     while (!isOpen) {
@@ -254,7 +254,7 @@ export class VirtualAddress implements VirtualIp {
     const { vip, clock } = this.#options;
     const giveUpAt = clock.now() + vip.leaseMs + kernelLateMs;
     while (true) {
-      const found = await lookWhoHas({ ...this.#options, runCommand: this.#run });
+      const found = await probeHolder({ ...this.#options, runCommand: this.#run });
       if (found.kind === "free") return signal.throwIfAborted();
       if (clock.now() >= giveUpAt) throw this.#here.cannot("take", whyNotFree(found));
       await waitUnless(signal, clock, probeAgainMs);
@@ -347,7 +347,7 @@ export class VirtualAddress implements VirtualIp {
    * Ends when the clients know that the address goes. A leadership may end while its last renewal runs: then two
    * remove it, and neither may do so before. Where the lease is over, nobody is left to tell.
    */
-  #dismiss(parting?: Parting): Promise<void> {
+  #dismiss(parting?: VipRelease): Promise<void> {
     if (this.holds()) this.#dismissed = this.#moved.dismiss(parting?.serverDied ? dismissMs : 0);
     return atMost(dismissMs, this.#options.clock, this.#dismissed);
   }
@@ -376,7 +376,7 @@ export class VirtualAddress implements VirtualIp {
     return addressLifeMs(this.#options.vip.leaseMs, this.#options.paused());
   }
 
-  #standing(): Standing {
-    return standing(this.#leadership(), this.#options.clock.now());
+  #standing(): LeaseFreshness {
+    return leaseFreshness(this.#leadership(), this.#options.clock.now());
   }
 }

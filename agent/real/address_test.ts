@@ -1,6 +1,6 @@
 /** The address against a kernel of our own, which keeps leases and can be slow. */
 import assert from "node:assert/strict";
-import { Stage, vip } from "./fake_stage.ts";
+import { vip, VipTestHost } from "./fake_stage.ts";
 import { settle } from "../fake_clock.ts";
 import { otherHardware } from "./fake_kernel.ts";
 
@@ -12,7 +12,7 @@ function watch(promise: Promise<unknown>): { state: string } {
 }
 
 Deno.test("a released address is taken at once, without a probe, and announced", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   assert.equal(stage.kernel.count("-D"), 0);
   assert.equal(stage.kernel.count("arping -U"), 1);
@@ -22,7 +22,7 @@ Deno.test("a released address is taken at once, without a probe, and announced",
 });
 
 Deno.test("the log says where the address is and when it was given up", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   await stage.address.drop();
   await stage.address.drop();
@@ -33,7 +33,7 @@ Deno.test("the log says where the address is and when it was given up", async ()
 });
 
 Deno.test("a renewed address lives on, and one without renewals dies by itself", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   await stage.lead(10_000);
   assert.ok(stage.kernel.present && stage.address.holds());
@@ -44,7 +44,7 @@ Deno.test("a renewed address lives on, and one without renewals dies by itself",
 });
 
 Deno.test("an old word of the quorum renews nothing", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   const before = stage.kernel.count("replace");
   await stage.clock.advance(600);
@@ -55,7 +55,7 @@ Deno.test("an old word of the quorum renews nothing", async () => {
 });
 
 Deno.test("an address that ran out between two renewals is added and announced again", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   stage.confirmedAt += 1_000;
   await stage.clock.advance(2_100);
@@ -70,7 +70,7 @@ Deno.test("an address that ran out between two renewals is added and announced a
 });
 
 Deno.test("an unreleased address is added when the old lease is over and the server open", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();
   const taking = stage.address.take(
     stage.claim({ released: false, oldLeaderSilentMs: 300, opened: server.promise }),
@@ -86,7 +86,7 @@ Deno.test("an unreleased address is added when the old lease is over and the ser
 });
 
 Deno.test("the address waits for an opening that takes longer than the old lease", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();
   const seen = watch(stage.address.take(stage.claim({ released: false, opened: server.promise })));
   await stage.lead(5_000);
@@ -101,7 +101,7 @@ Deno.test("the address waits for an opening that takes longer than the old lease
 });
 
 Deno.test("somebody who answers for the address is waited for", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.kernel.otherUntil = stage.clock.now() + 700;
   const seen = watch(stage.address.take(stage.claim({ released: false })));
   await stage.lead(700);
@@ -112,7 +112,7 @@ Deno.test("somebody who answers for the address is waited for", async () => {
 });
 
 Deno.test("an address that another host keeps is not taken, and the host is named", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.kernel.otherUntil = Infinity;
   const seen = watch(stage.address.take(stage.claim({ released: false })));
   await stage.lead(2_800);
@@ -126,10 +126,10 @@ Deno.test("an address that another host keeps is not taken, and the host is name
 });
 
 Deno.test("a failed opening and a lost leadership end the wait, and nothing is added", async () => {
-  const failed = new Stage();
+  const failed = new VipTestHost();
   const opened = Promise.reject(new Error("no quorum"));
   await assert.rejects(failed.address.take(failed.claim({ released: false, opened })), /no quorum/);
-  const lost = new Stage();
+  const lost = new VipTestHost();
   const seen = watch(lost.address.take(lost.claim({ released: false, oldLeaderSilentMs: 0 })));
   await lost.lead(1_000);
   lost.leadership.abort(new Error("a later term exists"));
@@ -141,7 +141,7 @@ Deno.test("a failed opening and a lost leadership end the wait, and nothing is a
 });
 
 Deno.test("a leader whose last word of the quorum is old adds nothing before a new one", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.confirmedAt = stage.clock.now() - 600;
   const seen = watch(stage.address.take(stage.claim()));
   await stage.clock.advance(200);
@@ -153,7 +153,7 @@ Deno.test("a leader whose last word of the quorum is old adds nothing before a n
 });
 
 Deno.test("a renewal that a freeze of the host delayed does not bring the address back", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   const renewed = await stage.renewing();
   stage.clock.freeze(20_000);
   assert.ok(!stage.kernel.present);
@@ -164,7 +164,7 @@ Deno.test("a renewal that a freeze of the host delayed does not bring the addres
 });
 
 Deno.test("a renewal that returns after the address was dropped is undone", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   const renewed = await stage.renewing();
   const dropping = watch(stage.address.drop());
   await stage.clock.advance(100);
@@ -175,7 +175,7 @@ Deno.test("a renewal that returns after the address was dropped is undone", asyn
 });
 
 Deno.test("a taking that is dropped while the address is added leaves nothing", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   const gate = Promise.withResolvers<void>();
   stage.kernel.gate = gate.promise;
   const taking = watch(stage.address.take(stage.claim()));
@@ -191,7 +191,7 @@ Deno.test("a taking that is dropped while the address is added leaves nothing", 
 
 Deno.test("clients are told before the address goes, also where a renewal ends beside the drop", async () => {
   for (let steps = 0; steps < 20; steps++) {
-    const stage = new Stage();
+    const stage = new VipTestHost();
     const renewed = await stage.renewing();
     // The renewal finds that it came too late, some steps before the address is dropped.
     stage.confirmedAt = -Infinity;
@@ -206,7 +206,7 @@ Deno.test("clients are told before the address goes, also where a renewal ends b
 });
 
 Deno.test("renewals do not pile up behind a slow command", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   const gate = Promise.withResolvers<void>();
   stage.kernel.gate = gate.promise;
@@ -220,7 +220,7 @@ Deno.test("renewals do not pile up behind a slow command", async () => {
 });
 
 Deno.test("a dropped address is gone, stays gone, and is announced no more", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   await stage.address.drop();
   await stage.address.drop();
@@ -233,14 +233,14 @@ Deno.test("a dropped address is gone, stays gone, and is announced no more", asy
 });
 
 Deno.test("an address that cannot be removed is an error, not a release", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   stage.kernel.removable = false;
   await assert.rejects(stage.address.drop(), /Cannot remove the virtual address 192.0.2.9/);
 });
 
 Deno.test("a healed partition starts the announcements again", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   await stage.lead(12_000);
   const announced = stage.kernel.count("arping -U");
@@ -251,20 +251,20 @@ Deno.test("a healed partition starts the announcements again", async () => {
 });
 
 Deno.test("removeAtBoot() removes what an earlier run left", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.kernel.expiresAt = Infinity;
   await stage.address.removeAtBoot();
   assert.deepEqual([stage.kernel.present, stage.warnings], [false, []]);
 });
 
 Deno.test("in a pause the address outlives its agent, and the next one renews it", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.paused = true;
   await stage.taken();
   await stage.clock.advance(9_000);
   assert.ok(stage.kernel.present && stage.address.holds());
 
-  const next = new Stage();
+  const next = new VipTestHost();
   next.paused = true;
   next.kernel.expiresAt = next.clock.now() + 3_000;
   await next.address.removeAtBoot(true);
@@ -281,7 +281,7 @@ Deno.test("in a pause the address outlives its agent, and the next one renews it
 });
 
 Deno.test("an agent that ends in a pause leaves the address for as long as its next run may take", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   await stage.taken();
   stage.paused = true;
   await stage.address.leave();
@@ -289,16 +289,16 @@ Deno.test("an agent that ends in a pause leaves the address for as long as its n
 });
 
 Deno.test("removeAtBoot() names the fix where the agent may not or cannot", async () => {
-  const forbidden = new Stage();
+  const forbidden = new VipTestHost();
   forbidden.kernel.permitted = false;
   await assert.rejects(forbidden.address.removeAtBoot(), /capabilities CAP_NET_ADMIN/);
-  const bare = new Stage();
+  const bare = new VipTestHost();
   bare.kernel.missing.add("ip");
   await assert.rejects(bare.address.removeAtBoot(), /install the package iproute2/);
 });
 
 Deno.test("without arping the address is taken all the same, with one warning", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.kernel.missing.add("arping");
   await stage.address.removeAtBoot();
   const seen = watch(stage.address.take(stage.claim({ released: false })));
@@ -310,7 +310,7 @@ Deno.test("without arping the address is taken all the same, with one warning", 
 });
 
 Deno.test("outside of the host's networks arping has to listen for its whole second", async () => {
-  const stage = new Stage();
+  const stage = new VipTestHost();
   stage.kernel.onLink = false;
   stage.kernel.slowMs = 300;
   stage.kernel.otherUntil = stage.clock.now() + 600;
@@ -323,9 +323,9 @@ Deno.test("outside of the host's networks arping has to listen for its whole sec
 });
 
 Deno.test("a probe that never ran or was killed proves nothing, and the address is not taken", async () => {
-  const missing = new Stage();
+  const missing = new VipTestHost();
   missing.kernel.missing.add("arping");
-  const killed = new Stage();
+  const killed = new VipTestHost();
   killed.kernel.slowMs = Infinity;
   for (const stage of [missing, killed]) {
     stage.kernel.onLink = false;
@@ -348,7 +348,7 @@ Deno.test("the address outlasts the connections of a dead server that the kernel
     { resets: false, connectedMs: 60_000, serverDied: false, staysMs: 0 },
   ];
   for (const { resets, connectedMs, serverDied, staysMs } of cases) {
-    const stage = new Stage();
+    const stage = new VipTestHost();
     const { clock, kernel } = stage;
     await stage.taken();
     const begunAt = clock.now();

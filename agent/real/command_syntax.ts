@@ -14,7 +14,7 @@ const harmless =
   /unexpected EOF while looking for matching `..?'|unexpected end of file|unexpected token `([();&|<>{}]+|newline|then|elif|else|fi|do|done|esac)'/;
 
 /** Problems are those of the checks: agents of 0.1.0 started with the two others as they were. */
-export async function judgeCommands({ raft }: Config): Promise<FileFindings> {
+export async function checkCommandSyntax({ raft }: Config): Promise<FileFindings> {
   const [problems, warnings] = await Promise.all([
     sentencesOf([
       ["leader-check-command", raft.leaderCheckCommand],

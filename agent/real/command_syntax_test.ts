@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { parseConfig } from "../config/config.ts";
-import { judgeCommands } from "./command_syntax.ts";
+import { checkCommandSyntax } from "./command_syntax.ts";
 
 async function judge(name: string, command: string) {
   const read = parseConfig(`[raft]\n${name} = ${JSON.stringify(command)}`);
   assert.equal(read.kind, "config");
-  return await judgeCommands((read as typeof read & { readonly kind: "config" }).config);
+  return await checkCommandSyntax((read as typeof read & { readonly kind: "config" }).config);
 }
 
 Deno.test("a command that bash cannot read is named, and never quoted", async () => {

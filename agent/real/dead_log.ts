@@ -2,16 +2,16 @@
  * The binary log of a server that does not run: read to its end, and cut. Every step can be repeated
  * after a crash: what is cut off is kept first, the server loses its UUID next, its transactions last.
  */
-import { makeFolder, syncFolder } from "../../backup/folder.ts";
+import { makeDirectory, syncDirectory } from "../../backup/folder.ts";
 import { headerBytes, magic, readHeader } from "../../mysql/binary_log/binary_log_events.ts";
 import { LogScan } from "../../mysql/binary_log/binary_log_scan.ts";
 import { type LogEnd, TailReader } from "../../mysql/binary_log/binary_log_tail.ts";
 import { count, formatLine, type GtidSet } from "../../mysql/gtid.ts";
-import type { ServerFolders } from "../../mysql/server/server_variables.ts";
+import type { ServerDirectories } from "../../mysql/server/server_variables.ts";
 import { has } from "../../mysql/since.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import type { DeadLog } from "../rewind.ts";
-import { readTakenBack, type TakenBack } from "../taken_back.ts";
+import type { OfflineBinlog } from "../rewind.ts";
+import { readRewindRecord, type RewindRecord } from "../taken_back.ts";
 import { isWritable } from "./writable.ts";
 
 const folderName = "taken-back";
@@ -20,8 +20,8 @@ const pieceBytes = 4 * 1024 * 1024;
 /** Enough of every event to know what it is. */
 const bodyBytesMax = 64 * 1024;
 
-export interface DeadLogOptions {
-  readonly folders: ServerFolders;
+export interface OfflineBinlogOptions {
+  readonly folders: ServerDirectories;
   /** A folder for each cut is made below. */
   readonly keepIn: string;
   /** Local time in ISO form, for people. */
@@ -34,13 +34,13 @@ export interface DeadLogOptions {
 }
 
 /** What is kept below `keepIn`, the newest first. */
-export async function listTakenBack(keepIn: string): Promise<readonly TakenBack[]> {
-  const found: TakenBack[] = [];
+export async function listRewound(keepIn: string): Promise<readonly RewindRecord[]> {
+  const found: RewindRecord[] = [];
   for await (const { name } of Deno.readDir(keepIn)) {
     if (!name.startsWith(folderName)) continue;
     // A cut that a crash interrupted has none yet.
     const text = await Deno.readTextFile(`${keepIn}/${name}/${recordName}`).catch(() => "");
-    const record = readTakenBack(text);
+    const record = readRewindRecord(text);
     if (record !== null) found.push(record);
   }
   found.sort((left, right) => right.at.localeCompare(left.at));
@@ -50,9 +50,9 @@ export async function listTakenBack(keepIn: string): Promise<readonly TakenBack[
 }
 
 /** Reads the newest file of the log; rejects with the reason where that cannot be. */
-export async function openDeadLog(
-  { folders, keepIn, date, refusal }: DeadLogOptions,
-): Promise<DeadLog> {
+export async function openOfflineBinlog(
+  { folders, keepIn, date, refusal }: OfflineBinlogOptions,
+): Promise<OfflineBinlog> {
   const path = await newestFile(folders);
   const scan = await scanFile(path);
   const { headEnd } = scan;
@@ -65,13 +65,13 @@ export async function openDeadLog(
     end: (transactions) => readEnd(path, { scan, transactions }),
     cut: async (cut, readers = []) => {
       await mayCut();
-      const folder = await makeFolder(`${keepIn}/${folderName}`);
+      const folder = await makeDirectory(`${keepIn}/${folderName}`);
       try {
         await keepEnd({ path, folder, headEnd, at: cut.at });
         await describeKept({ path, folder, gtids: cut.gtids, date: date(), readers });
         await copyUuid(folders.data, folder);
-        await syncFolder(folder, { deep: true });
-        await syncFolder(keepIn, { deep: false });
+        await syncDirectory(folder, { deep: true });
+        await syncDirectory(keepIn, { deep: false });
         await mayCut();
         await forgetUuid(folders.data);
       } catch (error) {
@@ -105,14 +105,14 @@ export async function laterStart(binaryLog: string, tablespace: string): Promise
 }
 
 /** The newest binary log, after checking that a rewind has the access that it needs. Changes nothing. */
-export async function checkLogAccess(folders: ServerFolders): Promise<string> {
+export async function checkLogAccess(folders: ServerDirectories): Promise<string> {
   const path = await newestFile(folders);
   (await Deno.open(path, { read: true, write: true })).close();
   if (!await isWritable(folders.data)) throw new Error(`cannot write in ${folders.data}`);
   return path;
 }
 
-async function newestFile({ binaryLog }: ServerFolders): Promise<string> {
+async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
   if (binaryLog === null) throw new Error("the server has no binary log");
   const index = await Deno.readTextFile(binaryLog.index);
   const last = index.trim().split("\n").at(-1)?.trim() ?? "";
@@ -219,7 +219,7 @@ async function describeKept(
     readonly readers: readonly string[];
   },
 ): Promise<void> {
-  const record: TakenBack = {
+  const record: RewindRecord = {
     at: date,
     gtids: formatLine(gtids),
     transactions: Number(count(gtids)),
@@ -256,7 +256,7 @@ async function copyUuid(data: string, folder: string): Promise<void> {
  */
 async function forgetUuid(data: string): Promise<void> {
   await Deno.remove(`${data}/${uuidFile}`).catch(ignoreMissing);
-  await syncFolder(data, { deep: false });
+  await syncDirectory(data, { deep: false });
 }
 
 async function truncate(path: string, at: number): Promise<void> {

@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { cutOf } from "../../mysql/binary_log/binary_log_tail.ts";
 import { fakeBinaryLog } from "../../mysql/binary_log/fake_binary_log.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
-import { foldersOf } from "../../mysql/server/server_variables.ts";
-import { type DeadLogOptions, laterStart, listTakenBack, openDeadLog } from "./dead_log.ts";
+import { directoriesOf } from "../../mysql/server/server_variables.ts";
+import {
+  laterStart,
+  listRewound,
+  type OfflineBinlogOptions,
+  openOfflineBinlog,
+} from "./dead_log.ts";
 
 const uuid = "11111111-1111-1111-1111-111111111111";
 const transactions = [1, 2, 3].map((number) =>
@@ -19,7 +24,7 @@ Deno.test("what is cut off is kept, the server loses its UUID, and doing it twic
   assert.throws(() => Deno.statSync(`${place.data}/auto.cnf`), Deno.errors.NotFound);
   assert.match(Deno.readTextFileSync(`${kept}/auto.cnf`), /server-uuid/);
   assert.match(Deno.readTextFileSync(`${kept}/README`), new RegExp(`${uuid}:2-3`));
-  assert.deepEqual(await listTakenBack(place.keepIn), [{
+  assert.deepEqual(await listRewound(place.keepIn), [{
     at: "2026-11-23 15:58:33",
     gtids: `${uuid}:2-3`,
     transactions: 2,
@@ -40,7 +45,7 @@ Deno.test("a cut that a crash interrupted is done anew, wherever it stood", asyn
   // The crash came when everything was kept and nothing cut.
   Deno.writeFileSync(`${place.data}/${file}`, fakeBinaryLog({ transactions }));
   const again = await cutTail(place.options, `${uuid}:3`);
-  const listed = await listTakenBack(place.keepIn);
+  const listed = await listRewound(place.keepIn);
   assert.deepEqual(listed.map((one) => one.gtids), [`${uuid}:3`]);
   assert.ok(again.endsWith("-3"));
 });
@@ -84,9 +89,9 @@ Deno.test("a torn end, an encrypted log and one of an old server are told apart"
     assert.ok([`${uuid}:1-2`, `${uuid}:1-3`].includes(held), `${missing} bytes less: ${held}`);
   }
   using encrypted = new Place(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e, 0, 0));
-  await assert.rejects(openDeadLog(encrypted.options), /encrypted/);
+  await assert.rejects(openOfflineBinlog(encrypted.options), /encrypted/);
   using old = new Place(fakeBinaryLog({ transactions, version: "8.0.16" }));
-  await assert.rejects(openDeadLog(old.options), /8\.0\.16, and only 8\.0\.17 and later/);
+  await assert.rejects(openOfflineBinlog(old.options), /8\.0\.16, and only 8\.0\.17 and later/);
 });
 
 Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {
@@ -114,8 +119,8 @@ class Place implements Disposable {
     Deno.writeTextFileSync(`${this.data}/auto.cnf`, `[auto]\nserver-uuid=${uuid}\n`);
   }
 
-  get options(): DeadLogOptions {
-    const folders = foldersOf(new Map([["datadir", this.data], ["log_bin", "binlog"]]));
+  get options(): OfflineBinlogOptions {
+    const folders = directoriesOf(new Map([["datadir", this.data], ["log_bin", "binlog"]]));
     assert.ok(folders !== null);
     return {
       folders,
@@ -135,12 +140,12 @@ function indexOf(folder: string) {
   return { folder, base: "binlog", index: `${folder}/binlog.index` };
 }
 
-async function heldIn(options: DeadLogOptions): Promise<string> {
-  return formatLine((await openDeadLog(options)).held);
+async function heldIn(options: OfflineBinlogOptions): Promise<string> {
+  return formatLine((await openOfflineBinlog(options)).held);
 }
 
-async function cutTail(options: DeadLogOptions, gtids: string): Promise<string> {
-  const dead = await openDeadLog(options);
+async function cutTail(options: OfflineBinlogOptions, gtids: string): Promise<string> {
+  const dead = await openOfflineBinlog(options);
   const cut = cutOf(await dead.end(transactions.length), parse(gtids));
   assert.ok(cut.kind === "cut");
   return await dead.cut(cut);

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "../fake_clock.ts";
 import type { Claim } from "../vip/vip.ts";
-import { VirtualAddress } from "./address.ts";
+import { VipLease } from "./address.ts";
 import { FakeKernel } from "./fake_kernel.ts";
 
 export const vip = { address: "192.0.2.9", prefix: 24, interface: "eth0", leaseMs: 2_000 };
 const leadershipMs = 1_500;
 
 /** A host whose quorum answers whenever `confirm` is called. */
-export class Stage {
+export class VipTestHost {
   readonly clock = new FakeClock();
   readonly kernel = new FakeKernel(this.clock, vip);
   readonly warnings: string[] = [];
@@ -17,7 +17,7 @@ export class Stage {
   readonly leadership = new AbortController();
   confirmedAt = this.clock.now();
   paused = false;
-  readonly address = new VirtualAddress({
+  readonly address = new VipLease({
     vip,
     will: { renew: () => false, revoke: () => Promise.resolve() },
     clock: this.clock,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { read, writeDurably } from "./files.ts";
-import { lockFolder } from "./lock.ts";
+import { lockDirectory } from "./lock.ts";
 
 Deno.test("read() returns null for a missing file and the text of a present one", async () => {
   await withFolder(async (folder) => {
@@ -76,10 +76,10 @@ Deno.test("lockFolder() keeps a second agent out and names the first", async () 
   await withFolder(async (folder) => {
     const meta = `${folder}/meta`;
     {
-      using _first = await lockFolder(meta);
-      await assert.rejects(lockFolder(meta), new RegExp(`pid ${Deno.pid}\\)`));
+      using _first = await lockDirectory(meta);
+      await assert.rejects(lockDirectory(meta), new RegExp(`pid ${Deno.pid}\\)`));
     }
-    using _again = await lockFolder(meta);
+    using _again = await lockDirectory(meta);
   });
 });
 
@@ -98,11 +98,11 @@ Deno.test("lockFolder() is free again after its holder was killed", async () => 
     }).spawn();
     const reader = child.stdout.getReader();
     await reader.read();
-    await assert.rejects(lockFolder(folder), new RegExp(`pid ${child.pid}\\)`));
+    await assert.rejects(lockDirectory(folder), new RegExp(`pid ${child.pid}\\)`));
     child.kill("SIGKILL");
     await child.status;
     await reader.cancel();
-    using _lock = await lockFolder(folder);
+    using _lock = await lockDirectory(folder);
   });
 });
 

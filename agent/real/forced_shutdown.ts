@@ -40,7 +40,7 @@ export interface LastRun {
  * Why clients may have been told "committed" when that run ended. Null only where its log proves that nobody
  * was, or the agent saw it: a log that is missing proves nothing.
  */
-export async function mayHaveTold(run: LastRun): Promise<string | null> {
+export async function checkForcedShutdown(run: LastRun): Promise<string | null> {
   const unknown = (because: string) =>
     run.killed ? null : 'a server that is asked to stop tells waiting clients "committed", and ' +
       `whether this one did cannot be read: ${because}`;

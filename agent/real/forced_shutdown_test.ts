@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
-import { forcedShutdown, type LastRun, loggedRecovery, mayHaveTold } from "./forced_shutdown.ts";
+import {
+  checkForcedShutdown,
+  forcedShutdown,
+  type LastRun,
+  loggedRecovery,
+} from "./forced_shutdown.ts";
 
 const forced =
   "2026-11-23T15:00:00Z 9 [Warning] [MY-011145] [Repl] Semi-sync source: Forced shutdown.";
@@ -45,7 +50,7 @@ Deno.test("mayHaveTold() leaves out the runs before, and starts that let nobody 
     const run = lastRun(folder);
     for (const [lines, found] of cases) {
       written(`${folder}/error.log`, lines);
-      const said = await mayHaveTold(run);
+      const said = await checkForcedShutdown(run);
       assert.equal(said !== null, found, lines.join("\n"));
       if (said !== null) assert.match(said, told);
       const ever = await forcedShutdown(`${folder}/error.log`);
@@ -56,59 +61,72 @@ Deno.test("mayHaveTold() leaves out the runs before, and starts that let nobody 
 Deno.test("mayHaveTold() takes a log that is missing or cannot be read for no proof", () =>
   inFolder(async (folder) => {
     assert.match(
-      await mayHaveTold(lastRun(folder)) ?? "",
+      await checkForcedShutdown(lastRun(folder)) ?? "",
       /cannot be read: .*error\.log" is missing/,
     );
     Deno.mkdirSync(`${folder}/error.log`);
-    assert.match(await mayHaveTold(lastRun(folder)) ?? "", unknown);
+    assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", unknown);
     assert.equal(await forcedShutdown(`${folder}/none`), null);
   }));
 
 Deno.test("mayHaveTold() needs no log of a server that was seen to be killed, and believes one that is there", () =>
   inFolder(async (folder) => {
     const killed = lastRun(folder, { killed: true });
-    assert.equal(await mayHaveTold(killed), null);
+    assert.equal(await checkForcedShutdown(killed), null);
     written(`${folder}/error.log`, [ready, forced]);
-    assert.match(await mayHaveTold(killed) ?? "", told);
+    assert.match(await checkForcedShutdown(killed) ?? "", told);
   }));
 
 Deno.test("mayHaveTold() looks into the log that was rotated away after the end of the server", () =>
   inFolder(async (folder) => {
     written(`${folder}/error.log`, []);
-    assert.equal(await mayHaveTold(lastRun(folder)), null, "rotated while the server ran");
+    assert.equal(await checkForcedShutdown(lastRun(folder)), null, "rotated while the server ran");
     written(`${folder}/error.log-20261123`, [ready, forced]);
-    assert.match(await mayHaveTold(lastRun(folder)) ?? "", told);
+    assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", told);
     Deno.removeSync(`${folder}/error.log-20261123`);
     const packed = new Blob([`${ready}\n${forced}\n`]).stream()
       .pipeThrough(new CompressionStream("gzip"));
     await Deno.writeFile(`${folder}/error.log.1.gz`, packed);
-    assert.match(await mayHaveTold(lastRun(folder)) ?? "", told);
+    assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", told);
     written(`${folder}/error.log`, [ready]);
-    assert.equal(await mayHaveTold(lastRun(folder)), null, "a later run");
+    assert.equal(await checkForcedShutdown(lastRun(folder)), null, "a later run");
   }));
 
 Deno.test("mayHaveTold() believes what went to standard error only if it is of the last run", () =>
   inFolder(async (folder) => {
     const run = lastRun(folder, { errorLog: null });
-    assert.match(await mayHaveTold(run) ?? "", /log_error names no file; write log_error = /);
+    assert.match(
+      await checkForcedShutdown(run) ?? "",
+      /log_error names no file; write log_error = /,
+    );
     written(run.output, [begun, ready]);
-    assert.equal(await mayHaveTold(run), null);
-    assert.match(await mayHaveTold({ ...run, pid: 8 }) ?? "", unknown, "of another start");
-    assert.match(await mayHaveTold({ ...run, pid: 0 }) ?? "", unknown, "nobody knows of which");
+    assert.equal(await checkForcedShutdown(run), null);
+    assert.match(await checkForcedShutdown({ ...run, pid: 8 }) ?? "", unknown, "of another start");
+    assert.match(
+      await checkForcedShutdown({ ...run, pid: 0 }) ?? "",
+      unknown,
+      "nobody knows of which",
+    );
     written(run.output, [begun, ready, forced]);
-    assert.match(await mayHaveTold(run) ?? "", told);
+    assert.match(await checkForcedShutdown(run) ?? "", told);
     const journal = (lines: readonly string[]) => () => Promise.resolve(lines.join("\n"));
     const service = { ...run, pid: 8 };
-    assert.equal(await mayHaveTold({ ...service, journal: journal([ready]) }), null);
-    assert.match(await mayHaveTold({ ...service, journal: journal([ready, forced]) }) ?? "", told);
-    assert.match(await mayHaveTold({ ...service, journal: journal([begun]) }) ?? "", unknown);
+    assert.equal(await checkForcedShutdown({ ...service, journal: journal([ready]) }), null);
+    assert.match(
+      await checkForcedShutdown({ ...service, journal: journal([ready, forced]) }) ?? "",
+      told,
+    );
+    assert.match(
+      await checkForcedShutdown({ ...service, journal: journal([begun]) }) ?? "",
+      unknown,
+    );
   }));
 
 Deno.test("mayHaveTold() knows what keeps the warning out of the log", () =>
   inFolder(async (folder) => {
     written(`${folder}/error.log`, [ready]);
     const withOption = (name: string, value: string) =>
-      mayHaveTold(lastRun(folder, { options: new Map([[name, value]]) }));
+      checkForcedShutdown(lastRun(folder, { options: new Map([[name, value]]) }));
     const list = "log_error_suppression_list";
     assert.match(await withOption(list, "MY-010068,MY-011145") ?? "", /take it out of my\.cnf/);
     assert.equal(await withOption(list, "MY-010068"), null);

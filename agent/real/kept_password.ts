@@ -7,7 +7,7 @@ import type { Secret } from "../config/secret.ts";
 import { loadSource } from "./secrets.ts";
 
 /** Knows the password as it was read last. */
-export class KeptPassword {
+export class PasswordCache {
   readonly #configPath: string;
   readonly #log: Log;
   #secret: Secret;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Secret } from "../config/secret.ts";
-import { KeptPassword } from "./kept_password.ts";
+import { PasswordCache } from "./kept_password.ts";
 
 Deno.test("a password is read again when its file was written, and a wrong file changes nothing", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-password-" });
@@ -10,7 +10,7 @@ Deno.test("a password is read again when its file was written, and a wrong file 
     Deno.writeTextFileSync(config, `[mysql]\npasswd-file = "${file}"\n`);
     Deno.writeTextFileSync(file, "first\n", { mode: 0o600 });
     const log = { write: (_: unknown, sentence: string) => void lines.push(sentence) };
-    const password = new KeptPassword(config, new Secret("first"), log);
+    const password = new PasswordCache(config, new Secret("first"), log);
     await password.renew();
     assert.equal(await password.renew(), false, "nobody wrote anything");
 

@@ -15,7 +15,7 @@ import {
   sameAddress,
 } from "../vip/vip_commands.ts";
 import { fixOf, whyFailed } from "./neighbours.ts";
-import type { StandingIp } from "./standing_ip.ts";
+import type { IpBatch } from "./standing_ip.ts";
 
 /** A command of ip(8) takes some milliseconds; a host where it takes longer is in trouble. */
 const commandMs = 1_000;
@@ -24,9 +24,9 @@ const removeTriesMax = 3;
 export class KernelAddress {
   readonly #vip: VipConfig;
   readonly #run: typeof run;
-  readonly #standing: StandingIp | undefined;
+  readonly #standing: IpBatch | undefined;
 
-  constructor(vip: VipConfig, runCommand: typeof run, standing?: StandingIp) {
+  constructor(vip: VipConfig, runCommand: typeof run, standing?: IpBatch) {
     this.#standing = standing;
     this.#vip = vip;
     this.#run = runCommand;

@@ -14,7 +14,7 @@ const wait = `while read -r -t "$1" word; do [ "$word" = ${over} ] && exit; done
 const refuse = `printf %s "$2" | nft -f -`;
 
 /** One for each agent. Where there is no bash, the kernel's lease has to do. */
-export class LastWill {
+export class VipWatchdog {
   readonly #vip: VipConfig;
   /** Heard by the shell; null while there is none. */
   #words: WritableStreamDefaultWriter<Uint8Array> | null = null;

@@ -4,14 +4,14 @@
  */
 import { messageOf } from "../../mysql/message_of.ts";
 
-export interface FolderLock {
+export interface DirectoryLock {
   /** The locked file; its text is the process id of the holder, for people only. */
   readonly path: string;
   [Symbol.dispose](): void;
 }
 
 /** Creates `folder` where absent and locks it, or says who holds it. */
-export async function lockFolder(folder: string): Promise<FolderLock> {
+export async function lockDirectory(folder: string): Promise<DirectoryLock> {
   const path = `${folder}/agent.lock`;
   const file = await openLock(folder, path);
   if (!await file.tryLock(true)) {

@@ -15,15 +15,15 @@ import {
 } from "../vip/moved_clients.ts";
 import type { Command, ListedAddress } from "../vip/vip_commands.ts";
 import { wait } from "../waiting.ts";
-import type { LastWill } from "./last_will.ts";
+import type { VipWatchdog } from "./last_will.ts";
 import { whyFailed } from "./neighbours.ts";
 
-export interface MovedClientsOptions {
+export interface ClientResetOptions {
   readonly vip: VipConfig;
   readonly clock: Clock;
   readonly log: Log;
   readonly runCommand: typeof run;
-  readonly will: Pick<LastWill, "renew" | "revoke">;
+  readonly will: Pick<VipWatchdog, "renew" | "revoke">;
 }
 
 /** nft(8) takes some milliseconds. */
@@ -33,15 +33,15 @@ const freshMs = 1_000;
 /** How often connections are looked for that are to end by themselves. */
 const connectedEveryMs = 20;
 
-export class MovedClients {
-  readonly #options: MovedClientsOptions;
+export class ClientReset {
+  readonly #options: ClientResetOptions;
   #place: Place;
   /** The kernel may refuse until then. */
   #until = -Infinity;
   #refused: Promise<void> = Promise.resolve();
   #complained = false;
 
-  constructor(options: MovedClientsOptions) {
+  constructor(options: ClientResetOptions) {
     this.#options = options;
     this.#place = options.vip;
   }

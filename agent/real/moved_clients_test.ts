@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeClock, settle } from "../fake_clock.ts";
 import { type Place, refusalMs } from "../vip/moved_clients.ts";
 import { FakeKernel } from "./fake_kernel.ts";
-import { MovedClients } from "./moved_clients.ts";
+import { ClientReset } from "./moved_clients.ts";
 
 const vip = { address: "192.0.2.9", prefix: 24, interface: "eth0:1", leaseMs: 2_000 };
 
@@ -20,7 +20,7 @@ function createStage() {
     },
     revoke: () => Promise.resolve(void wills.push("revoked")),
   };
-  const moved = new MovedClients({ vip, clock, log, will, runCommand: kernel.run });
+  const moved = new ClientReset({ vip, clock, log, will, runCommand: kernel.run });
   return { clock, kernel, said, will, wills, moved };
 }
 

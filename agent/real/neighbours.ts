@@ -8,7 +8,7 @@ import type { Clock, Log } from "../ports.ts";
 import { nextAnnouncementMs } from "../vip/vip.ts";
 import { announceCommands, type Command, fixFor, helperCommands } from "../vip/vip_commands.ts";
 
-export interface NeighboursOptions {
+export interface VipAnnouncerOptions {
   readonly vip: VipConfig;
   readonly clock: Clock;
   readonly log: Log;
@@ -21,13 +21,13 @@ const announcementsMax = 8;
 const helperMs = 1_000;
 
 /** One for each virtual address. */
-export class Neighbours {
-  readonly #options: NeighboursOptions;
+export class VipAnnouncer {
+  readonly #options: VipAnnouncerOptions;
   readonly #warned = new Set<string>();
   #announcing = 0;
   #cancel: () => void = () => {};
 
-  constructor(options: NeighboursOptions) {
+  constructor(options: VipAnnouncerOptions) {
     this.#options = options;
   }
 

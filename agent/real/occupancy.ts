@@ -22,7 +22,7 @@ import { whyFailed } from "./neighbours.ts";
 import { createSocket } from "node:dgram";
 import { wait } from "../waiting.ts";
 
-export interface OccupancyOptions {
+export interface ConflictProbeOptions {
   readonly vip: VipConfig;
   readonly clock: Clock;
   readonly runCommand: typeof run;
@@ -43,23 +43,23 @@ const ownKernel: Kernel = {
 };
 
 /** So long nobody may answer before the address counts as free; an answer takes some milliseconds. */
-export const silenceMs = 100;
+export const probeWindowMs = 100;
 /** A program listens for a second, and may start late on a busy host. */
 const probeMs = 5_000;
 const quickly = { deadlineMs: 2_000, termMs: 0 } as const;
 
 /** The first datagram loads what sends it, which is better done before there is a failover. */
-export async function prepareLooks({ kernel = ownKernel }: Pick<OccupancyOptions, "kernel">) {
+export async function prepareProbes({ kernel = ownKernel }: Pick<ConflictProbeOptions, "kernel">) {
   await kernel.send("127.0.0.1").catch(() => {});
 }
 
 /** Asks the neighbours once. */
-export async function lookWhoHas(options: OccupancyOptions): Promise<Occupancy> {
+export async function probeHolder(options: ConflictProbeOptions): Promise<Occupancy> {
   return await askByKernel(options) ?? await askByProgram(options);
 }
 
 /** Null where the kernel did not ask on this interface. */
-async function askByKernel(options: OccupancyOptions): Promise<Occupancy | null> {
+async function askByKernel(options: ConflictProbeOptions): Promise<Occupancy | null> {
   const { vip, clock, runCommand, kernel = ownKernel } = options;
   try {
     // What it heard earlier is no answer.
@@ -68,19 +68,19 @@ async function askByKernel(options: OccupancyOptions): Promise<Occupancy | null>
   } catch {
     return null;
   }
-  await wait(clock, silenceMs);
+  await wait(clock, probeWindowMs);
   return await heard(options).catch(() => null);
 }
 
 async function heard(
-  { vip, runCommand, kernel = ownKernel }: OccupancyOptions,
+  { vip, runCommand, kernel = ownKernel }: ConflictProbeOptions,
 ): Promise<Occupancy | null> {
   if (!vip.address.includes(":")) return readNeighbours(await kernel.neighbours(), vip);
   const { stdoutTail } = await runCommand(heardCommand(vip), quickly);
   return readHeard(stdoutTail);
 }
 
-async function askByProgram({ vip, runCommand }: OccupancyOptions): Promise<Occupancy> {
+async function askByProgram({ vip, runCommand }: ConflictProbeOptions): Promise<Occupancy> {
   const command = probeCommand(vip);
   const how = { deadlineMs: probeMs, termMs: 0, env: { LC_ALL: "C" } };
   const result = await runCommand(command, how);

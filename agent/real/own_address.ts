@@ -22,7 +22,7 @@ async function firstAddress(name: string): Promise<string> {
 }
 
 /** The sentence for it. */
-export function heardNowhere(name: string, address: string): string {
+export function loopbackOnlyWarning(name: string, address: string): string {
   return `${name} is ${address} on this host, so no other host reaches its agent: write the address ` +
     `that the others know in front of ${name} in /etc/hosts, or set rpc.bind to it`;
 }

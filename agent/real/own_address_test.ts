@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { heardNowhere, localAddressOf } from "./own_address.ts";
+import { localAddressOf, loopbackOnlyWarning } from "./own_address.ts";
 
 Deno.test("localAddressOf() finds a name that only means its own host there", async () => {
   const hosts: Readonly<Record<string, string>> = { db1: "127.0.1.1", db2: "10.0.0.2" };
@@ -12,5 +12,8 @@ Deno.test("localAddressOf() finds a name that only means its own host there", as
     "127.0.1.1",
     ...Array(6).fill(""),
   ]);
-  assert.match(heardNowhere("db1", "127.0.1.1"), /^db1 is 127\.0\.1\.1 on this host.*\/etc\/hosts/);
+  assert.match(
+    loopbackOnlyWarning("db1", "127.0.1.1"),
+    /^db1 is 127\.0\.1\.1 on this host.*\/etc\/hosts/,
+  );
 });

@@ -9,7 +9,7 @@ import { readStat } from "../../mysql/server/server_process.ts";
 const niceness = -10;
 
 /** Without the right to do so (CAP_SYS_NICE) the agent goes on as everybody. */
-export function goFirst(): void {
+export function raisePriority(): void {
   attempt(() => {
     // Linux has a priority for each thread.
     for (const { name } of Deno.readDirSync("/proc/self/task")) setPriority(Number(name), niceness);

@@ -5,9 +5,9 @@
  */
 import { Buffer } from "node:buffer";
 import type { Isolation, IsolationRequest } from "../../backup/isolation.ts";
-import { realFolders } from "../../backup/real_folders.ts";
+import { realDirectories } from "../../backup/real_folders.ts";
 import type { Owner } from "../../backup/ports.ts";
-import { syncFolder } from "../../backup/folder.ts";
+import { syncDirectory } from "../../backup/folder.ts";
 import { tablespaceRoots } from "../../backup/tablespaces.ts";
 import { below } from "../../mysql/server/server_paths.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
@@ -30,8 +30,8 @@ export async function isolateScratch(
 ): Promise<Isolation> {
   const data = variables.get("datadir") ?? "";
   const root = `${workFolder}/isolated`;
-  await realFolders.removeTree(`${root}/plugins`);
-  await realFolders.make(root, owner);
+  await realDirectories.removeTree(`${root}/plugins`);
+  await realDirectories.make(root, owner);
   const files = [
     ...await copyPlugins(variables, root, owner),
     ...pluginVariables.filter((name) => variables.has(name))
@@ -40,7 +40,7 @@ export async function isolateScratch(
   const seeds = await Promise.all(files.map(async ({ real, own }) => {
     const keys = sharesKeys ? await readKeys(real) : Buffer.alloc(0);
     // The server that verifies a backup goes on with the keyring of the one that received it.
-    if (await realFolders.realPath(own) === null) await writeKeys(own, keys, owner);
+    if (await realDirectories.realPath(own) === null) await writeKeys(own, keys, owner);
     return keys;
   }));
   // The real data directory must stay out: the temporary server has its own system tablespaces.
@@ -56,7 +56,7 @@ export async function isolateScratch(
       `--plugin-dir=${root}/plugins`,
       ...pluginVariables.map((name) => option(name, `${root}/${name}`)),
     ],
-    manifest: await realFolders.read(`${data}/mysqld.my`),
+    manifest: await realDirectories.read(`${data}/mysqld.my`),
     async storeKeys() {
       for (const [index, seed] of sharesKeys ? seeds.entries() : []) {
         const file = files[index];
@@ -75,8 +75,8 @@ async function copyPlugins(
   const from = variables.get("plugin_dir");
   if (from === undefined) throw new Error("Cannot start a temporary server: plugin_dir is unknown");
   const data = variables.get("datadir") ?? "";
-  await realFolders.make(`${root}/plugins`, owner);
-  for (const name of await realFolders.list(from) ?? []) {
+  await realDirectories.make(`${root}/plugins`, owner);
+  for (const name of await realDirectories.list(from) ?? []) {
     if (components.some((component) => name === `${component}.cnf`)) continue;
     await Deno.symlink(below(from, name), `${root}/plugins/${name}`);
   }
@@ -87,7 +87,7 @@ async function copyPlugins(
     const config = isLocal ? await readConfig(`${data}/${component}.cnf`) : global;
     const own = `${root}/${component}`;
     const text = JSON.stringify({ read_only: false, ...config, path: own });
-    await realFolders.write(`${root}/plugins/${component}.cnf`, text, owner);
+    await realDirectories.write(`${root}/plugins/${component}.cnf`, text, owner);
     const { path } = config;
     if (typeof path === "string") files.push({ real: below(data, path), own });
   }
@@ -95,7 +95,7 @@ async function copyPlugins(
 }
 
 async function readConfig(path: string): Promise<Readonly<Record<string, unknown>>> {
-  const config = parseJson(await realFolders.read(path) ?? "{}");
+  const config = parseJson(await realDirectories.read(path) ?? "{}");
   return isRecord(config) ? config : {};
 }
 
@@ -106,19 +106,19 @@ async function storeKeys({ real, own }: KeyringFile, seed: Buffer, owner: Owner)
   if (!(await readKeys(real)).equals(seed)) {
     throw new Error(`The keyring "${real}" changed during the copy: run the rebuild again`);
   }
-  const path = await realFolders.realPath(real) ?? real;
-  await writeKeys(`${path}.xenon-new`, keys, await realFolders.owner(path) ?? owner);
+  const path = await realDirectories.realPath(real) ?? real;
+  await writeKeys(`${path}.xenon-new`, keys, await realDirectories.owner(path) ?? owner);
   await Deno.rename(`${path}.xenon-new`, path);
-  await syncFolder(path.slice(0, path.lastIndexOf("/")), { deep: false });
+  await syncDirectory(path.slice(0, path.lastIndexOf("/")), { deep: false });
 }
 
 async function readKeys(path: string): Promise<Buffer> {
-  const exists = await realFolders.realPath(path) !== null;
+  const exists = await realDirectories.realPath(path) !== null;
   return exists ? Buffer.from(await Deno.readFile(path)) : Buffer.alloc(0);
 }
 
 async function writeKeys(path: string, keys: Buffer, { uid, gid }: Owner): Promise<void> {
-  await realFolders.removeFile(path);
+  await realDirectories.removeFile(path);
   await Deno.writeFile(path, keys, { mode: 0o600, createNew: true });
   if (Deno.uid() === 0) await Deno.chown(path, uid, gid);
   using file = await Deno.open(path);

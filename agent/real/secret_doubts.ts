@@ -1,11 +1,11 @@
 /** Says of secret files that were read well why they may not hold what their owner sees. */
 import type { Config } from "../config/config_shape.ts";
-import { doubtfulBlank, hasDoubtfulBlank, hasLostLetters } from "../config/file_text.ts";
+import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "../config/file_text.ts";
 import type { Secret } from "../config/secret.ts";
 import type { LoadedSecrets } from "./secrets.ts";
 
 /** What an editor may have left in a file, where nobody can tell whether it is meant. */
-export function doubtfulSecrets(
+export function secretWarnings(
   { mysql, replication }: Config,
   { mysqlPassword, replicationPassword, rpcSecret }: LoadedSecrets,
 ): readonly string[] {
@@ -17,8 +17,8 @@ export function doubtfulSecrets(
   return files.flatMap(([key, secret]) => {
     const line = secret?.reveal() ?? "";
     return [
-      ...(hasDoubtfulBlank(line) ? [`${key}: it has ${doubtfulBlank}`] : []),
-      ...(hasLostLetters(line)
+      ...(hasUnusualSpace(line) ? [`${key}: it has ${unusualSpace}`] : []),
+      ...(hasReplacementCharacters(line)
         ? [`${key}: it has letters of an old code page, save it as UTF-8`]
         : []),
     ];

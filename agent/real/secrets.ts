@@ -69,7 +69,7 @@ function whyNotOpened(cause: Error): string {
 }
 
 /** A warning when a configuration with passwords in it can be read by others; null when fine. */
-export async function judgeConfigMode(path: string, config: Config): Promise<string | null> {
+export async function checkConfigMode(path: string, config: Config): Promise<string | null> {
   const sources = [config.mysql.password, config.replication.password];
   const inline = sources.some((source) => source.kind === "inline" && !source.secret.empty);
   const login = config.webhooks.urls.some((url) => {

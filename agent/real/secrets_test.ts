@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parseConfig } from "../config/config.ts";
 import type { Config } from "../config/config_shape.ts";
-import { judgeConfigMode, loadSecrets, readSecretFile } from "./secrets.ts";
+import { checkConfigMode, loadSecrets, readSecretFile } from "./secrets.ts";
 
 Deno.test("readSecretFile() takes the first line of a file that only its owner reads", async () => {
   await withFile("correct horse\nmore\n", 0o600, async (path) => {
@@ -92,11 +92,11 @@ secret-file = ${JSON.stringify(path)}
 Deno.test("judgeConfigMode() warns of passwords in a file that others can read", async () => {
   const inline = configOf('[mysql]\npasswd = "hunter2"\n');
   await withFile("", 0o644, async (path) => {
-    assert.match(await judgeConfigMode(path, inline) ?? "", /others can read it, run chmod 600/);
-    assert.equal(await judgeConfigMode(path, configOf("#")), null);
+    assert.match(await checkConfigMode(path, inline) ?? "", /others can read it, run chmod 600/);
+    assert.equal(await checkConfigMode(path, configOf("#")), null);
   });
   await withFile("", 0o600, async (path) => {
-    assert.equal(await judgeConfigMode(path, inline), null);
+    assert.equal(await checkConfigMode(path, inline), null);
   });
 });
 

@@ -16,7 +16,7 @@ interface Limits {
 }
 
 /** One for each address. While it is not ready, renewals are left to a command of their own. */
-export class StandingIp {
+export class IpBatch {
   readonly #vip: VipConfig;
   readonly #command: Command;
   #batch: Batch | null = null;

@@ -4,19 +4,19 @@ import { verdict } from "../../raft/common.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { State } from "../../raft/state.ts";
-import { handoverCandidate } from "../../raft/handover.ts";
+import { transferCandidate } from "../../raft/handover.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { LeaderChecks, type LeaderChecksOptions } from "../leader_checks.ts";
 import type { Health } from "../troubles/health.ts";
 import type { Counters } from "../status/counters.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
-import { SwitchBack } from "../operations/switch_back.ts";
+import { AutoEnable } from "../operations/switch_back.ts";
 import { decodeParams } from "./params.ts";
 import { type OperatorAnswer, Requests } from "./requests.ts";
 import type { Store } from "../store.ts";
-import { disabledSentences } from "../status/switched_off.ts";
+import { disabledMessages } from "../status/switched_off.ts";
 import { decodeEnvelope, encodeEnvelope } from "./wire_raft.ts";
 import { RpcError, type RpcMethods } from "./wire_rpc.ts";
 
@@ -60,7 +60,7 @@ export class Exchanges {
   readonly answers: Requests<OperatorAnswer>;
   readonly checks: LeaderChecks;
   readonly #options: ExchangesOptions;
-  readonly #back: SwitchBack;
+  readonly #back: AutoEnable;
 
   constructor(options: ExchangesOptions) {
     this.#options = options;
@@ -68,7 +68,7 @@ export class Exchanges {
     this.answers = new Requests(options.clock);
     this.checks = new LeaderChecks(options);
     const enable = () => this.operator((request, at) => ({ kind: "enable", at, request }));
-    this.#back = new SwitchBack({ ...options, enable });
+    this.#back = new AutoEnable({ ...options, enable });
   }
 
   methods(): RpcMethods {
@@ -168,7 +168,7 @@ export class Exchanges {
     await this.#back.plan(forMs);
     await this.#wish((request, at) => ({ kind: "disable", at, request }), "");
     const state = this.#options.state();
-    return { sentences: await disabledSentences({ ...this.#options, state, forMs }) };
+    return { sentences: await disabledMessages({ ...this.#options, state, forMs }) };
   }
 
   /** A leader that is switched off hands over first. Rejected with the no of either's command. */
@@ -176,7 +176,7 @@ export class Exchanges {
     const { clock, config, state, peers } = this.#options;
     const now = state();
     if (now.role !== "leader") return;
-    const found = handoverCandidate(config, now, clock.now());
+    const found = transferCandidate(config, now, clock.now());
     if (!("id" in found)) return;
     refuseFor(await this.checks.beforeHandover(found.id));
     const question = { method: "raft.mayLead", params: {} };
@@ -188,5 +188,5 @@ export class Exchanges {
 }
 
 function refuseFor(because: Reason | null): void {
-  if (because !== null) throw new RpcError("refused", say(because));
+  if (because !== null) throw new RpcError("refused", reasonMessage(because));
 }

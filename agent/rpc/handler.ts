@@ -12,10 +12,10 @@ import {
   pathOf,
   type RpcOptions,
 } from "./call_handler.ts";
-import type { Page, Pages } from "../status/pages.ts";
+import type { EndpointReply, Endpoints } from "../status/pages.ts";
 
 export interface HandlerOptions extends RpcOptions {
-  readonly pages: Pages;
+  readonly pages: Endpoints;
 }
 
 /** Builds the handler. It never rejects: faults go to `onFault` and are answered with 500. */
@@ -43,7 +43,7 @@ async function answerRpc(
   return allowed(request.method, "POST, OPTIONS");
 }
 
-function answerPage(page: () => Page, request: CallRequest): HttpReply {
+function answerPage(page: () => EndpointReply, request: CallRequest): HttpReply {
   if (request.method !== "GET" && request.method !== "HEAD") {
     return allowed(request.method, "GET, HEAD, OPTIONS");
   }

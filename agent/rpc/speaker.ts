@@ -6,7 +6,7 @@ import type { Clock, Log, PeerAnswer, Peers } from "../ports.ts";
 import type { Store } from "../store.ts";
 import { decodeEnvelope, encodeEnvelope } from "./wire_raft.ts";
 
-export interface SpeakerOptions {
+export interface RaftSenderOptions {
   readonly config: Config;
   readonly clock: Clock;
   readonly store: Store;
@@ -29,13 +29,13 @@ const passing = new Set(["refused", "timeout", "busy"]);
 type Failure = Extract<PeerAnswer, { readonly failed: unknown }>["failed"];
 
 /** One for each node. */
-export class Speaker {
-  readonly #options: SpeakerOptions;
+export class RaftSender {
+  readonly #options: RaftSenderOptions;
   readonly #beating = new Map<NodeId, number>();
   /** What was said about a peer and a kind of message that do not work. */
   readonly #troubles = new Map<string, string>();
 
-  constructor(options: SpeakerOptions) {
+  constructor(options: RaftSenderOptions) {
     this.#options = options;
   }
 

@@ -5,7 +5,7 @@ import type { Message } from "../../raft/message.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { settle } from "../fake_clock.ts";
 import type { PeerAnswer } from "../ports.ts";
-import { Speaker, type SpeakerOptions } from "./speaker.ts";
+import { RaftSender, type RaftSenderOptions } from "./speaker.ts";
 import { encodeEnvelope } from "./wire_raft.ts";
 
 const b = "b:8801" as NodeId;
@@ -16,7 +16,7 @@ class Stage {
   readonly said: string[] = [];
   readonly posted: Event[] = [];
   answer: PeerAnswer = { failed: { kind: "timeout", because: "it is silent" } };
-  readonly #speaker = new Speaker({
+  readonly #speaker = new RaftSender({
     config: { id: "a:8801", electionMs: 1_000, handoverMs: 5_000 },
     clock: { now: () => 1 },
     store: { current: { durable: { membership: null, member: "m" } } },
@@ -24,7 +24,7 @@ class Stage {
     log: { write: (_level: string, sentence: string) => void this.said.push(sentence) },
     requestMs: () => 100,
     post: (event: Event) => void this.posted.push(event),
-  } as unknown as SpeakerOptions);
+  } as unknown as RaftSenderOptions);
 
   async send(message: Message, answer: PeerAnswer): Promise<void> {
     this.answer = answer;

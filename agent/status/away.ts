@@ -4,15 +4,15 @@
  * one of the last seconds. A node that never takes writes may alone hold the last one, and hands it on only when it has
  * applied all: every one of them counts.
  */
-import { acknowledges, isClosed, outOfReach } from "../../raft/answers.ts";
+import { acknowledges, isNeverPrimary, unreplicableSet } from "../../raft/answers.ts";
 import { answering } from "../../raft/describe.ts";
-import { ackers, margin, quorum } from "../../raft/quorum.ts";
-import { takesWrites } from "../../raft/stage.ts";
+import { ackers, quorum, toleratedFailures } from "../../raft/quorum.ts";
+import { acceptsWrites } from "../../raft/stage.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../../raft/types.ts";
-import { type Having, longestMs, Pace } from "./pace.ts";
+import { ApplyRate, longestMs, type RateSample } from "./pace.ts";
 
-export interface Away {
+export interface PredictedDowntime {
   readonly ms: number;
   readonly sentence: string;
 }
@@ -24,22 +24,22 @@ const openingMs = 200;
 /** What is left to do may take so long before anybody is told of it. */
 const untoldMs = 500;
 
-export class AwayEstimate {
-  readonly #paces = new Map<NodeId, Pace>();
-  readonly #own = new Pace();
+export class DowntimeEstimator {
+  readonly #paces = new Map<NodeId, ApplyRate>();
+  readonly #own = new ApplyRate();
 
   /**
    * Takes in what the own server has, and what a leader's followers had when theirs were looked at last. Gives how
    * long the own server will need for what it has received.
    */
-  seen(state: State, own: Having, at: Millis): Millis {
+  seen(state: State, own: RateSample, at: Millis): Millis {
     this.#own.seen(own, at);
     if (state.role !== "leader") {
       this.#paces.clear();
       return Math.round(this.#own.applyingMs());
     }
     for (const [id, reply] of Object.entries(state.replies)) {
-      const pace = this.#paces.get(id as NodeId) ?? new Pace();
+      const pace = this.#paces.get(id as NodeId) ?? new ApplyRate();
       this.#paces.set(id as NodeId, pace);
       pace.seen(reply, at);
     }
@@ -47,13 +47,15 @@ export class AwayEstimate {
   }
 
   /** Null while nobody could take over, or nobody leads. */
-  now(config: Config, state: State): Away | null {
+  now(config: Config, state: State): PredictedDowntime | null {
     const { membership } = state.durable;
-    if (!takesWrites(state) || membership === null) return null;
+    if (!acceptsWrites(state) || membership === null) return null;
     const { k } = quorum(membership);
     const others = ackers(membership).map(({ id }) => id).filter((id) => id !== config.id);
     const able = others.filter((id) => couldLead(config, state, id));
-    if (able.length === 0 || margin(membership, answering(config, state).length + 1) < 1) {
+    if (
+      able.length === 0 || toleratedFailures(membership, answering(config, state).length + 1) < 1
+    ) {
       return null;
     }
     const applying = able.map((id) => this.#applying(id, state)).toSorted(byMs)[0] ?? idle;
@@ -112,11 +114,11 @@ function couldLead(config: Config, state: Leader, id: NodeId): boolean {
 
 /** Might it be elected to hand over only? */
 function handsOn(config: Config, state: Leader, id: NodeId): boolean {
-  return isClosed(state, id) && isInReach(config, state, id);
+  return isNeverPrimary(state, id) && isInReach(config, state, id);
 }
 
 function isInReach(config: Config, state: Leader, id: NodeId): boolean {
-  return acknowledges(config, state, id) && outOfReach(config, state, id) === EMPTY_POSITION;
+  return acknowledges(config, state, id) && unreplicableSet(config, state, id) === EMPTY_POSITION;
 }
 
 function durationOf(ms: number): string {

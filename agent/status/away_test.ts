@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { gtidPositions } from "../positions.ts";
-import { AwayEstimate } from "./away.ts";
+import { DowntimeEstimator } from "./away.ts";
 
 const uuid = "00000000-0000-0000-0000-00000000000a";
 const ids = ["a:1", "b:1", "c:1"];
@@ -45,7 +45,7 @@ function leading(at: number, own: number, others: readonly [Had, Had]): State {
 
 /** What is said after three seconds of looks at 1000 writes a second. */
 function saidOf(others: (second: number) => readonly [Had, Had]): string | undefined {
-  const estimate = new AwayEstimate();
+  const estimate = new DowntimeEstimator();
   let state = leading(0, 1_000, others(0));
   for (let at = 0; at <= 3_000; at += 250) {
     state = leading(at, 1_000 + at, others(at / 1_000));
@@ -107,14 +107,14 @@ Deno.test("an applier that stands still has no end", () => {
 });
 
 Deno.test("nothing is said where nobody could take over, or by others", () => {
-  const estimate = new AwayEstimate();
+  const estimate = new DowntimeEstimator();
   const state = leading(0, 1, [{ held: 1 }, { held: 1 }]);
   assert.equal(estimate.now(config, { ...state, acks: {} } as unknown as State), null);
   assert.equal(estimate.now(config, { ...state, role: "follower" } as unknown as State), null);
 });
 
 Deno.test("a follower tells how long it needs for what it has received, once it has shown its pace", () => {
-  const estimate = new AwayEstimate();
+  const estimate = new DowntimeEstimator();
   const follower = { role: "follower" } as unknown as State;
   const after = (ms: number, unapplied: number) =>
     estimate.seen(follower, { held: `${uuid}:1-10000`, unapplied }, ms);

@@ -1,9 +1,9 @@
 /** How many more losses leave a lossless failover possible, and why not more. */
 import type { ServerFacts } from "../../mysql/facts.ts";
-import { acknowledges, isClosed, outOfReach } from "../../raft/answers.ts";
+import { acknowledges, isNeverPrimary, unreplicableSet } from "../../raft/answers.ts";
 import { answering } from "../../raft/describe.ts";
 import { gapToOthers } from "../../raft/followable.ts";
-import { ackers, counted, margin, quorum, voters } from "../../raft/quorum.ts";
+import { ackers, counted, quorum, toleratedFailures, voters } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Member } from "../../raft/types.ts";
 import { lastChoices } from "../troubles/trouble.ts";
@@ -12,14 +12,14 @@ import type { NodeStatus } from "./wire_status.ts";
 
 type Margin = NodeStatus["margin"];
 
-export interface MarginContext {
+export interface ToleranceContext {
   readonly config: Config;
   readonly state: State;
   readonly facts: ServerFacts | null;
 }
 
 /** Only a leader knows who answers; the others say so. */
-export function marginOf({ config, state, facts }: MarginContext): Margin {
+export function failureTolerance({ config, state, facts }: ToleranceContext): Margin {
   const { membership } = state.durable;
   if (membership === null) return none("no cluster yet");
   const { n, q, k } = quorum(membership);
@@ -46,8 +46,8 @@ export function marginOf({ config, state, facts }: MarginContext): Margin {
       } can give one now (q=${q})`;
     return { losses: 0, sentence, reasons: unable };
   }
-  const left = margin(membership, healthy);
-  const closed = others.filter(({ id }) => isClosed(state, id))
+  const left = toleratedFailures(membership, healthy);
+  const closed = others.filter(({ id }) => isNeverPrimary(state, id))
     .map(({ id }) => ({ name: state.replies[id]?.unfitName ?? "", node: id }));
   const out = [...unable, ...closed].map(({ node }) => node);
   const writers = others.filter(({ id, kind }) => kind === "voter" && !out.includes(id)).length;
@@ -89,8 +89,8 @@ function hindrance(
   if (!answers || (reply === undefined && kind !== "witness")) return "silent";
   if (kind === "witness" || reply === undefined) return null;
   // One that never takes writes votes, acknowledges, and keeps what only it has for the others.
-  if (reply.unfit !== null && !isClosed(state, id)) return reply.unfitName ?? "server_unfit";
+  if (reply.unfit !== null && !isNeverPrimary(state, id)) return reply.unfitName ?? "server_unfit";
   if (reply.trouble !== null && !lastChoices.has(reply.trouble)) return reply.trouble;
   if (gapToOthers(config, state, id) !== null) return "transactions_out_of_reach";
-  return outOfReach(config, state, id) === EMPTY_POSITION ? null : "transactions_out_of_reach";
+  return unreplicableSet(config, state, id) === EMPTY_POSITION ? null : "transactions_out_of_reach";
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Leader } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
-import { marginOf } from "./margin.ts";
+import { failureTolerance } from "./margin.ts";
 
 /** What a member of these tests answers; null when it does not. */
 type Answer = {
@@ -45,7 +45,7 @@ function marginWith(others: Readonly<Record<string, Answer>>) {
     ),
     replies: Object.fromEntries(replies),
   } as unknown as Leader;
-  return marginOf({ config: config as unknown as Config, state, facts: null });
+  return failureTolerance({ config: config as unknown as Config, state, facts: null });
 }
 
 const dead = { unfit: "the server is not running", from: null };

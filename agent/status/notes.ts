@@ -9,7 +9,7 @@ import {
   isReceiverHeld,
 } from "../../mysql/operator_holds.ts";
 import { quorum } from "../../raft/quorum.ts";
-import { takesWrites } from "../../raft/stage.ts";
+import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
 import { wordsOf } from "../operations/timed_switchover.ts";
 import type { NodeMemory } from "../store.ts";
@@ -49,7 +49,7 @@ export function notesOf(
 /** Why an open leader's commits are confirmed too early; null while semi-sync is as it must be. */
 export function looseSemiSync(state: State, facts: ServerFacts | null): string | null {
   const { membership } = state.durable;
-  if (!takesWrites(state)) return null;
+  if (!acceptsWrites(state)) return null;
   if (membership === null || facts === null) return null;
   const { k } = quorum(membership);
   const { enabled, status, waitForCount } = facts.semiSyncSource;

@@ -3,7 +3,7 @@ import { count, parse } from "../../mysql/gtid.ts";
 import type { Millis } from "../../raft/types.ts";
 
 /** What a look tells: a set of transactions, and how many of them are not applied. */
-export interface Having {
+export interface RateSample {
   readonly held: string;
   readonly unapplied: number;
 }
@@ -22,12 +22,12 @@ const knownMsMin = 1_000;
 export const longestMs = 3_600_000;
 
 /** One for each server. */
-export class Pace {
+export class ApplyRate {
   #samples: readonly Sample[] = [];
   /** Texts are long, and change seldom on an idle server. */
   #counted = { text: "", count: 0 };
 
-  seen({ held: text, unapplied }: Having, at: Millis): void {
+  seen({ held: text, unapplied }: RateSample, at: Millis): void {
     if (text !== this.#counted.text) this.#counted = { text, count: Number(count(parse(text))) };
     const held = this.#counted.count;
     const kept = this.#samples.filter((one) => one.at > at - windowMs);

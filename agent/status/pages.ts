@@ -14,17 +14,17 @@ export interface ShownNode {
   open(): boolean;
 }
 
-export interface Page {
+export interface EndpointReply {
   readonly status: number;
   readonly contentType: string;
   readonly text: string;
 }
 
 /** Every page by its path. */
-export type Pages = ReadonlyMap<string, () => Page>;
+export type Endpoints = ReadonlyMap<string, () => EndpointReply>;
 
 /** `metrics` gives the text for Prometheus. */
-export function pagesOf(node: ShownNode, metrics: () => string): Pages {
+export function endpointsOf(node: ShownNode, metrics: () => string): Endpoints {
   return new Map([
     ["/status", () => json(200, node.status())],
     ["/leader", () => leaderPage(node)],
@@ -36,7 +36,7 @@ export function pagesOf(node: ShownNode, metrics: () => string): Pages {
   ]);
 }
 
-function leaderPage(node: ShownNode): Page {
+function leaderPage(node: ShownNode): EndpointReply {
   const leader = node.leader();
   return leader === null ? json(503, { because: "no leader is known" }) : json(200, leader);
 }
@@ -52,10 +52,10 @@ function whyNoReplica({ role, mysql, unfit }: NodeStatus): string | null {
 }
 
 /** Load balancers read the status only; the reason is for the person who looks. */
-function verdictPage(because: string | null): Page {
+function verdictPage(because: string | null): EndpointReply {
   return because === null ? json(200, { ok: true }) : json(503, { ok: false, because });
 }
 
-function json(status: number, value: unknown): Page {
+function json(status: number, value: unknown): EndpointReply {
   return { status, contentType: "application/json", text: `${JSON.stringify(value)}\n` };
 }

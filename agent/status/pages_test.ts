@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { fakeStatus } from "./fake_status.ts";
-import { pagesOf, type ShownNode } from "./pages.ts";
+import { endpointsOf, type ShownNode } from "./pages.ts";
 import { decodeNodeStatus, type NodeStatus } from "./wire_status.ts";
 
 const leader = { leader: "10.0.0.1:8801", mysql: "10.0.0.1:3306", term: 7 };
@@ -25,7 +25,7 @@ Deno.test("the status of a page is what a load balancer reads, its text is for p
   ];
   for (const [node, path, status, body] of cases) {
     const shown = { status: () => followed, leader: () => null, open: () => false, ...node };
-    const page = pagesOf(shown, () => "").get(path)?.();
+    const page = endpointsOf(shown, () => "").get(path)?.();
     assert.deepEqual([page?.status, page?.contentType], [status, "application/json"], path);
     assert.deepEqual(JSON.parse(page?.text ?? ""), body);
   }
@@ -33,7 +33,7 @@ Deno.test("the status of a page is what a load balancer reads, its text is for p
 
 Deno.test("Prometheus gets the format that it asks for", () => {
   const shown = { status: () => followed, leader: () => null, open: () => false };
-  assert.deepEqual(pagesOf(shown, () => "xenon_term 7\n").get("/metrics")?.(), {
+  assert.deepEqual(endpointsOf(shown, () => "xenon_term 7\n").get("/metrics")?.(), {
     status: 200,
     contentType: "text/plain; version=0.0.4; charset=utf-8",
     text: "xenon_term 7\n",

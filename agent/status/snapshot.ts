@@ -6,12 +6,12 @@ import { memberOf, quorum, quorumOf, voters } from "../../raft/quorum.ts";
 import { certainAfterRestart } from "../../raft/restart.ts";
 import type { State } from "../../raft/state.ts";
 import { chain } from "../../raft/reason.ts";
-import { standRefusal, unfitNow } from "../../raft/may_lead.ts";
-import { say, sayOfIt } from "../../raft/reason_words.ts";
+import { campaignRefusal, ineligibleReason } from "../../raft/may_lead.ts";
+import { peerReasonMessage, reasonMessage } from "../../raft/reason_words.ts";
 import { voterRefusal } from "../../raft/vote.ts";
 import type { Config, NodeId, Source } from "../../raft/types.ts";
-import type { Away } from "./away.ts";
-import { marginOf } from "./margin.ts";
+import type { PredictedDowntime } from "./away.ts";
+import { failureTolerance } from "./margin.ts";
 import type { JobView } from "../ports.ts";
 import { shownOrder } from "../operations/timed_switchover.ts";
 import type { NodeMemory } from "../store.ts";
@@ -41,7 +41,7 @@ export interface SnapshotContext {
   readonly stateUptimeSeconds: number;
   readonly agentVersion: string;
   readonly settings: NodeStatus["settings"];
-  readonly away: Away | null;
+  readonly away: PredictedDowntime | null;
   readonly cooldown: Cooldown | null;
   readonly counters: Omit<NodeStatus["counters"], "stateUptimeSeconds">;
 }
@@ -66,7 +66,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     witness: members.find(({ kind }) => kind === "witness")?.id ?? null,
     members: members.map(({ id }) => id),
     quorum: sizes,
-    margin: marginOf(context),
+    margin: failureTolerance(context),
     // In a pause that is for the operators to say.
     away: state.paused ? null : context.away,
     priority: config.priority,
@@ -74,7 +74,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     pause: pauseOf(state, context.now),
     cooldown: context.cooldown,
     sentence: [
-      sentenceOf(config, state),
+      statusMessage(config, state),
       ...context.notes,
       ...context.troubles.map(({ sentence }) => sentence),
     ].join("; "),
@@ -134,11 +134,11 @@ export function sourceOf(config: Config, state: State, id: NodeId): Source | nul
 }
 
 /** The cycle's sentence, with the server's state where that is the news. */
-export function sentenceOf(config: Config, state: State): string {
+export function statusMessage(config: Config, state: State): string {
   const { health, unfit } = state.server;
   const sentence = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return sentence;
-  return `${sentence}; MySQL is ${health}: ${say(unfit ?? "no reason known")}`;
+  return `${sentence}; MySQL is ${health}: ${reasonMessage(unfit ?? "no reason known")}`;
 }
 
 function pauseOf(state: State, now: number): NonNullable<NodeStatus["pause"]> | null {
@@ -152,15 +152,15 @@ function pauseOf(state: State, now: number): NonNullable<NodeStatus["pause"]> | 
 function unfitOf(config: Config, state: State): NodeStatus["unfit"] {
   if (state.role === "leader") return null;
   const found = [
-    standRefusal(config, state),
-    unfitNow(config, state),
+    campaignRefusal(config, state),
+    ineligibleReason(config, state),
     pauseRefusal(config, state),
   ].filter((one) => one !== null);
   const [first] = found;
   if (first === undefined) return null;
   const reasons = found.flatMap(chain);
   return {
-    sentence: sayOfIt(first),
+    sentence: peerReasonMessage(first),
     reasons: reasons.filter(({ name }, at) => reasons.findIndex((one) => one.name === name) === at),
   };
 }

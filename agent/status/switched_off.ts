@@ -1,6 +1,6 @@
 /** What it means for the cluster that this node was switched off by "raft disable". */
 import { ackers, counted, memberOf, quorum } from "../../raft/quorum.ts";
-import { spanInWords } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_words.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
@@ -8,7 +8,7 @@ import { leaderOf } from "./snapshot.ts";
 import { decodeNodeStatus } from "./wire_status.ts";
 import { wait } from "../waiting.ts";
 
-export interface LeftOptions {
+export interface DisabledOptions {
   readonly config: Config;
   readonly state: State;
   readonly peers: Peers;
@@ -27,7 +27,7 @@ const pauseMs = 1_000;
  * The sentences for the operator, after asking the others, again where too few of them acknowledge.
  * Takes at most 8 seconds and never rejects.
  */
-export async function disabledSentences(options: LeftOptions): Promise<readonly string[]> {
+export async function disabledMessages(options: DisabledOptions): Promise<readonly string[]> {
   const { config, state, clock, forMs } = options;
   const { membership } = state.durable;
   const mine = memberOf(membership, config.id);
@@ -37,14 +37,14 @@ export async function disabledSentences(options: LeftOptions): Promise<readonly 
     if (round > 0) await wait(clock, pauseMs);
     left = await acknowledging(options);
   }
-  const span = forMs === null ? "" : `for ${spanInWords(forMs)}, or `;
+  const span = forMs === null ? "" : `for ${formatDuration(forMs)}, or `;
   const said =
     `Disabled ${span}until "xenon raft enable": this node neither votes nor acknowledges`;
   return [said, ...consequences(config, state, left)];
 }
 
 /** How many acknowledge now, by what they say themselves; without this node and the leader. */
-async function acknowledging({ config, state, peers }: LeftOptions): Promise<number> {
+async function acknowledging({ config, state, peers }: DisabledOptions): Promise<number> {
   const { membership } = state.durable;
   if (membership === null) return 0;
   const leader = leaderOf(config, state);

@@ -8,7 +8,7 @@ import { FakeClock } from "../fake_clock.ts";
 import type { Peers } from "../ports.ts";
 import { freshMemory } from "../store.ts";
 import { snapshot, type SnapshotContext } from "./snapshot.ts";
-import { disabledSentences } from "./switched_off.ts";
+import { disabledMessages } from "./switched_off.ts";
 
 const off = 'Disabled until "xenon raft enable": this node neither votes nor acknowledges';
 
@@ -70,7 +70,7 @@ async function warned(
     },
   };
   const config = { id: "b" } as unknown as Config;
-  const told = disabledSentences({ config, state: stateOf(ids), peers, clock, forMs: null });
+  const told = disabledMessages({ config, state: stateOf(ids), peers, clock, forMs: null });
   await clock.advance(10_000);
   const sentences = await told;
   assert.equal(sentences[0], off);

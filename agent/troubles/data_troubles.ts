@@ -3,7 +3,7 @@
  * the binary log, or binary logs that were removed too early. Pure.
  */
 import type { ServerFacts } from "../../mysql/facts.ts";
-import { outOfReach } from "../../raft/answers.ts";
+import { unreplicableSet } from "../../raft/answers.ts";
 import { acknowledgedPart } from "../../raft/committed.ts";
 import { answering } from "../../raft/describe.ts";
 import { gapToOthers } from "../../raft/followable.ts";
@@ -50,7 +50,7 @@ function lacking(config: Config, state: Leader): readonly Trouble[] {
     // An earlier version does not tell which errant transactions it leaves out, and the leader may have them.
     const { errant = true, errantSet } = state.replies[id] ?? {};
     if (memberOf(membership, id)?.kind !== "voter" || (errant && errantSet === undefined)) continue;
-    const set = outOfReach(config, state, id);
+    const set = unreplicableSet(config, state, id);
     if (set !== EMPTY_POSITION) bySet.set(set, [...bySet.get(set) ?? [], id]);
   }
   return [...bySet].map(([set, ids]) => ({
@@ -63,7 +63,7 @@ function lacking(config: Config, state: Leader): readonly Trouble[] {
 function gaps(config: Config, state: Leader): readonly Trouble[] {
   return answering(config, state).flatMap((id) => {
     const gap = gapToOthers(config, state, id);
-    if (gap === null || outOfReach(config, state, id) !== EMPTY_POSITION) return [];
+    if (gap === null || unreplicableSet(config, state, id) !== EMPTY_POSITION) return [];
     const sentence = `${id} could not replicate from ${gap.source} after a failover, as it lacks ` +
       "transactions that the binary log there does not have: let it catch up";
     return [{ name: "transactions_out_of_reach", sentence } as const];

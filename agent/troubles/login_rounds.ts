@@ -3,7 +3,7 @@
  * member that may lead. A failover needs them, and sessions of long ago prove nothing about them.
  */
 import type { ServerFacts } from "../../mysql/facts.ts";
-import type { Visited } from "../../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import { memberOf, replicaOf } from "../../raft/quorum.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
@@ -74,7 +74,7 @@ export class LoginRounds {
     return Math.max(pauseMs, roundMs / doors.length);
   }
 
-  #note(door: Door, visited: Visited | null): void {
+  #note(door: Door, visited: LoginProbeResult | null): void {
     const { clock, config, state, facts, found } = this.#options;
     const before = this.#outcomes.find((one) => isSame(one.door, door));
     const others = this.#outcomes.filter((one) => one !== before);
@@ -108,7 +108,7 @@ export class LoginRounds {
     return replicas.length === 0 ? [agent] : replicas.flatMap((door) => [agent, door]);
   }
 
-  async #knock(door: Door): Promise<Visited | null> {
+  async #knock(door: Door): Promise<LoginProbeResult | null> {
     const { config, logins, state, facts } = this.#options;
     if (door.kind === "agent") return await logins.agent();
     const source = door.kind === "replica" ? null : await this.#sourceOf(door.id);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts } from "../../mysql/fake_server.ts";
-import type { Visited } from "../../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { FakeClock, settle } from "../fake_clock.ts";
@@ -8,7 +8,13 @@ import { fakeStatus } from "../status/fake_status.ts";
 import { LoginRounds } from "./login_rounds.ts";
 import type { Peers } from "../ports.ts";
 
-const well: Visited = { kind: "in", serverUuid: "u", serverId: 1, greetingMs: 1, loggedInMs: 5 };
+const well: LoginProbeResult = {
+  kind: "in",
+  serverUuid: "u",
+  serverId: 1,
+  greetingMs: 1,
+  loggedInMs: 5,
+};
 const members = ["a:1", "b:1", "c:1"].map((id) => ({ id, member: id, kind: "voter" }));
 Deno.test("new logins go round, one at a time, and leave out a member whose MySQL is down", async () => {
   const clock = new FakeClock();

@@ -1,6 +1,6 @@
 /** What the outcomes of new logins mean for the next failover. Pure. */
-import { cureOf } from "../../mysql/client/login_cure.ts";
-import type { Visited } from "../../mysql/client/visit.ts";
+import { loginAdvice } from "../../mysql/client/login_cure.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import type { Trouble } from "./trouble.ts";
 
 /** Whose login, and where. */
@@ -16,7 +16,7 @@ export interface Door {
 /** The last login at one door. */
 export interface Outcome {
   readonly door: Door;
-  readonly visited: Visited;
+  readonly visited: LoginProbeResult;
   /** Failures in a row, or slow answers; 0 after a good one. */
   readonly times: number;
   /** When the first of them was. */
@@ -67,7 +67,7 @@ export function loginTroubles(outcomes: readonly Outcome[], scene: Scene): reado
   });
 }
 
-function isGood(visited: Visited): boolean {
+function isGood(visited: LoginProbeResult): boolean {
   return visited.kind === "in" && visited.greetingMs < slowMs;
 }
 
@@ -103,7 +103,7 @@ function troubleOf({ door, visited, since }: Outcome): Trouble {
   if (door.kind === "agent") {
     const remedy = wrongPassword.has(errorNumber)
       ? "correct passwd below [mysql] of its configuration, which it reads again at once, or the account"
-      : cureOf({ errno: errorNumber, code: visited.code ?? "" });
+      : loginAdvice({ errno: errorNumber, code: visited.code ?? "" });
     return {
       name: "agent_login_failed",
       sentence:
@@ -135,7 +135,7 @@ function troubleOf({ door, visited, since }: Outcome): Trouble {
 }
 
 /** The server's words with their number, and without that of the session: the same again is no news. */
-function saidBy({ errorNumber, because }: Visited & { readonly kind: "failed" }): string {
+function saidBy({ errorNumber, because }: LoginProbeResult & { readonly kind: "failed" }): string {
   const said = because.replace(/^Cannot (?:connect to|run ".*" on) \S+: /, "")
     .replace(/\bconnection \d+/, "connection");
   return errorNumber === 0 ? said : `${errorNumber}: ${said}`;

@@ -1,11 +1,20 @@
 import assert from "node:assert/strict";
-import type { Visited } from "../../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../../mysql/client/visit.ts";
 import { type Door, isOpen, loginTroubles, noted, type Outcome } from "./login_troubles.ts";
 
 const scene = { leader: "a", initConnect: "" };
-const well: Visited = { kind: "in", serverUuid: "u", serverId: 1, greetingMs: 3, loggedInMs: 8 };
+const well: LoginProbeResult = {
+  kind: "in",
+  serverUuid: "u",
+  serverId: 1,
+  greetingMs: 3,
+  loggedInMs: 8,
+};
 
-function failed(errorNumber: number, reason: "denied" | "refused" | "lost" = "denied"): Visited {
+function failed(
+  errorNumber: number,
+  reason: "denied" | "refused" | "lost" = "denied",
+): LoginProbeResult {
   const because = `Cannot connect to b:3306: error ${errorNumber}`;
   return {
     kind: "failed",
@@ -18,7 +27,7 @@ function failed(errorNumber: number, reason: "denied" | "refused" | "lost" = "de
 }
 
 /** What is known of a door after these logins, five seconds apart. */
-function after(door: Door, logins: readonly Visited[]): Outcome {
+function after(door: Door, logins: readonly LoginProbeResult[]): Outcome {
   const outcome = logins.reduce<Outcome | undefined>(
     (before, visited, at) => noted(before, { door, visited, times: 0, since: at * 5_000 }),
     undefined,

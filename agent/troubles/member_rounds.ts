@@ -3,7 +3,7 @@ import { memberOf, quorum } from "../../raft/quorum.ts";
 import type { State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type NodeId } from "../../raft/types.ts";
 import { outOfReachSentence } from "./data_troubles.ts";
-import { type Introduction, introduction } from "../members/introduction.ts";
+import { fetchNodeInfo, type NodeInfo } from "../members/introduction.ts";
 import { noOutsiders, outsiderTroubles } from "./outsider_troubles.ts";
 import { noSince, releaseTroubles, unlikeTroubles } from "./member_troubles.ts";
 import type { Administration, Clock, Peers } from "../ports.ts";
@@ -21,7 +21,7 @@ export interface MemberRoundsOptions {
   /** Spreads the agents' rounds. */
   readonly seed: number;
   readonly state: () => State;
-  readonly introduce: () => Introduction;
+  readonly introduce: () => NodeInfo;
   readonly administration: Pick<Administration, "acknowledgers" | "readers">;
   readonly store: Pick<Store, "current" | "remember">;
   readonly found: (troubles: readonly Trouble[]) => void;
@@ -64,7 +64,7 @@ export class MemberRounds {
     if (memberOf(membership, config.id) === undefined) return found([]);
     const ids = (membership?.members ?? []).map(({ id }) => id).filter((id) => id !== config.id);
     const how = { self: config.id, introduce, peers, deadlineMs: askMs };
-    const asked = await Promise.all(ids.map((id) => introduction(how, id)));
+    const asked = await Promise.all(ids.map((id) => fetchNodeInfo(how, id)));
     const others = asked.flatMap((one) => "node" in one ? [one.node] : []);
     const now = { since: this.#since, at: clock.now() };
     const { since, troubles } = unlikeTroubles(introduce(), others, now);
@@ -75,7 +75,7 @@ export class MemberRounds {
     await this.#trackReaders(others);
   }
 
-  async #trackReaders(others: readonly Introduction[]): Promise<void> {
+  async #trackReaders(others: readonly NodeInfo[]): Promise<void> {
     const { config, clock, state, administration, store } = this.#options;
     const at = clock.now();
     if (config.witness || (state().role !== "leader" && at - this.#readersAt < replicaReadersMs)) {
@@ -91,7 +91,7 @@ export class MemberRounds {
   }
 
   /** The server UUID of each member with data; null if it did not answer. */
-  #uuidsOf(others: readonly Introduction[]): readonly (string | null)[] {
+  #uuidsOf(others: readonly NodeInfo[]): readonly (string | null)[] {
     const { state, introduce } = this.#options;
     const uuids = new Map([introduce(), ...others].map(({ id, server }) => [id, server?.uuid]));
     const members = state().durable.membership?.members ?? [];
@@ -99,7 +99,7 @@ export class MemberRounds {
   }
 
   /** Asked of a leader's server that needs acknowledgements. */
-  async #outsidersAmong(others: readonly Introduction[]): Promise<readonly Trouble[]> {
+  async #outsidersAmong(others: readonly NodeInfo[]): Promise<readonly Trouble[]> {
     const { clock, state, administration } = this.#options;
     const { role, durable: { membership } } = state();
     const before = this.#outsiders;
@@ -114,7 +114,7 @@ export class MemberRounds {
   }
 
   /** What was just removed from the leader's binary log may still be on its way. */
-  #outOfReach(others: readonly Introduction[]): readonly Trouble[] {
+  #outOfReach(others: readonly NodeInfo[]): readonly Trouble[] {
     const { config, state, introduce } = this.#options;
     const leader = others.find(({ id }) => id === leaderOf(config, state()));
     const own = introduce();

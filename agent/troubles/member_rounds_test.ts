@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { FakeClock, settle } from "../fake_clock.ts";
-import type { Introduction } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/introduction.ts";
 import type { Store } from "../store.ts";
 import { MemberRounds } from "./member_rounds.ts";
 import type { Peers } from "../ports.ts";
@@ -10,7 +10,7 @@ import { gtidPositions } from "../positions.ts";
 
 const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
 
-function introduction(id: string, held: string, purged: string): Introduction {
+function introduction(id: string, held: string, purged: string): NodeInfo {
   const rest = {
     members: [],
     idle: [],

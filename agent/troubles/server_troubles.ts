@@ -1,14 +1,14 @@
 /** Which troubles a look at the server shows. Pure: the last memory and one look in, troubles out. */
 import { formatEndpoint } from "../config/endpoint.ts";
 import {
-  applierGaveUp,
+  applierHasFailed,
   applierMayResume,
   dialectOfFacts,
   type ReplicationFacts,
   type ServerFacts,
 } from "../../mysql/facts.ts";
 import { fenceCosts } from "../../mysql/privileges.ts";
-import { unfit } from "../../mysql/unfit.ts";
+import { whyIneligible } from "../../mysql/unfit.ts";
 import type { Trouble, TroubleName } from "./trouble.ts";
 
 /** What a follower is told to do at the moment. */
@@ -153,7 +153,7 @@ function twinUuid(said: string): Trouble {
 
 function applierTroubles(facts: ServerFacts): readonly Trouble[] {
   const { replication } = facts;
-  if (replication === null || !applierGaveUp(replication)) return [];
+  if (replication === null || !applierHasFailed(replication)) return [];
   const { applierErrorNumber: number, applierError, workerError } = replication;
   const said = shown(number, workerError || applierError);
   return [{
@@ -207,7 +207,7 @@ function settingTroubles(facts: ServerFacts, duty: Duty): readonly Trouble[] {
     troubles.push({ name: "privilege_missing", sentence, countsAt: Infinity });
   }
   // Those above have names of their own.
-  const rest = unfit({ ...facts, filters: [] }, "manage");
+  const rest = whyIneligible({ ...facts, filters: [] }, "manage");
   return [...troubles, ...rest.map((sentence) => ({ name: "server_unfit", sentence }) as const)];
 }
 

@@ -32,7 +32,7 @@ export interface VirtualIp {
   /** The server is open again, and the address stays. */
   stay(): void;
   /** Removes the address and makes sure that it is gone. May be called at any time and twice. */
-  drop(parting?: Parting): Promise<void>;
+  drop(parting?: VipRelease): Promise<void>;
   /** This agent ends in a pause: its next run leads on, with the address. */
   leave(): Promise<void>;
   /** Makes the address permanent on this host, and stops managing it. Can be repeated. */
@@ -44,7 +44,7 @@ export interface VirtualIp {
 }
 
 /** How the clients of an address that goes are left. */
-export interface Parting {
+export interface VipRelease {
   /** Their connections will end without anybody's doing, which is worth a short wait. */
   readonly serverDied: boolean;
 }
@@ -127,7 +127,7 @@ export function untilFree(
 }
 
 /** How sure this node is to lead just now. */
-export type Standing = "fresh" | "aging" | "over";
+export type LeaseFreshness = "fresh" | "aging" | "over";
 
 export interface Leadership {
   /** When the newest heartbeat round was sent that a quorum answered; -Infinity: does not lead. */
@@ -139,7 +139,10 @@ export interface Leadership {
 }
 
 /** Judges a leadership at the time `now`, of the same clock as `confirmedAt`. */
-export function standing({ confirmedAt, leaseMs, paused }: Leadership, now: number): Standing {
+export function leaseFreshness(
+  { confirmedAt, leaseMs, paused }: Leadership,
+  now: number,
+): LeaseFreshness {
   const ageMs = now - confirmedAt;
   if (ageMs >= leaseMs) return paused ? "aging" : "over";
   return ageMs <= confirmationAgeMsMax ? "fresh" : "aging";
@@ -173,7 +176,7 @@ const renewalsPerLeaseMax = 8;
 export function renewalDue(renewals: Renewals, leadership: Leadership, now: number): boolean {
   if (renewals.underWay || leadership.confirmedAt <= renewals.renewedFor) return false;
   if (now - renewals.renewedAt < renewals.addressMs / renewalsPerLeaseMax) return false;
-  return standing(leadership, now) === "fresh";
+  return leaseFreshness(leadership, now) === "fresh";
 }
 
 /**
@@ -182,7 +185,7 @@ export function renewalDue(renewals: Renewals, leadership: Leadership, now: numb
  * back although nobody wants it, and must go again.
  */
 export function afterCommand(
-  seen: { readonly wanted: boolean; readonly standing: Standing },
+  seen: { readonly wanted: boolean; readonly standing: LeaseFreshness },
 ): "keep" | "remove" {
   return seen.wanted && seen.standing !== "over" ? "keep" : "remove";
 }

@@ -4,10 +4,10 @@ import {
   confirmationAgeMsMax,
   confirmedAt,
   kernelLateMs,
+  leaseFreshness,
   nextAnnouncementMs,
   noVirtualIp,
   renewalDue,
-  standing,
   waitBeforeAddMs,
 } from "./vip.ts";
 
@@ -48,20 +48,23 @@ Deno.test("waitBeforeAddMs() knows that the address lives longer in a pause", ()
 });
 
 Deno.test("standing() is fresh, then aging, then over", () => {
-  assert.equal(standing(leadership, 10_000), "fresh");
-  assert.equal(standing(leadership, 10_000 + confirmationAgeMsMax), "fresh");
-  assert.equal(standing(leadership, 10_001 + confirmationAgeMsMax), "aging");
-  assert.equal(standing(leadership, 11_499), "aging");
-  assert.equal(standing(leadership, 11_500), "over");
-  assert.equal(standing({ confirmedAt: -Infinity, leaseMs: 1_500, paused: false }, 0), "over");
+  assert.equal(leaseFreshness(leadership, 10_000), "fresh");
+  assert.equal(leaseFreshness(leadership, 10_000 + confirmationAgeMsMax), "fresh");
+  assert.equal(leaseFreshness(leadership, 10_001 + confirmationAgeMsMax), "aging");
+  assert.equal(leaseFreshness(leadership, 11_499), "aging");
+  assert.equal(leaseFreshness(leadership, 11_500), "over");
+  assert.equal(
+    leaseFreshness({ confirmedAt: -Infinity, leaseMs: 1_500, paused: false }, 0),
+    "over",
+  );
 });
 
 Deno.test("standing() of a leadership lease shorter than the freshness is over in time", () => {
-  assert.equal(standing({ confirmedAt: 0, leaseMs: 200, paused: false }, 200), "over");
+  assert.equal(leaseFreshness({ confirmedAt: 0, leaseMs: 200, paused: false }, 200), "over");
 });
 
 Deno.test("standing() in a pause is never over by itself", () => {
-  assert.equal(standing({ ...leadership, paused: true }, 99_000), "aging");
+  assert.equal(leaseFreshness({ ...leadership, paused: true }, 99_000), "aging");
 });
 
 Deno.test("confirmedAt() is the sending of the round, and now where no lease is needed", () => {

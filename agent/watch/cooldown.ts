@@ -3,11 +3,11 @@
  * too, and each failover leaves a colder cache. So after the second one a leader has patience for a while. Only doubt
  * is held back: what is dead, stopped or cut off is replaced as fast as ever. Pure.
  */
-import { spanInWords } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_words.ts";
 import type { Durable } from "../../raft/types.ts";
 import type { Part } from "../history/part.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
-import { patienceMsMax } from "./look_failed.ts";
+import { pollTimeoutMsMax } from "./look_failed.ts";
 
 export type Cooldown = NonNullable<NodeStatus["cooldown"]>;
 
@@ -27,11 +27,11 @@ export function cooldownOf(
   if (last === undefined || before === undefined || last - before >= forMs) return null;
   const leftMs = last + forMs - date;
   if (leftMs <= 0) return null;
-  const sentence = `cooldown for another ${spanInWords(leftMs)}, as two leaders were replaced ` +
-    `for a slow MySQL: this one may be silent for ${spanInWords(patienceMsMax)} ` +
+  const sentence = `cooldown for another ${formatDuration(leftMs)}, as two leaders were replaced ` +
+    `for a slow MySQL: this one may be silent for ${formatDuration(pollTimeoutMsMax)} ` +
     '("xenon cluster resume" ends that)';
   const until = new Date(last + forMs).toISOString();
-  return { leftMs, until, patienceMs: patienceMsMax, sentence };
+  return { leftMs, until, patienceMs: pollTimeoutMsMax, sentence };
 }
 
 /** Times are those of other hosts. One whose clock is further ahead would make it last that much longer. */

@@ -42,7 +42,7 @@ export function isStuck(log: LogMemory | null, now: number, patienceMs: number):
  * Since when a look has waited that was just answered: with the binary log, where that has just moved; and
  * for nothing, `Infinity`, while nobody knows yet how long it is held.
  */
-export function lookedSince(
+export function polledSince(
   now: LogMemory | null,
   before: LogMemory | null,
   begun: number,
@@ -53,12 +53,12 @@ export function lookedSince(
 }
 
 /** The binary log as one look after the other sees it. */
-export class LogWatch {
+export class BinlogProgress {
   #log: LogMemory | null = null;
   #standsStill = false;
 
   /**
-   * `waitedMs` is how slow the server was: see `lookedSince`. What stood still for longer than `patienceMs`, as an
+   * `waitedMs` is how slow the server was: see `polledSince`. What stood still for longer than `patienceMs`, as an
    * operator may allow by `stillMs`, was frozen and not slow. `news` is for the log.
    */
   see(
@@ -75,7 +75,7 @@ export class LogWatch {
     const news = this.#standsStill && !stoodStill && !stuck
       ? "The binary log does not move, and all commits wait: its disk is frozen or fails"
       : null;
-    const waitedMs = now - lookedSince(log, stoodStill ? null : held, begun);
+    const waitedMs = now - polledSince(log, stoodStill ? null : held, begun);
     return { stuck, news, waitedMs };
   }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts } from "../../mysql/fake_server.ts";
-import { isStuck, type LogMemory, lookedSince, watchLog } from "./log_watch.ts";
+import { isStuck, type LogMemory, polledSince, watchLog } from "./log_watch.ts";
 
 const held = (binlogHeld: string | null, waitSessions = 0) => ({
   binlogHeld,
@@ -33,16 +33,16 @@ Deno.test("a full disk that holds back the commit after a lost acknowledgement i
 
 Deno.test("how long a binary log was held counts as a slow look once it moved", () => {
   const before = { since: 1_000, written: "100", waiting: false };
-  assert.equal(lookedSince(null, null, 1_900), 1_900, "an ordinary look");
-  assert.equal(lookedSince(before, null, 1_000), Infinity, "it is held");
-  assert.equal(lookedSince(before, before, 1_300), Infinity, "it is held on");
+  assert.equal(polledSince(null, null, 1_900), 1_900, "an ordinary look");
+  assert.equal(polledSince(before, null, 1_000), Infinity, "it is held");
+  assert.equal(polledSince(before, before, 1_300), Infinity, "it is held on");
   assert.equal(
-    lookedSince({ since: 1_600, written: "900", waiting: false }, before, 1_600),
+    polledSince({ since: 1_600, written: "900", waiting: false }, before, 1_600),
     1_000,
     "it grew",
   );
-  assert.equal(lookedSince(null, before, 1_900), 1_000, "it is free again");
+  assert.equal(polledSince(null, before, 1_900), 1_000, "it is free again");
   const behind: LogMemory = { ...before, waiting: true };
-  assert.equal(lookedSince(behind, behind, 1_900), 1_900, "what waits for others is not slow");
-  assert.equal(lookedSince(null, behind, 1_900), 1_900, "nor was it");
+  assert.equal(polledSince(behind, behind, 1_900), 1_900, "what waits for others is not slow");
+  assert.equal(polledSince(null, behind, 1_900), 1_900, "nor was it");
 });

@@ -1,12 +1,12 @@
 /** What a look that failed says about the server: that it goes down, hangs, or only keeps the agent out. */
-import { slowLoginCure } from "../../mysql/client/slow_logins.ts";
-import type { Look } from "../ports.ts";
+import { slowLoginAdvice } from "../../mysql/client/slow_logins.ts";
+import type { ServerSnapshot } from "../ports.ts";
 
-export type FailedLook = Look & { readonly kind: "failed" };
-export type SeenLook = Look & { readonly kind: "seen" };
+export type FailedPoll = ServerSnapshot & { readonly kind: "failed" };
+export type SuccessfulPoll = ServerSnapshot & { readonly kind: "seen" };
 
 /** What is known besides. */
-export interface Silence {
+export interface Unresponsiveness {
   /** Did this run of the server answer before? */
   readonly answered: boolean;
   readonly silentMs: number;
@@ -14,18 +14,18 @@ export interface Silence {
 }
 
 /** How a server is that tells nothing. A slow one counts as hung, though it may only have too much to do. */
-export type Unwell = "dead" | "hung" | "slow" | "unknown";
+export type Unhealthy = "dead" | "hung" | "slow" | "unknown";
 
 /** The most that patience with a server that does not answer is stretched to. */
-export const patienceMsMax = 10_000;
+export const pollTimeoutMsMax = 10_000;
 
-const waiting = `MySQL has not said a word to my login yet: ${slowLoginCure}`;
+const waiting = `MySQL has not said a word to my login yet: ${slowLoginAdvice}`;
 
 /** Null while nothing can be said yet. Who is "hung" or "slow" gives up leading, and is killed if need be. */
-export function judgeSilence(
-  { reason, because }: FailedLook,
-  { answered, silentMs, patienceMs }: Silence,
-): { readonly health: Unwell; readonly because: string } | null {
+export function classifyPollFailure(
+  { reason, because }: FailedPoll,
+  { answered, silentMs, patienceMs }: Unresponsiveness,
+): { readonly health: Unhealthy; readonly because: string } | null {
   // It answers, so patience would not help.
   if (reason === "denied") return { health: "unknown", because };
   if (reason === "refused" && answered) {

@@ -13,18 +13,18 @@ const toldGlanceMs = 100;
 /** Nobody waits for the death of a follower's. */
 const followerGlanceMs = 200;
 /** How often a server is looked for that is not there. */
-export const seekEveryMs = 100;
+export const searchEveryMs = 100;
 
 /** How often the process of a server is glanced at. Each time costs a sleeping agent a fifth of a millisecond. */
-export function glanceEveryMs(
+export function processCheckEveryMs(
   { follows, runs, told }: Readonly<Record<"follows" | "runs" | "told", boolean>>,
 ): number {
   if (!follows) return told ? toldGlanceMs : leaderGlanceMs;
-  return runs ? followerGlanceMs : seekEveryMs;
+  return runs ? followerGlanceMs : searchEveryMs;
 }
 
 /** One for each server. */
-export class Rest {
+export class PollInterval {
   readonly #usualMs: number;
   /** Where the leader's binary log ended when the server had all of it; null while it does not rest. */
   #end: string | null = null;

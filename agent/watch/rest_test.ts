@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
-import { Rest } from "./rest.ts";
+import { PollInterval } from "./rest.ts";
 
 const settled: ServerView = { ...UNSEEN_SERVER, health: "alive", inStep: true, unfit: null };
 const end = (logEnd: string | null) => ({ logEnd, heardAt: 0 });
 
 Deno.test("a follower that has everything is looked at once a second until its leader writes", () => {
-  const rest = new Rest(200);
+  const rest = new PollInterval(200);
   assert.equal(rest.everyMs, 200);
   rest.seen(settled, end("b.1:400"));
   assert.equal(rest.everyMs, 1_000);
@@ -17,7 +17,7 @@ Deno.test("a follower that has everything is looked at once a second until its l
 });
 
 Deno.test("a server that leads, lags or cannot lead never rests", () => {
-  const rest = new Rest(200);
+  const rest = new PollInterval(200);
   const restless: readonly (readonly [ServerView, ReturnType<typeof end> | null])[] = [
     [settled, null],
     [settled, end(null)],
@@ -34,7 +34,7 @@ Deno.test("a server that leads, lags or cannot lead never rests", () => {
 });
 
 Deno.test("a silent server is given as much time after a rest as it is without one", () => {
-  const rest = new Rest(200);
+  const rest = new PollInterval(200);
   rest.looked(5_000);
   assert.equal(rest.unaskedUntil, -Infinity);
   rest.seen(settled, end("b.1:400"));

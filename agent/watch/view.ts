@@ -1,12 +1,12 @@
 /** Facts about the server, reduced to what the protocol needs. Pure: one look in, one view out. */
 import { isLaterLog } from "../../mysql/binary_log/binary_log_name.ts";
-import { applierGaveUp, type ServerFacts, unapplied } from "../../mysql/facts.ts";
+import { applierHasFailed, type ServerFacts, unapplied } from "../../mysql/facts.ts";
 import { count, type GtidSet } from "../../mysql/gtid.ts";
 import { relayLogFile, relayLogLost } from "../../mysql/binary_log/relay_log.ts";
 import type { Setting } from "../../mysql/sysvars.ts";
-import { unfit } from "../../mysql/unfit.ts";
+import { whyIneligible } from "../../mysql/unfit.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import {
   type Incarnation,
   LOG_END_MS,
@@ -16,7 +16,7 @@ import {
 } from "../../raft/types.ts";
 import type { ServerIdentity } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
-import type { Unwell } from "./look_failed.ts";
+import type { Unhealthy } from "./look_failed.ts";
 
 /** The protocol's word for one life of the server. */
 export function incarnationOf(identity: ServerIdentity | null): Incarnation | null {
@@ -45,7 +45,7 @@ export interface ViewContext {
 /** The view of a server that answered. */
 export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
   const { replication } = facts;
-  const reasons = unfit(facts, "stand");
+  const reasons = whyIneligible(facts, "stand");
   const left = unapplied(facts);
   return {
     health: context.blocked ? "blocked" : "alive",
@@ -55,10 +55,10 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
     origin: facts.serverUuid,
     purged: position(facts.purged),
     open: !facts.superReadOnly,
-    writable: takesWrites(facts),
+    writable: acceptsWrites(facts),
     unfit: reasons.length === 0
       ? context.unfit
-      : [...reasons, ...(context.unfit === null ? [] : [say(context.unfit)])].join("; "),
+      : [...reasons, ...(context.unfit === null ? [] : [reasonMessage(context.unfit)])].join("; "),
     receivingFrom: replication?.receiver === "running" && !context.sourceLost
       ? `${replication.sourceHost}:${replication.sourcePort}`
       : null,
@@ -95,7 +95,7 @@ function applyingNow(left: GtidSet, { before, at }: ViewContext): ServerView["ap
 }
 
 /** Can clients log in and write here? */
-export function takesWrites(
+export function acceptsWrites(
   { superReadOnly, readOnly, offlineMode }: Pick<
     ServerFacts,
     "superReadOnly" | "readOnly" | "offlineMode"
@@ -111,9 +111,9 @@ export function heldOf(facts: ServerFacts, errant: string): Position {
 }
 
 /** The view of a server that did not answer, or whose process is gone. */
-export function silentView(
+export function unreachableView(
   before: ServerView,
-  health: Unwell,
+  health: Unhealthy,
   because: string,
 ): ServerView {
   return {
@@ -209,7 +209,7 @@ export function watchStep(
 ): { readonly memory: StepMemory; readonly inStep: boolean } {
   const { replication } = facts;
   if (
-    replication === null || replication.receiver !== "running" || applierGaveUp(replication)
+    replication === null || replication.receiver !== "running" || applierHasFailed(replication)
   ) {
     return { memory: { runningSince: null, source: "" }, inStep: false };
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { followerFacts, followerWith } from "../../mysql/fake_server.ts";
 import type { ReplicationFacts, ServerFacts } from "../../mysql/facts.ts";
 import { parseSysvars } from "../../mysql/sysvars.ts";
-import { settingsForget, silentView, type ViewContext, viewOf, withSettings } from "./view.ts";
+import { settingsForget, unreachableView, type ViewContext, viewOf, withSettings } from "./view.ts";
 
 const context: ViewContext = {
   at: 100,
@@ -31,7 +31,7 @@ Deno.test("the end of the binary log is as old as its look, and unknown of a sil
   const view = viewOf(open, context);
   assert.equal(view.logEnd, "binlog.000001:4");
   assert.equal(view.logEndAt, 100);
-  assert.equal(silentView(view, "unknown", "nobody may look").logEnd, null);
+  assert.equal(unreachableView(view, "unknown", "nobody may look").logEnd, null);
 });
 
 Deno.test("a view says where the relay log stands, and why it cannot be read", () => {

@@ -13,26 +13,26 @@ import {
   usualStartMsMax,
 } from "../../mysql/server/restart.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import { type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
-import { LogWatch } from "./log_watch.ts";
+import { BinlogProgress } from "./log_watch.ts";
 import {
-  type FailedLook,
-  judgeSilence,
-  patienceMsMax,
-  type SeenLook,
-  type Unwell,
+  classifyPollFailure,
+  type FailedPoll,
+  pollTimeoutMsMax,
+  type SuccessfulPoll,
+  type Unhealthy,
 } from "./look_failed.ts";
 import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
 import type { ServerIdentity } from "../ports.ts";
 import { Repeated } from "./repeated.ts";
-import { glanceEveryMs, Rest, seekEveryMs } from "./rest.ts";
+import { PollInterval, processCheckEveryMs, searchEveryMs } from "./rest.ts";
 import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
   incarnationOf,
-  silentView,
   type StepMemory,
+  unreachableView,
   viewOf,
   type WaitMemory,
   watchStep,
@@ -60,9 +60,9 @@ export class Watch {
   #facts: ServerFacts | null = null;
   #factsAt = -Infinity;
   readonly #reach: SourceReach;
-  readonly #rest: Rest;
+  readonly #rest: PollInterval;
   #step: StepMemory = { runningSince: null, source: "" };
-  #log = new LogWatch();
+  #log = new BinlogProgress();
   #waiting: WaitMemory = { since: null, executed: "" };
   /** Looks that began before the last change of the server are not believed. */
   #generation = 0;
@@ -87,7 +87,7 @@ export class Watch {
   constructor(options: WatchOptions) {
     this.#options = options;
     this.#reach = new SourceReach(options);
-    this.#rest = new Rest(options.lookEveryMs);
+    this.#rest = new PollInterval(options.lookEveryMs);
     const failed = (error: unknown) =>
       options.log.write("error", `Cannot watch the server: ${messageOf(error)}`, {});
     this.#repeated = new Repeated({ ...options, failed });
@@ -125,7 +125,7 @@ export class Watch {
   /** The state of the server in few words. */
   get condition(): string {
     const { health, unfit } = this.#view;
-    return unfit === null ? health : `${health}: ${say(unfit)}`;
+    return unfit === null ? health : `${health}: ${reasonMessage(unfit)}`;
   }
 
   start(): void {
@@ -175,7 +175,7 @@ export class Watch {
     const identity = this.#identity;
     const told = identity !== null && this.#stoppedSince === null &&
       server.tellsDeath?.(identity, () => this.#glance()) === true;
-    return glanceEveryMs({ follows: following(), runs: identity !== null, told });
+    return processCheckEveryMs({ follows: following(), runs: identity !== null, told });
   }
 
   #glance(): void {
@@ -183,7 +183,7 @@ export class Watch {
     const identity = this.#identity;
     const { clock, server } = this.#options;
     if (identity === null) {
-      if (clock.now() - this.#soughtAt >= seekEveryMs) this.#findNow();
+      if (clock.now() - this.#soughtAt >= searchEveryMs) this.#findNow();
       return;
     }
     const life = server.glance(identity);
@@ -228,10 +228,10 @@ export class Watch {
     server.kill(identity);
   }
 
-  #silent(health: Unwell, because: string): void {
-    this.#view = silentView(this.#view, health, because);
+  #silent(health: Unhealthy, because: string): void {
+    this.#view = unreachableView(this.#view, health, because);
     this.#facts = null;
-    this.#log = new LogWatch();
+    this.#log = new BinlogProgress();
     this.#options.report(this.#view, null);
   }
 
@@ -315,7 +315,7 @@ export class Watch {
     const generation = this.#generation;
     const begun = clock.now();
     this.#rest.looked(begun);
-    const patienceMs = Math.min(patienceMsMax, Math.max(hungMs(), 20 * this.#slowestLookMs));
+    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestLookMs));
     const look = await database.look(patienceMs);
     if (this.#stopped || generation !== this.#generation || apart() !== null) return;
     if (look.kind === "failed") return this.#lookFailed(look, patienceMs);
@@ -341,7 +341,7 @@ export class Watch {
     return true;
   }
 
-  #seen({ facts, replicasEnter = false }: SeenLook, at: number): void {
+  #seen({ facts, replicasEnter = false }: SuccessfulPoll, at: number): void {
     const { clock, errant, following, leaderEnd, report } = this.#options;
     this.#factsAt = clock.now();
     this.#facts = facts;
@@ -370,13 +370,13 @@ export class Watch {
     report(this.#view, facts);
   }
 
-  #lookFailed(look: FailedLook, patienceMs: number): void {
+  #lookFailed(look: FailedPoll, patienceMs: number): void {
     if (this.#identity === null) return;
     // The sockets of a process that was killed close a moment before anybody looks for it.
     if (this.#options.server.glance(this.#identity) === "dead") return this.#died();
     if (look.reason === "refused") this.run.refuses();
     const silentMs = this.#options.clock.now() - Math.max(this.#factsAt, this.#rest.unaskedUntil);
-    const judged = judgeSilence(look, { answered: this.run.answered, silentMs, patienceMs });
+    const judged = classifyPollFailure(look, { answered: this.run.answered, silentMs, patienceMs });
     const { health } = this.#view;
     if (judged === null || (health === "dead" && look.reason !== "denied")) return;
     // A server that hangs greets nobody either.
@@ -385,7 +385,7 @@ export class Watch {
   }
 
   /** Says it once; a growing silence is not news. */
-  #fail(health: Unwell, because: string): void {
+  #fail(health: Unhealthy, because: string): void {
     if (this.#view.health === "hung" && health !== "unknown") return;
     if (this.#view.health === health && this.#view.unfit === because) return;
     this.#silent(health, because);

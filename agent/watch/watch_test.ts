@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { FakeClock } from "../fake_clock.ts";
 import { followerFacts } from "../../mysql/fake_server.ts";
-import type { Database, Look } from "../ports.ts";
+import type { Database, ServerSnapshot } from "../ports.ts";
 import { Watch } from "./watch.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
@@ -27,7 +27,7 @@ class Stage {
   apart: string | null = null;
   lookMs = 0;
   stillMs = 0;
-  look: Look = { kind: "failed", reason: "timeout", because: "slow" };
+  look: ServerSnapshot = { kind: "failed", reason: "timeout", because: "slow" };
   readonly watch = new Watch({
     hindrance: () => Promise.resolve(null),
     lookEveryMs: 200,
@@ -78,7 +78,7 @@ class Stage {
     following: () => this.follows,
     leaderEnd: () => null,
     takesConnections: () => Promise.resolve(true),
-    report: ({ unfit }) => void this.conditions.push(unfit === null ? null : say(unfit)),
+    report: ({ unfit }) => void this.conditions.push(unfit === null ? null : reasonMessage(unfit)),
   });
 }
 
@@ -228,7 +228,7 @@ Deno.test("a start that no process comes of says its own cause, without the line
 });
 
 /** A look at a server that does not say where its binary log ends. */
-function heldLook(written: string, waitSessions = 0): Look {
+function heldLook(written: string, waitSessions = 0): ServerSnapshot {
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions };
   const facts = { ...followerFacts, semiSyncSource, binlogEnd: null, binlogHeld: written };
   return { kind: "seen", facts };
@@ -299,7 +299,10 @@ const outages: readonly (readonly [string, (stage: Stage, lost: boolean) => void
 ];
 
 /** The log of a server is held when it is lost, and `look` is what it answers ten minutes later. */
-async function recovered(set: (stage: Stage, lost: boolean) => void, look: Look): Promise<Stage> {
+async function recovered(
+  set: (stage: Stage, lost: boolean) => void,
+  look: ServerSnapshot,
+): Promise<Stage> {
   const stage = new Stage();
   stage.startable = false;
   stage.look = heldLook("100");

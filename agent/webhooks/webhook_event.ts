@@ -2,7 +2,7 @@
  * What is posted, made of the history: each node tells the changes that it won, and that nobody took over from
  * it. The keys are an interface: receivers read them. Pure.
  */
-import { type Cause, type Change, changesOf, seconds, toldCause } from "../history/changes.ts";
+import { type Cause, type Change, changesOf, describeCause, seconds } from "../history/changes.ts";
 import type { Lost, Part, Won } from "../history/part.ts";
 
 export interface WebhookEvent {
@@ -123,7 +123,7 @@ function missing({ self, parts, leaderlessSinceMs }: Known, last: Part): Planned
 function whyLost(lost: Lost) {
   if (lost.awayMs !== null) return null;
   const what = "stopped to lead and knows no other leader";
-  return { what, before: lost.node, cause: toldCause(lost) };
+  return { what, before: lost.node, cause: describeCause(lost) };
 }
 
 function whyClosed(parts: readonly Part[], won: Won) {

@@ -7,10 +7,10 @@ const schema = v.object({
   tried: v.pipe(v.array(v.object({ url: text, because: v.nullable(text) })), v.readonly()),
 });
 
-export type TriedWebhooks = v.InferOutput<typeof schema>["tried"];
+export type WebhookTestResults = v.InferOutput<typeof schema>["tried"];
 
 /** Null for what is no such answer. */
-export function decodeTried(answer: unknown): TriedWebhooks | null {
+export function decodeWebhookTest(answer: unknown): WebhookTestResults | null {
   const result = v.safeParse(schema, answer);
   return result.success ? result.output.tried : null;
 }

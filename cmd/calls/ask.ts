@@ -1,9 +1,9 @@
 /** One wish to the agent of this host, and its answer in sentences. */
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { silentAgent } from "./gather.ts";
+import { unreachableAgent } from "./gather.ts";
 import type { Answer, Cluster, Question } from "../ports.ts";
 
-export interface Wish extends Question {
+export interface AgentRequest extends Question {
   /** Behind "Cannot": "change the account". */
   readonly what: string;
   /** The operator's next step when it is refused. */
@@ -13,18 +13,18 @@ export interface Wish extends Question {
 /** What the agent answered; throws when it is silent or refuses. */
 export async function askAgent(
   cluster: Cluster,
-  { what, next, ...question }: Wish,
+  { what, next, ...question }: AgentRequest,
 ): Promise<Answer & { readonly kind: "answered" }> {
   const answer = await cluster.call(cluster.local, question);
   if (answer.kind === "answered") return answer;
-  if (answer.kind === "silent") throw silentAgent(cluster.local, answer);
+  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   const said = answer.because.startsWith(`Cannot ${what}`);
   throw new CommandError(said ? answer.because : `Cannot ${what}: ${answer.because}`, { next });
 }
 
 /** Lets the agent do something and prints what it did. */
-export async function tellAgent(cluster: Cluster, wish: Wish): Promise<Outcome> {
-  return tellSentences(cluster.local, await askAgent(cluster, wish));
+export async function callAgent(cluster: Cluster, wish: AgentRequest): Promise<Outcome> {
+  return callForMessages(cluster.local, await askAgent(cluster, wish));
 }
 
 /** An agent says one sentence a node, and a few about the whole. */
@@ -32,7 +32,7 @@ const sentencesMax = 100;
 const sentenceCharactersMax = 1000;
 
 /** Prints the sentences of an answer, one a line. Throws where the answer holds none. */
-export function tellSentences(agent: string, answer: Answer & { kind: "answered" }): Outcome {
+export function callForMessages(agent: string, answer: Answer & { kind: "answered" }): Outcome {
   const { sentences } = (answer.result ?? {}) as { readonly sentences?: unknown };
   if (!Array.isArray(sentences) || !sentences.every((one) => typeof one === "string")) {
     throw new CommandError(`Cannot read what the agent at "${agent}" did, as it does not tell`, {
@@ -45,16 +45,16 @@ export function tellSentences(agent: string, answer: Answer & { kind: "answered"
   return success(lines.join(""));
 }
 
-export interface SwitchWish {
+export interface SwitchRequest {
   readonly name: "monitor" | "purgeBinlog" | "checkSemiSync";
   readonly on: boolean;
   readonly deadlineMs: number;
 }
 
 /** Turns a switch and says what that means. */
-export async function turnSwitch(cluster: Cluster, wish: SwitchWish): Promise<Outcome> {
+export async function setSwitch(cluster: Cluster, wish: SwitchRequest): Promise<Outcome> {
   const { name, on, deadlineMs } = wish;
-  return await tellAgent(cluster, {
+  return await callAgent(cluster, {
     method: "node.switch",
     params: { name, on },
     deadlineMs,

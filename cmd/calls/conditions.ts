@@ -12,7 +12,7 @@ function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
 }
 
 /** A leader that takes writes is there. */
-export function leaderIsOpen(gathered: Gathered): string | null {
+export function primaryIsWritable(gathered: Gathered): string | null {
   const leader = leaderOf(gathered);
   if (leader === undefined) return "nobody leads";
   const { mysql, promotion } = leader;
@@ -32,7 +32,7 @@ export function leaderIsOpen(gathered: Gathered): string | null {
  */
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
-  return leaderIsOpen(gathered) ?? follows(ids, gathered) ?? voterLacks(gathered);
+  return primaryIsWritable(gathered) ?? follows(ids, gathered) ?? voterLacks(gathered);
 }
 
 /** By the leader's margin: a voter may follow and still be disabled, uncertain, or stopped by an operator. */

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import {
   clusterIsHealthy,
-  leaderIsOpen,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
+  primaryIsWritable,
 } from "./conditions.ts";
 import { guideNodes, statusOf } from "../fake_cluster.ts";
 import type { Gathered, NodeAnswer } from "./gather.ts";
@@ -25,14 +25,14 @@ function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> 
 }
 
 Deno.test("leaderIsOpen() wants a leader whose server takes writes, whoever else is missing", () => {
-  assert.equal(leaderIsOpen(gathered({ [first]: null, [second]: null })), null);
-  assert.equal(leaderIsOpen(gathered({ [leader]: null })), "nobody leads");
+  assert.equal(primaryIsWritable(gathered({ [first]: null, [second]: null })), null);
+  assert.equal(primaryIsWritable(gathered({ [leader]: null })), "nobody leads");
   const { mysql } = statusOf(leader);
   const closed = `${leader} leads, but its server is not open for writes yet`;
   const shut = gathered({ [leader]: { mysql: { ...mysql, option: "READONLY" } } });
-  assert.equal(leaderIsOpen(shut), closed);
+  assert.equal(primaryIsWritable(shut), closed);
   const promoting = gathered({ [leader]: { promotion: "WaitUntilAfterGTID" } });
-  assert.equal(leaderIsOpen(promoting), closed);
+  assert.equal(primaryIsWritable(promoting), closed);
 });
 
 Deno.test("clusterIsHealthy() names the first thing that is not well", () => {

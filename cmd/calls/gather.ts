@@ -81,7 +81,7 @@ export async function askLocal(cluster: Cluster, deadlineMs: number): Promise<No
 function missingLocal(endpoint: string, local: Missing | undefined): CommandError {
   const { because = "", how } = local ?? {};
   if (how === "refused") return refusedBy(endpoint, because);
-  return silentAgent(endpoint, { because, late: how === "late" });
+  return unreachableAgent(endpoint, { because, late: how === "late" });
 }
 
 /** The failure of a command whose own agent said no. */
@@ -97,7 +97,7 @@ const lateNext =
   `give it longer with --timeout, or ${elsewhere}`;
 
 /** The failure of a command whose own agent did not answer. */
-export function silentAgent(
+export function unreachableAgent(
   endpoint: string,
   { because, late = false }: { readonly because: string; readonly late?: boolean },
 ): CommandError {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { clusterIsHealthy, leaderIsOpen } from "./conditions.ts";
+import { clusterIsHealthy, primaryIsWritable } from "./conditions.ts";
 import { exitCodes } from "../exit.ts";
 import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
 import { createFakeWorld } from "../fake_world.ts";
@@ -8,7 +8,12 @@ import { run } from "../run.ts";
 import { waitUntil } from "./wait.ts";
 
 const [first = "", , leader = ""] = guideNodes;
-const wait = { condition: leaderIsOpen, wanted: "an open leader", limitMs: 5000, deadlineMs: 1500 };
+const wait = {
+  condition: primaryIsWritable,
+  wanted: "an open leader",
+  limitMs: 5000,
+  deadlineMs: 1500,
+};
 
 function healthy(): Record<string, FakeNode> {
   return Object.fromEntries(guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }]));

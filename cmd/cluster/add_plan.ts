@@ -1,6 +1,6 @@
 /** `xenon cluster add --dry-run`: the existing replication, and every change that the command would make. */
 import * as v from "valibot";
-import { askAgent, tellSentences } from "../calls/ask.ts";
+import { askAgent, callForMessages } from "../calls/ask.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, Question } from "../ports.ts";
@@ -22,7 +22,7 @@ export async function showAddPlan(
   });
   const { report, obstacles } = v.parse(planSchema, answer.result);
   const printed = report.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("") +
-    tellSentences(cluster.local, answer).stdout;
+    callForMessages(cluster.local, answer).stdout;
   if (obstacles.length === 0) return success(`${printed}Dry run: nothing was changed\n`);
   const refusal = new CommandError("The nodes could not be added, for the reasons above", {
     next: "correct them and repeat the dry run",

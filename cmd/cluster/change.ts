@@ -1,11 +1,11 @@
 /** What changes the cluster: `cluster add`, `addidle`, `remove` and `removeidle`. */
 import { type Condition, nodesAreGone, nodesAreIdle, nodesVote } from "../calls/conditions.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { silentAgent } from "../calls/gather.ts";
+import { unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, Surroundings, World } from "../ports.ts";
-import { tellSentences } from "../calls/ask.ts";
+import { callForMessages } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
 
@@ -23,10 +23,10 @@ export interface ChangeRequest extends AddOptions {
   readonly deadlineMs: number;
 }
 
-export type ChangeWord = "add" | "addidle" | "remove" | "removeidle";
+export type ChangeVerb = "add" | "addidle" | "remove" | "removeidle";
 
 /** Such a change as it was typed. */
-export interface ChangeCommand<Kind extends ChangeWord = ChangeWord> extends AddOptions {
+export interface ChangeCommand<Kind extends ChangeVerb = ChangeVerb> extends AddOptions {
   readonly kind: Kind;
   readonly nodes: readonly string[];
   /** Until the change is complete, not only stored. */
@@ -50,7 +50,7 @@ const addAgain = "correct what it names (an agent takes its configuration after 
   "reload, or a restart), then add again; it is safe to repeat";
 const lookAround = "see every node's own sentence with xenon cluster status";
 
-const changes: Readonly<Record<ChangeWord, Change>> = {
+const changes: Readonly<Record<ChangeVerb, Change>> = {
   add: {
     method: "cluster.add",
     cannot: (nodes) => `add ${nodes} to the cluster`,
@@ -140,15 +140,15 @@ function paramsOf({ nodes, alone, primary, ignoreManagers }: ChangeRequest) {
 /** The local agent forms the cluster, or brings the wish to the leader and tells what happened. */
 export async function changeCluster(
   cluster: Cluster,
-  word: ChangeWord,
+  word: ChangeVerb,
   request: ChangeRequest,
 ): Promise<Outcome> {
   const { nodes, deadlineMs } = request;
   const { method, cannot, next } = changes[word];
   const params = paramsOf(request);
   const answer = await cluster.call(cluster.local, { method, params, deadlineMs });
-  if (answer.kind === "answered") return tellSentences(cluster.local, answer);
-  if (answer.kind === "silent") throw silentAgent(cluster.local, answer);
+  if (answer.kind === "answered") return callForMessages(cluster.local, answer);
+  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
   const { because, reasons = [] } = answer;
   if (answer.busy) {

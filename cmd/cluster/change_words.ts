@@ -1,8 +1,8 @@
 /** The words that change the cluster, which `xenon cluster` and `xenon raft` share. */
-import type { ChangeCommand, ChangeWord } from "./change.ts";
+import type { ChangeCommand, ChangeVerb } from "./change.ts";
 import { commonOf, examples, type Found, parseNode, parseNodes, type Tree } from "../words.ts";
 
-const waitHelp: Readonly<Record<ChangeWord, string>> = {
+const waitHelp: Readonly<Record<ChangeVerb, string>> = {
   add: "Until they have their vote and follow; up to --timeout, else 60 s",
   addidle: "Until they follow; up to --timeout, else 60 s",
   remove: "Until they are no members any more; up to --timeout, else 60 s",
@@ -10,14 +10,14 @@ const waitHelp: Readonly<Record<ChangeWord, string>> = {
 };
 
 /** Adds one of them to a group; `kind` is also the word that is typed. */
-export function addChange<Kind extends ChangeWord>(
+export function addChange<Kind extends ChangeVerb>(
   group: Tree,
   found: Found<ChangeCommand<Kind>>,
   { kind, description }: { readonly kind: Kind; readonly description: string },
 ): void {
   const words = `xenon ${group.name()} ${kind}`;
   // Its type of arguments is read off the word, which must not be generic for that.
-  const command = group.command(kind as ChangeWord)
+  const command = group.command(kind as ChangeVerb)
     .description(description)
     .argument("<nodes>", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
     .option("--wait", waitHelp[kind], false);

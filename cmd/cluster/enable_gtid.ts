@@ -12,7 +12,7 @@ import { channelSummary } from "../../agent/adoption/topology_text.ts";
 import { anonymousSchema, gtidMethods, violationsSchema } from "../../agent/adoption/wire_gtid.ts";
 import { type ChangeReport, changeReportSchema } from "../../agent/adoption/wire_release.ts";
 import { nodeReplicationSchema, replicationMethod } from "../../agent/adoption/wire_replication.ts";
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/replication_state.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
@@ -104,7 +104,7 @@ class GtidProcedure {
     for (const { id, unmanaged } of servers) {
       const { violations } = await this.#call(id, gtidMethods.violations, violationsSchema);
       const lines = violations?.map(({ kind, count, lastSeen }) =>
-        `${counted(count, "violation")} of GTID consistency, the last at ${lastSeen}: ${kind}`
+        `${plural(count, "violation")} of GTID consistency, the last at ${lastSeen}: ${kind}`
       ) ?? ['violations are unknown; search its error log for "violates GTID consistency"'];
       const readers = unmanaged.filter(({ byGtid }) =>
         !byGtid

@@ -5,13 +5,13 @@
 import { seconds } from "../../agent/history/changes.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { decodeSurvey, type FailoverSurvey } from "../../agent/members/wire_failover.ts";
-import { leaderIsOpen } from "../calls/conditions.ts";
+import { primaryIsWritable } from "../calls/conditions.ts";
 import {
   gatherAnywhere,
   type Gathered,
   refusedBy,
-  silentAgent,
   type Unanswered,
+  unreachableAgent,
 } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
@@ -22,9 +22,9 @@ import { nextLeader } from "../why/next_leader.ts";
 import { type Line, renderSections, type Section } from "../why/sections.ts";
 import { oneLine } from "./node_tables.ts";
 import { startServers } from "./survivors.ts";
-import { judge, listed, pauseOf } from "./verdict.ts";
+import { assessCluster, listed, pauseOf } from "./verdict.ts";
 
-export interface FailoverWish {
+export interface FailoverRequest {
   readonly kind: "failover";
   readonly to: string;
   readonly allowDataLoss: boolean;
@@ -43,7 +43,7 @@ const nameLength = 8;
 /** Lets the named node lead, or says what is in the way and what it would cost. */
 export async function failOver(
   cluster: Cluster,
-  wish: FailoverWish & { readonly common: CommonOptions },
+  wish: FailoverRequest & { readonly common: CommonOptions },
   { world, programs }: Surroundings,
 ): Promise<Outcome> {
   const { to, dryRun, allowDataLoss, common, form } = wish;
@@ -97,7 +97,7 @@ async function refuseWhereLed(cluster: Cluster, to: string): Promise<void> {
 async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey> {
   const question = { method: "cluster.survey", params: {}, deadlineMs: surveyMs };
   const answer = await cluster.call(to, question);
-  if (answer.kind === "silent") throw silentAgent(to, answer);
+  if (answer.kind === "silent") throw unreachableAgent(to, answer);
   if (answer.kind === "refused" && answer.denied) throw refusedBy(to, answer.because);
   const survey = answer.kind === "answered" ? decodeSurvey(answer.result) : null;
   if (survey !== null) return survey;
@@ -109,7 +109,7 @@ async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey>
 
 function refuseWhereNeedless(
   { electable }: FailoverSurvey,
-  { to, allowDataLoss }: FailoverWish,
+  { to, allowDataLoss }: FailoverRequest,
 ): void {
   const able = electable.includes(to);
   if (able && !allowDataLoss) return;
@@ -221,7 +221,7 @@ function without({ silent }: FailoverSurvey): string {
 /** A yes is typed too fast at night: the cluster has to be named. */
 async function confirm(
   survey: FailoverSurvey,
-  { to, cluster: given }: FailoverWish,
+  { to, cluster: given }: FailoverRequest,
   { world, programs }: { readonly world: World; readonly programs: Programs },
 ): Promise<void> {
   const { cluster } = survey;
@@ -276,13 +276,13 @@ async function tell(
     const { view } = seen;
     const onlyHandsOn = view.reasons[0]?.name === "successor_awaited";
     // One that still opens is left to it.
-    if (leaderIsOpen(seen) === null || (view.id === to && !onlyHandsOn)) return view;
+    if (primaryIsWritable(seen) === null || (view.id === to && !onlyHandsOn)) return view;
     if (onlyHandsOn) {
       const next = "bring a node back that takes writes; xenon why says what is in its way";
       throw new CommandError(`${view.id}: ${oneLine(view.sentence)}`, { next });
     }
   }
-  const now = seen === null ? "" : `; now: ${judge(seen).sentence}`;
+  const now = seen === null ? "" : `; now: ${assessCluster(seen).sentence}`;
   throw new CommandError(`${to} does not lead: ${oneLine(answer.because)}${now}`, {
     next: "say the same command again, or see what is in the way with xenon why",
   });
@@ -293,7 +293,7 @@ async function tell(
  */
 function isDue(seen: Gathered | Unanswered | null): boolean {
   if (seen === null || seen.view === null) return false;
-  if (seen.view.role === "LEADER") return leaderIsOpen(seen) !== null;
+  if (seen.view.role === "LEADER") return primaryIsWritable(seen) !== null;
   return nextLeader(seen).winner !== null;
 }
 

@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, FoundConfig, IdleState, Programs } from "../ports.ts";
 
-export interface LeaveWish {
+export interface LeaveRequest {
   /** Nobody is asked. */
   readonly yes: boolean;
   /** Members that do not answer count as gone for good. */
@@ -19,7 +19,7 @@ const memberSchema = v.object({ cluster: v.nullable(v.string()), members: v.arra
 /** Takes this node out of its cluster, unless that is alive and counts on it. */
 export async function leaveCluster(
   cluster: Cluster,
-  wish: LeaveWish,
+  wish: LeaveRequest,
   { programs, found }: { readonly programs: Programs; readonly found: FoundConfig },
 ): Promise<Outcome> {
   using state = await programs.openIdleState(found);
@@ -41,7 +41,7 @@ export async function leaveCluster(
 async function refuseWhereNeeded(
   cluster: Cluster,
   state: IdleState,
-  { force, deadlineMs }: LeaveWish,
+  { force, deadlineMs }: LeaveRequest,
 ): Promise<void> {
   const self = cluster.local;
   const others = state.members.filter((id) => id !== self);

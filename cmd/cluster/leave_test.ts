@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { leaveCluster, type LeaveWish } from "./leave.ts";
+import { leaveCluster, type LeaveRequest } from "./leave.ts";
 import type { Answer, Cluster, IdleState, Programs } from "../ports.ts";
 
 const self = "10.0.0.1:8801";
@@ -15,7 +15,10 @@ interface Place {
   readonly typed?: string | null;
 }
 
-async function leave({ members, answer = silent, typed = null }: Place, wish: Partial<LeaveWish>) {
+async function leave(
+  { members, answer = silent, typed = null }: Place,
+  wish: Partial<LeaveRequest>,
+) {
   const done: string[] = [];
   const state: IdleState = {
     cluster: "c",

@@ -3,8 +3,8 @@
  * answers writes it down, and the others hear of it from the leader.
  */
 import { inspectionSchema, releaseMethods } from "../../agent/adoption/wire_release.ts";
-import { spanInWords } from "../../raft/reason_words.ts";
-import { leaderIsOpen } from "../calls/conditions.ts";
+import { formatDuration } from "../../raft/reason_words.ts";
+import { primaryIsWritable } from "../calls/conditions.ts";
 import { gatherAnywhere, type Gathered } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
 import { callTyped, valuesIn } from "../calls/typed_call.ts";
@@ -14,9 +14,9 @@ import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
-import { judge, listed, pauseOf } from "./verdict.ts";
+import { assessCluster, listed, pauseOf } from "./verdict.ts";
 
-export interface PauseWish {
+export interface PauseRequest {
   readonly kind: "pause";
   /** A span such as "2h" reads as "ago", and means as long from now on. */
   readonly until: When;
@@ -24,7 +24,7 @@ export interface PauseWish {
   readonly form: FactsForm;
 }
 
-export interface ResumeWish {
+export interface ResumeRequest {
   readonly kind: "resume";
   readonly form: FactsForm;
 }
@@ -38,14 +38,14 @@ type Seen = Awaited<ReturnType<typeof gatherAnywhere>>;
 /** Begins a pause, or changes the one that there is. */
 export async function pauseFailovers(
   cluster: Cluster,
-  wish: PauseWish & { readonly common: CommonOptions },
+  wish: PauseRequest & { readonly common: CommonOptions },
   { world }: Surroundings,
 ): Promise<Outcome> {
   const forMs = spanOf(wish.until, world.date());
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
-  if (seen.view?.role !== "LEADER" || leaderIsOpen(seen as Gathered) !== null) {
+  if (seen.view?.role !== "LEADER" || primaryIsWritable(seen as Gathered) !== null) {
     throw new CommandError(
-      `Cannot pause failovers as no open leader answers: ${judge(seen).sentence}`,
+      `Cannot pause failovers as no open leader answers: ${assessCluster(seen).sentence}`,
       { next: "pause them once somebody leads; see xenon why" },
     );
   }
@@ -53,7 +53,7 @@ export async function pauseFailovers(
   const told = await tell(cluster, seen, { forMs, reason, now: world.date(), ...wish.common });
   const until = new Date(world.date() + forMs).toISOString();
   const leader = seen.view.id;
-  const sentence = `Failovers are paused for ${spanInWords(forMs)}, until ${timeOf(until)}: ` +
+  const sentence = `Failovers are paused for ${formatDuration(forMs)}, until ${timeOf(until)}: ` +
     `${leader} goes on leading, and no other node takes over by itself`;
   return printFacts(
     factsOf({ paused: true, until, reason, sentence, ...told }),
@@ -64,7 +64,7 @@ export async function pauseFailovers(
 /** Ends a cooldown or a pause, also where nobody leads: then somebody is elected. */
 export async function resumeFailovers(
   cluster: Cluster,
-  wish: ResumeWish & { readonly common: CommonOptions },
+  wish: ResumeRequest & { readonly common: CommonOptions },
   { world }: Surroundings,
 ): Promise<Outcome> {
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
@@ -109,7 +109,7 @@ function spanOf(until: When, now: number): number {
   if (forMs > 0 && forMs <= pauseMsMax) return forMs;
   throw new CommandError(
     forMs > 0
-      ? `Cannot pause failovers for ${spanInWords(forMs)}: the most is 7 days`
+      ? `Cannot pause failovers for ${formatDuration(forMs)}: the most is 7 days`
       : "Cannot pause failovers until then, as that is over",
     { code: exitCodes.usage, next: "say --for 2h, or --until with a time to come" },
   );
@@ -134,7 +134,7 @@ async function tell(cluster: Cluster, seen: Seen, word: Word): Promise<Told> {
   const { nodes, view } = seen;
   const what = forMs === 0 ? "resume" : "pause";
   if (view === null) {
-    throw new CommandError(`Cannot ${what} failovers: ${judge(seen).sentence}`, {
+    throw new CommandError(`Cannot ${what} failovers: ${assessCluster(seen).sentence}`, {
       next: statusNext,
     });
   }

@@ -8,7 +8,7 @@ import {
   statusFacts,
 } from "./facts.ts";
 import type { LogRequest } from "./log.ts";
-import { clusterIsHealthy, leaderIsOpen } from "../calls/conditions.ts";
+import { clusterIsHealthy, primaryIsWritable } from "../calls/conditions.ts";
 import { type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { watch } from "../output/watch.ts";
@@ -85,7 +85,7 @@ async function waitForStatus(
   world: World,
 ): Promise<Outcome> {
   const { gathered, failed } = await waitUntil(cluster, {
-    condition: wait === "leader" ? leaderIsOpen : clusterIsHealthy,
+    condition: wait === "leader" ? primaryIsWritable : clusterIsHealthy,
     wanted: wait === "leader" ? "an open leader" : "a healthy cluster",
     limitMs: waitMs(common),
     deadlineMs: roundDeadlineMs,

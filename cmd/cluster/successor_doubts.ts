@@ -6,7 +6,7 @@ import type { Cluster } from "../ports.ts";
 import { oneLine } from "./node_tables.ts";
 
 /** Named as the trouble or the doctor's finding that it is. */
-export interface Doubt {
+export interface SuccessorWarning {
   readonly name: string;
   readonly sentence: string;
 }
@@ -18,11 +18,11 @@ const checkupMs = 5_000;
  *
  * @throws {CommandError} where it could not take the virtual address: that shows behind the point of no return.
  */
-export async function doubtsAbout(
+export async function successorWarnings(
   cluster: Cluster,
   { id, behind }: { readonly id: string; readonly behind: boolean },
   nodes: readonly NodeAnswer[],
-): Promise<readonly Doubt[]> {
+): Promise<readonly SuccessorWarning[]> {
   const question = { method: "node.checkup", params: {}, deadlineMs: checkupMs };
   const answer = await cluster.call(id, question);
   const findings = answer.kind === "answered" ? decodeCheckup(answer.result)?.findings ?? [] : [];

@@ -4,8 +4,8 @@
  */
 import { seconds } from "../../agent/history/changes.ts";
 import { decodeSuccessors, type SuccessorsAnswer } from "../../agent/operations/wire_successors.ts";
-import { leaderIsOpen } from "../calls/conditions.ts";
-import { gatherAnywhere, type Gathered, refusedBy, silentAgent } from "../calls/gather.ts";
+import { primaryIsWritable } from "../calls/conditions.ts";
+import { gatherAnywhere, type Gathered, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { askHistory } from "../history/ask.ts";
@@ -13,14 +13,14 @@ import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
-import { policyInWords } from "../why/next_leader.ts";
+import { describePolicy } from "../why/next_leader.ts";
 import type { When } from "../when.ts";
-import { orderSwitchover, takeBack } from "./timed_switchover.ts";
-import { type Doubt, doubtsAbout } from "./successor_doubts.ts";
-import { judge } from "./verdict.ts";
+import { cancelSwitchover, scheduleSwitchover } from "./timed_switchover.ts";
+import { type SuccessorWarning, successorWarnings } from "./successor_doubts.ts";
+import { assessCluster } from "./verdict.ts";
 import { oneLine } from "./node_tables.ts";
 
-export interface SwitchoverWish {
+export interface SwitchoverRequest {
   readonly kind: "switchover";
   /** Undefined leaves the choice to the leader. */
   readonly to: string | undefined;
@@ -41,26 +41,30 @@ interface Asked extends Readonly<SuccessorsAnswer> {
 
 interface Plan extends Asked {
   readonly to: string;
-  readonly doubts: readonly Doubt[];
+  readonly doubts: readonly SuccessorWarning[];
 }
 
 /** Prints the plan and, unless it is a dry run, carries it out. */
 export async function switchOver(
   cluster: Cluster,
-  wish: SwitchoverWish & { readonly common: CommonOptions },
+  wish: SwitchoverRequest & { readonly common: CommonOptions },
   { world, programs }: Surroundings,
 ): Promise<Outcome> {
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
   const asked = await askLeader(cluster, seen);
   const { leader } = asked;
-  if (wish.cancel) return await takeBack(cluster, leader, { ...wish, world });
+  if (wish.cancel) return await cancelSwitchover(cluster, leader, { ...wish, world });
   if (wish.at !== undefined) {
     const order = { ...wish, ...asked, to: wish.to ?? null, at: wish.at, world };
-    return await orderSwitchover(cluster, order);
+    return await scheduleSwitchover(cluster, order);
   }
   const to = chosen(asked, wish.to);
   const behind = asked.successors.some(({ id, unapplied }) => id === to && unapplied > 0);
-  const plan = { ...asked, to, doubts: await doubtsAbout(cluster, { id: to, behind }, seen.nodes) };
+  const plan = {
+    ...asked,
+    to,
+    doubts: await successorWarnings(cluster, { id: to, behind }, seen.nodes),
+  };
   const show = (facts: Facts) => printFacts(facts, { form: wish.form, world });
   if (wish.dryRun) return show(planned(plan, world.columns));
   if (!wish.yes) {
@@ -89,10 +93,11 @@ async function askLeader(
   seen: Awaited<ReturnType<typeof gatherAnywhere>>,
 ): Promise<Asked> {
   const { view } = seen;
-  const open = view !== null && view.role === "LEADER" && leaderIsOpen(seen as Gathered) === null;
+  const open = view !== null && view.role === "LEADER" &&
+    primaryIsWritable(seen as Gathered) === null;
   if (!open) {
     throw new CommandError(
-      `Cannot switch over as no open leader answers: ${judge(seen).sentence}`,
+      `Cannot switch over as no open leader answers: ${assessCluster(seen).sentence}`,
       {
         next: "see what to do with xenon why",
       },
@@ -101,7 +106,7 @@ async function askLeader(
   const { id: leader, term } = view;
   const question = { method: "raft.successors", params: {}, deadlineMs: roundDeadlineMs };
   const answer = await cluster.call(leader, question);
-  if (answer.kind === "silent") throw silentAgent(leader, answer);
+  if (answer.kind === "silent") throw unreachableAgent(leader, answer);
   if (answer.kind === "refused" && answer.denied) throw refusedBy(leader, answer.because);
   const told = answer.kind === "answered" ? decodeSuccessors(answer.result) : null;
   if (told !== null) return { leader, term, ...told };
@@ -147,7 +152,7 @@ async function takeOver(cluster: Cluster, { leader, to }: Plan, deadlineMs: numb
   const answer = await cluster.call(to, { method: "raft.tryToLeader", params: {}, deadlineMs });
   if (answer.kind === "answered") return;
   const seen = await gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
-  const now = seen === null ? "" : `; now: ${judge(seen).sentence}`;
+  const now = seen === null ? "" : `; now: ${assessCluster(seen).sentence}`;
   throw new CommandError(`Cannot hand over from ${leader} to ${to}: ${answer.because}${now}`, {
     next: "see what is in the way with xenon why, then try again",
   });
@@ -160,7 +165,7 @@ function planned({ leader, to, successors, doubts }: Plan, columns: number | nul
     const time = unappliedMs > 0 ? `, about ${seconds(unappliedMs)}` : "";
     const behind = unapplied === 0 ? "in step" : `${unapplied} transactions to apply first${time}`;
     const could = id === to ? "would lead" : "could lead as well";
-    return { node: id, sentence: `${could}: ${behind}${policyInWords(policy)}` };
+    return { node: id, sentence: `${could}: ${behind}${describePolicy(policy)}` };
   });
   return {
     text: renderSections(sentence, [{ title: "Who could take over", lines }, {

@@ -1,7 +1,7 @@
 /** `xenon cluster switchover --at` and `--cancel`: an order that the leader's agent keeps. */
 import * as v from "valibot";
 import type { SuccessorsAnswer } from "../../agent/operations/wire_successors.ts";
-import { spanInWords } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_words.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { timeOf } from "../history/show.ts";
@@ -33,7 +33,7 @@ const cancelledSchema = v.object({ cancelled: orderSchema });
 const agreedMs = 5_000;
 
 /** Lets the leader's agent do it later. */
-export async function orderSwitchover(cluster: Cluster, order: Order): Promise<Outcome> {
+export async function scheduleSwitchover(cluster: Cluster, order: Order): Promise<Outcome> {
   const { leader, to, at, successors, form, world, common } = order;
   const now = world.date();
   const atMs = resolveAhead(at, now);
@@ -55,9 +55,11 @@ export async function orderSwitchover(cluster: Cluster, order: Order): Promise<O
   const whom = to === null ? "the best node then" : to;
   const aheadMs = date - world.date();
   const differs = Math.abs(aheadMs) > agreedMs
-    ? `, which is ${spanInWords(Math.abs(aheadMs))} ${aheadMs > 0 ? "ahead of" : "behind"} this one`
+    ? `, which is ${formatDuration(Math.abs(aheadMs))} ${
+      aheadMs > 0 ? "ahead of" : "behind"
+    } this one`
     : "";
-  const sentence = `${leader} hands over to ${whom} at ${time}, in ${spanInWords(atMs - date)}`;
+  const sentence = `${leader} hands over to ${whom} at ${time}, in ${formatDuration(atMs - date)}`;
   const refused = successors.find(({ id }) => id === to)?.refused ?? null;
   const lines = [
     sentence,
@@ -76,7 +78,7 @@ export async function orderSwitchover(cluster: Cluster, order: Order): Promise<O
 }
 
 /** Ends the order; there may be none. */
-export async function takeBack(
+export async function cancelSwitchover(
   cluster: Cluster,
   leader: string,
   { form, common, world }: How,

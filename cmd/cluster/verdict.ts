@@ -1,9 +1,9 @@
 /** The first thing that somebody wants to know of a cluster: are writes possible, and if not, what to do. */
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { leaderIsOpen } from "../calls/conditions.ts";
+import { primaryIsWritable } from "../calls/conditions.ts";
 import type { Gathered, NodeAnswer, Unanswered } from "../calls/gather.ts";
 import { timeOf } from "../history/show.ts";
-import { isOnlyClosed } from "../../raft/priority.ts";
+import { isNeverWritable } from "../../raft/priority.ts";
 import { nextLeader } from "../why/next_leader.ts";
 import { oneLine } from "./node_tables.ts";
 
@@ -29,11 +29,11 @@ export interface Verdict {
 
 /** The sentence alone. */
 export function verdictOf(gathered: Gathered): string {
-  return judge(gathered).sentence;
+  return assessCluster(gathered).sentence;
 }
 
 /** What can be said of the whole from what its nodes say; that failovers are paused comes first. */
-export function judge(gathered: Gathered | Unanswered): Verdict {
+export function assessCluster(gathered: Gathered | Unanswered): Verdict {
   const verdict = withCooldown(withOrder(judgeWrites(gathered), gathered.view), gathered.view);
   const pause = pauseOf(gathered.nodes);
   if (pause === null) return verdict;
@@ -82,7 +82,7 @@ function judgeWrites(gathered: Gathered | Unanswered): Verdict {
     return { name: "no_cluster", sentence };
   }
   if (view.role !== "LEADER") return leaderless(gathered);
-  const waiting = leaderIsOpen(gathered);
+  const waiting = primaryIsWritable(gathered);
   if (waiting !== null) {
     return { name: "leader_opening", sentence: `Writes are not possible yet: ${waiting}` };
   }
@@ -148,7 +148,7 @@ function expected(gathered: Gathered): string {
   const { winner, chances, votes, needed } = nextLeader(gathered);
   if (winner !== null) return `${winner} should lead within seconds`;
   const closed = chances.find(({ hindrance }) =>
-    hindrance !== null && isOnlyClosed({ unfitName: hindrance.name })
+    hindrance !== null && isNeverWritable({ unfitName: hindrance.name })
   );
   const lacks = chances.find(({ hindrance }) => hindrance?.name.startsWith("candidate_"));
   if (votes >= needed && closed !== undefined && lacks !== undefined) {

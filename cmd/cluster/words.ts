@@ -5,10 +5,10 @@ import type { CommonOptions, FactsForm } from "../options.ts";
 import type { When } from "../when.ts";
 import { addReaddress, type ReaddressRequest } from "./readdress_words.ts";
 import { addChange } from "./change_words.ts";
-import type { FailoverWish } from "./failover.ts";
-import type { PauseWish, ResumeWish } from "./pause.ts";
+import type { FailoverRequest } from "./failover.ts";
+import type { PauseRequest, ResumeRequest } from "./pause.ts";
 import { addRelease, type ReleaseCommand } from "./release_words.ts";
-import type { SwitchoverWish } from "./switchover.ts";
+import type { SwitchoverRequest } from "./switchover.ts";
 import {
   commonOf,
   examples,
@@ -45,10 +45,10 @@ export type ClusterCommand =
       readonly form: FactsForm;
       readonly watchMs: number | undefined;
     }
-    | SwitchoverWish
-    | FailoverWish
-    | PauseWish
-    | ResumeWish
+    | SwitchoverRequest
+    | FailoverRequest
+    | PauseRequest
+    | ResumeRequest
     | ReleaseCommand
     | ReaddressRequest
     | { readonly kind: "leave"; readonly yes: boolean; readonly force: boolean }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { complete } from "./complete.ts";
-import { completeWords } from "./run.ts";
+import { completeArguments } from "./run.ts";
 import { createFakeCluster, guideNodes, statusOf } from "../fake_cluster.ts";
 import { createFakeWorld } from "../fake_world.ts";
 import type { Programs } from "../ports.ts";
@@ -70,7 +70,7 @@ async function linesOf(words: readonly string[], config = "[server]"): Promise<s
   });
   const programs = { openCluster: () => Promise.resolve(cluster) } as unknown as Programs;
   const { result } = await cluster.finish(
-    completeWords(tree, ["__complete", "--", ...words], { world, programs }),
+    completeArguments(tree, ["__complete", "--", ...words], { world, programs }),
   );
   assert.equal(result.stderr, "");
   return result.stdout;
@@ -90,7 +90,7 @@ Deno.test("completeWords() is silent when there is no config or no agent", async
   const world = createFakeWorld({ readText: () => Promise.resolve("[server]") });
   const words = ["__complete", "--", "cluster", "remove", ""];
   const { result, elapsedMs } = await hanging.finish(
-    completeWords(tree, words, { world, programs }),
+    completeArguments(tree, words, { world, programs }),
   );
   assert.deepEqual([result.code, result.stdout, elapsedMs], [0, "", 1000]);
 });

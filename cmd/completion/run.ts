@@ -10,7 +10,7 @@ import { parseTimeout, type Tree } from "../words.ts";
 const usualDeadlineMs = 1000;
 
 /** One candidate a line, its help behind a tab. The words come behind `__complete --`. */
-export async function completeWords(
+export async function completeArguments(
   tree: Tree,
   words: readonly string[],
   around: Surroundings,

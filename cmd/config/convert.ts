@@ -1,5 +1,5 @@
 /** The original's JSON configuration as ours, and a list of everything that is not the same. */
-import { describeRemark, parseConfig } from "../../agent/config/config.ts";
+import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
 import { nearestName } from "../../agent/config/config_names.ts";
 import { keys, retiredKeys } from "../../agent/config/config_schema.ts";
 import { readValue } from "../../agent/config/config_typing.ts";
@@ -179,7 +179,9 @@ function finish({ settings, notes, problems }: Work, withSecrets: boolean): Conv
   if (endpoint?.host === settings.get("backup.ssh-host")) settings.delete("backup.ssh-host");
   const checked = parseConfig(renderSettings(settings, { head: [] }));
   const remarks = checked.kind === "config" ? checked.warnings : checked.problems;
-  const sentences = remarks.map((remark) => describeRemark("", { ...remark, line: 0 }).trim());
+  const sentences = remarks.map((remark) =>
+    describeConfigMessage("", { ...remark, line: 0 }).trim()
+  );
   const shown = new Map(settings);
   for (const path of ["mysql.passwd", "replication.passwd"]) {
     if (withSecrets || (settings.get(path) ?? "") === "") continue;

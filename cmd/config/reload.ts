@@ -6,7 +6,7 @@ import {
 } from "../../agent/config/config_change.ts";
 import { countProblems, describeFinding } from "../../agent/config/config_findings.ts";
 import { decodeReloaded, type Reloaded } from "../../agent/rpc/wire_reload.ts";
-import { nodesOf, silentAgent } from "../calls/gather.ts";
+import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome } from "../exit.ts";
@@ -37,7 +37,7 @@ export async function reloadConfigs(
 
 async function tell(cluster: Cluster, id: string, deadlineMs: number): Promise<Told> {
   const answer = await cluster.call(id, { method: "node.reload", params: {}, deadlineMs });
-  if (answer.kind === "silent") return { id, reloaded: null, failed: silentAgent(id, answer) };
+  if (answer.kind === "silent") return { id, reloaded: null, failed: unreachableAgent(id, answer) };
   const reloaded = answer.kind === "answered" ? decodeReloaded(answer.result) : null;
   if (reloaded === null) {
     const because = answer.kind === "refused" ? answer.because : "its answer is not understood";

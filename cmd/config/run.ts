@@ -1,8 +1,8 @@
 /** Runs `xenon config ...`. */
-import { describeRemark, readConfigText } from "../../agent/config/config.ts";
+import { describeConfigMessage, readConfigText } from "../../agent/config/config.ts";
 import { countProblems, describeFinding, findingsOf } from "../../agent/config/config_findings.ts";
 import { effectiveSettings } from "../../agent/config/config_effective.ts";
-import { hasLostLetters } from "../../agent/config/file_text.ts";
+import { hasReplacementCharacters } from "../../agent/config/file_text.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { convertConfig } from "./convert.ts";
 import { differences } from "./differences.ts";
@@ -36,7 +36,7 @@ export async function runConfig(command: ConfigCommand, around: Surroundings): P
 function showConfig(found: FoundConfig): Facts {
   const read = readConfigText(found.text);
   if (read.kind === "wrong") {
-    const details = read.problems.map((remark) => describeRemark(found.path, remark));
+    const details = read.problems.map((remark) => describeConfigMessage(found.path, remark));
     throw wrongConfig(found.path, details.length, details);
   }
   const settings = effectiveSettings(read);
@@ -116,7 +116,7 @@ function noJson(
     ? ["as it is empty", `restore it, ${scratch}`]
     : /^\s*\[[\w-]+\]/m.test(text)
     ? ["as JSON: it is a configuration of xenon already", "check it with xenon config check"]
-    : hasLostLetters(text)
+    : hasReplacementCharacters(text)
     ? ["as JSON: letters of an old code page, or no text at all", `save it as UTF-8, ${scratch}`]
     : [`as JSON, see line ${line}, column ${column}`, `correct it there, ${scratch}`];
   return new CommandError(`Cannot read "${from}" ${why}`, { next });

@@ -5,7 +5,7 @@
 import { readWanted } from "../../agent/config/config_edit.ts";
 import { describeChange, describeWaiting } from "../../agent/config/config_change.ts";
 import { decodeSetting, type SettingAnswer } from "../../agent/rpc/wire_set.ts";
-import { nodesOf, silentAgent } from "../calls/gather.ts";
+import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
@@ -83,7 +83,7 @@ async function tellOne(
   how: { readonly params: Readonly<Record<string, unknown>>; readonly deadlineMs: number },
 ): Promise<Told> {
   const answer = await cluster.call(id, { method: "node.set", ...how });
-  if (answer.kind === "silent") return { id, failed: silentAgent(id, answer) };
+  if (answer.kind === "silent") return { id, failed: unreachableAgent(id, answer) };
   const decoded = answer.kind === "answered" ? decodeSetting(answer.result) : null;
   if (decoded !== null) return { id, answer: decoded };
   const because = answer.kind === "refused" ? answer.because : "its answer is not understood";

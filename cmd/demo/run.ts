@@ -9,7 +9,7 @@ import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger } from "../lab/ledger.ts";
 import { LiveView } from "./live_view.ts";
 import { Locator } from "../lab/locator.ts";
-import { judge, type Verdict } from "../lab/verdict.ts";
+import { type Verdict, verifyWrites } from "../lab/verdict.ts";
 import { Workload } from "../lab/workload.ts";
 import { exitCodes } from "../exit.ts";
 import type { DemoOptions, World } from "../ports.ts";
@@ -83,7 +83,7 @@ async function play(lab: Lab, { view, writers }: Stage): Promise<number> {
   }
   await view.table(lab);
   view.say("The writers stopped: counting what they were promised on every server");
-  return conclude(await judge(lab, ledger), failovers, view);
+  return conclude(await verifyWrites(lab, ledger), failovers, view);
 }
 
 /** The first act: the leader's server dies, its agent stays. */

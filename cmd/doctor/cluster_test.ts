@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { hostWith, loginWith, serverWith } from "../../agent/doctor/fake_sight.ts";
-import type { HostSight } from "../../agent/doctor/host_checks.ts";
+import type { HostFacts } from "../../agent/doctor/host_checks.ts";
 import { checkupOf } from "../../agent/doctor/wire_checkup.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
@@ -15,7 +15,7 @@ const proven = { unlike: [], unreached: [] };
 const now = createFakeWorld().date();
 
 interface Answering {
-  readonly sight?: HostSight;
+  readonly sight?: HostFacts;
   readonly aheadMs?: number;
   readonly status?: Partial<NodeStatus>;
   readonly answers?: Readonly<Record<string, unknown>>;

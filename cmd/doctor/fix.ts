@@ -1,20 +1,20 @@
 /** What `xenon doctor --fix` writes: shown first, and only with a yes. */
-import type { HostFinding, HostSight } from "../../agent/doctor/host_checks.ts";
-import { type Mend, ownFileText } from "../../agent/doctor/mending.ts";
+import type { HostFacts, HostFinding } from "../../agent/doctor/host_checks.ts";
+import { ownFileText, type SettingFix } from "../../agent/doctor/mending.ts";
 import { lacksStopHook, stopHookPath } from "../../agent/doctor/stop_hook.ts";
 import type { SettingLine } from "../../mysql/unfit.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor, Surroundings } from "../ports.ts";
 
 interface Looked {
-  readonly sight: HostSight;
+  readonly sight: HostFacts;
   readonly findings: readonly HostFinding[];
   /** Null if there is no configuration file yet. */
   readonly configPath: string | null;
 }
 
 /** True when something was written. */
-export async function mend(
+export async function applyFixes(
   { sight, findings, configPath }: Looked,
   { yes }: { readonly yes: boolean },
   { world, programs, doctor }: Surroundings & { readonly doctor: Doctor },
@@ -54,6 +54,6 @@ export async function mend(
   return true;
 }
 
-function isLine(mend: Mend): mend is Mend & SettingLine {
+function isLine(mend: SettingFix): mend is SettingFix & SettingLine {
   return mend.kind === "line";
 }

@@ -1,8 +1,12 @@
 /** Runs `xenon doctor`: this host, with or without an agent, what `--fix` can mend of it, and its cluster. */
-import { describeRemark, readConfigText, type Remark } from "../../agent/config/config.ts";
+import {
+  type ConfigMessage,
+  describeConfigMessage,
+  readConfigText,
+} from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import type { Finding } from "../../agent/doctor/finding.ts";
-import { checkHost, type HostFinding, type HostSight } from "../../agent/doctor/host_checks.ts";
+import { checkHost, type HostFacts, type HostFinding } from "../../agent/doctor/host_checks.ts";
 import { checkupOf } from "../../agent/doctor/wire_checkup.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
@@ -11,7 +15,7 @@ import { printFacts } from "../output/facts.ts";
 import type { FoundConfig, Programs, Surroundings } from "../ports.ts";
 import { checkCluster, type ClusterFindings, noCluster } from "./cluster.ts";
 import { firstConfig } from "./first_config.ts";
-import { mend } from "./fix.ts";
+import { applyFixes } from "./fix.ts";
 import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts";
 import { needsWork, shownFindings } from "./show.ts";
 import type { DoctorCommand } from "./words.ts";
@@ -39,7 +43,7 @@ export async function runDoctor(command: DoctorCommand, around: Surroundings): P
   };
   let host = await look();
   if (command.fix && host.sight !== null) {
-    const changed = await mend(
+    const changed = await applyFixes(
       { ...host, sight: host.sight, configPath: looked.found?.path ?? null },
       command,
       {
@@ -67,7 +71,7 @@ export async function runDoctor(command: DoctorCommand, around: Surroundings): P
 
 /** The other members, where there are any. */
 async function askOthers(
-  sight: HostSight | null,
+  sight: HostFacts | null,
   { command: { common }, world, programs, found }: Surroundings & {
     readonly command: DoctorCommand;
     readonly found: FoundConfig;
@@ -102,11 +106,11 @@ async function readConfig(found: FoundConfig | null, programs: Programs): Promis
     return { config: await firstConfig(await programs.openSetup()), findings: [missing] };
   }
   const read = readConfigText(found.text);
-  const say = (severity: "error" | "warning", remark: Omit<Remark, "line" | "column">) => {
+  const say = (severity: "error" | "warning", remark: Omit<ConfigMessage, "line" | "column">) => {
     // What is about the whole file names what it is about.
     const place = { line: 0, column: 0, ...remark };
     const name = severity === "error" ? "config_wrong" : "config_doubtful";
-    const sentence = place.line === 0 ? remark.sentence : describeRemark(found.path, place);
+    const sentence = place.line === 0 ? remark.sentence : describeConfigMessage(found.path, place);
     return { severity, name, about: remark.key, sentence, fix: null } as const;
   };
   if (read.kind === "wrong") {
@@ -133,7 +137,7 @@ async function readConfig(found: FoundConfig | null, programs: Programs): Promis
 
 function nextSteps(
   findings: readonly HostFinding[],
-  sight: HostSight | null,
+  sight: HostFacts | null,
   { fix, leads }: { readonly fix: boolean; readonly leads: boolean },
 ): readonly string[] {
   if (sight === null) return ["Correct the configuration first: the rest is checked by it"];

@@ -6,7 +6,7 @@ import {
   placeWith,
   serverWith,
 } from "../../agent/doctor/fake_sight.ts";
-import type { HostSight } from "../../agent/doctor/host_checks.ts";
+import type { HostFacts } from "../../agent/doctor/host_checks.ts";
 import { createFakeCluster } from "../fake_cluster.ts";
 import { createFakeWorld } from "../fake_world.ts";
 import type { Doctor, Programs, Setup } from "../ports.ts";
@@ -16,7 +16,7 @@ const config = '[server]\nendpoint = "10.0.0.1:8801"\n[rpc]\nsecret-file = "/s"\
   '[replication]\npasswd = "p"\n';
 
 interface Host {
-  readonly sight?: HostSight;
+  readonly sight?: HostFacts;
   /** What the operator says to the question; without it nobody is there. */
   readonly answer?: string;
   /** Null: there is none. */

@@ -1,6 +1,6 @@
 /** How findings are printed: the worst first, each with its fix. */
 import { bySeverity, type Finding, type Severity } from "../../agent/doctor/finding.ts";
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Facts } from "../output/facts.ts";
 
@@ -97,7 +97,7 @@ function verdictOf(findings: readonly Found[]): string {
   const count = (severity: Severity) => findings.filter((one) => one.severity === severity).length;
   const bad = (["error", "warning", "note"] as const).map((severity) =>
     [count(severity), severity] as const
-  ).filter(([number]) => number > 0).map(([number, severity]) => counted(number, severity));
-  const good = `${counted(count("good"), "check")} passed`;
+  ).filter(([number]) => number > 0).map(([number, severity]) => plural(number, severity));
+  const good = `${plural(count("good"), "check")} passed`;
   return bad.length === 0 ? `Nothing to mend: ${good}` : `${bad.join(", ")}; ${good}`;
 }

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { minus } from "../../agent/errant/record.ts";
 import * as wire from "../../agent/errant/wire_errant.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import type { TableName } from "../../mysql/errant/table_checksums.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
@@ -82,7 +82,7 @@ async function commitAll(
       });
     }
     if (world.now() - toldAt > stalledMs) {
-      world.say(`${counted(count(parse(left)), "transaction")} left to commit`);
+      world.say(`${plural(count(parse(left)), "transaction")} left to commit`);
       toldAt = world.now();
     }
     gtids = left;
@@ -106,7 +106,7 @@ async function verify(pair: Pair, report: wire.Report, done: readonly string[]):
   }
   if (differing.length === 0) {
     const names = report.scope === "all" ? "" : `: ${tables.map(nameOf).join(", ")}`;
-    return `Checksums match the primary's for ${counted(tables.length, "table")}${names}`;
+    return `Checksums match the primary's for ${plural(tables.length, "table")}${names}`;
   }
   throw new CommandError(`${id} stays ineligible: an empty transaction repairs no data`, {
     details: [...done, ...differing],

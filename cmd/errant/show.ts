@@ -1,7 +1,7 @@
 /** What `xenon errant list` and `show` print. Pure. */
 import { both, minus } from "../../agent/errant/record.ts";
 import type { Report } from "../../agent/errant/wire_errant.ts";
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/text.ts";
 import type { Facts } from "../output/facts.ts";
@@ -35,7 +35,7 @@ function entriesOf({ node, report }: NodeReport): readonly Entry[] {
   const others = report.classes.flatMap(({ kind, gtids }): Entry[] => {
     const gtid = minus(gtids, ...detailed.map((one) => one.gtid));
     if (gtid === "") return [];
-    const statement = `(${counted(count(parse(gtid)), "transaction")} without details)`;
+    const statement = `(${plural(count(parse(gtid)), "transaction")} without details)`;
     return [{ node, gtid, class: kind, state: stateOf(gtid), time: null, tables: [], statement }];
   });
   return [...detailed, ...others];

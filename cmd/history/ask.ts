@@ -5,7 +5,7 @@ import { joinParts, type Part } from "../../agent/history/part.ts";
 import type { Gathered, Unanswered } from "../calls/gather.ts";
 import type { Cluster } from "../ports.ts";
 
-export interface Remembered {
+export interface ClusterHistory {
   readonly changes: readonly Change[];
   /** Who answered and told none. */
   readonly silent: readonly string[];
@@ -16,7 +16,7 @@ export async function askHistory(
   cluster: Cluster,
   { nodes, view }: Gathered | Unanswered,
   deadlineMs: number,
-): Promise<Remembered> {
+): Promise<ClusterHistory> {
   const answered = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
   const question = { method: "node.history", params: {}, deadlineMs };
   const told = await Promise.all(answered.map(async (id) => {

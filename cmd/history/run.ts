@@ -5,8 +5,8 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Surroundings } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
-import { askHistory, type Remembered } from "./ask.ts";
-import { changesBrief, changeSections, changeSentence, changesTable } from "./show.ts";
+import { askHistory, type ClusterHistory } from "./ask.ts";
+import { changesBrief, changeSections, changesTable, describeChange } from "./show.ts";
 import type { HistoryCommand } from "./words.ts";
 
 /** The runner of the group. */
@@ -29,7 +29,7 @@ export async function runHistory(
   return printFacts({ ...facts, notes, complete }, { form: command.form, world });
 }
 
-function listFacts({ changes }: Remembered): Facts {
+function listFacts({ changes }: ClusterHistory): Facts {
   return {
     table: changesTable(changes),
     brief: (columns) => changesBrief(changes, columns),
@@ -37,7 +37,11 @@ function listFacts({ changes }: Remembered): Facts {
   };
 }
 
-function showFacts({ changes }: Remembered, term: number | null, columns: number | null): Facts {
+function showFacts(
+  { changes }: ClusterHistory,
+  term: number | null,
+  columns: number | null,
+): Facts {
   const change = term === null ? changes[0] : changes.find((one) => one.term === term);
   if (change === undefined) {
     const which = term === null ? "a change of leadership" : `a leader of term ${term}`;
@@ -46,7 +50,7 @@ function showFacts({ changes }: Remembered, term: number | null, columns: number
     });
   }
   return {
-    text: renderSections(changeSentence(change), changeSections(change), columns),
+    text: renderSections(describeChange(change), changeSections(change), columns),
     table: changesTable([change]),
     value: change,
   };

@@ -1,7 +1,7 @@
 /** How changes of leadership are shown. */
 import { type Change, seconds } from "../../agent/history/changes.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Table } from "../output/table.ts";
 import { oneLine } from "../cluster/node_tables.ts";
@@ -33,7 +33,7 @@ export function changesBrief(changes: readonly Change[], columns: number): strin
 }
 
 /** "10.0.0.2:8801 took over in term 12 at ...": one change in a sentence. */
-export function changeSentence(change: Change): string {
+export function describeChange(change: Change): string {
   const { term, at, leader, cause, opened } = change;
   const away = awayOf(change);
   const did = opened ? "took over" : "was elected, and did not open,";
@@ -76,7 +76,7 @@ function voteWords(
   const lacking = most.reduce((left, right) => left > right ? left : right, 0n);
   return lacking === 0n
     ? `${word}, holding ${held || "nothing"}`
-    : `${word}, holding ${counted(lacking, "transaction")} less than another voter: ${held}`;
+    : `${word}, holding ${plural(lacking, "transaction")} less than another voter: ${held}`;
 }
 
 /** "2026-12-22 03:12:44Z", as log lines have it but for the fraction. */

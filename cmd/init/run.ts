@@ -1,5 +1,5 @@
 /** Runs `xenon init`: a configuration for this host out of few words. */
-import { describeRemark, parseConfig } from "../../agent/config/config.ts";
+import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
 import { formatEndpoint } from "../../agent/config/endpoint.ts";
 import { type ListedAddress, sameAddress } from "../../agent/vip/vip_commands.ts";
 import { describeServer } from "./server.ts";
@@ -7,7 +7,7 @@ import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { SecretSource, Setup, Surroundings, World } from "../ports.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
-import { type InitCommand, type InitWish, parseAddress, parseVip } from "./words.ts";
+import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./words.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 
 /** The least time in which the lease of an address ends before others elect. */
@@ -41,7 +41,7 @@ export async function runInit(command: InitCommand, around: Surroundings): Promi
   return success(story(wish, { path, secretIsNew: secret === undefined, told: server.told }));
 }
 
-type Complete = InitWish & { readonly address: string; readonly replicationUser: string };
+type Complete = InitRequest & { readonly address: string; readonly replicationUser: string };
 
 interface Asking {
   readonly setup: Setup;
@@ -50,7 +50,7 @@ interface Asking {
 }
 
 /** Asks for what is missing, where somebody can be asked. */
-async function complete(wish: InitWish, asking: Asking): Promise<Complete> {
+async function complete(wish: InitRequest, asking: Asking): Promise<Complete> {
   const { address, replicationUser } = wish;
   const password = wish.replicationPassword ?? wish.replicationPasswordFile;
   if (!asking.setup.interactive) {
@@ -116,7 +116,7 @@ async function answered<Value>(
   }
 }
 
-function virtualAddress(answer: string, own: string): InitWish["vip"] {
+function virtualAddress(answer: string, own: string): InitRequest["vip"] {
   const vip = parseVip(answer);
   if (vip !== undefined && sameAddress(vip.address, own)) {
     throw new RangeError(`${vip.address} is this host's own address`);
@@ -209,7 +209,7 @@ function checkWhole(toml: string): void {
   const result = parseConfig(toml);
   if (result.kind === "config") return;
   const sentences = result.problems.map((problem) =>
-    describeRemark("", { ...problem, line: 0 }).trim()
+    describeConfigMessage("", { ...problem, line: 0 }).trim()
   );
   throw new CommandError("Cannot make a configuration of this", {
     next: "correct what is named above, see xenon help init",

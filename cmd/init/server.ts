@@ -2,7 +2,7 @@
 import { CommandError } from "../exit.ts";
 import type { FoundServer, MysqlPlace, Setup, Welcome, World } from "../ports.ts";
 import type { TomlValue } from "../config/toml_text.ts";
-import type { InitWish } from "./words.ts";
+import type { InitRequest } from "./words.ts";
 
 /** Settings of [mysql], and what to tell about them. */
 export interface ServerPart {
@@ -15,7 +15,7 @@ const triesMax = 5;
 
 /** Finds the server, lets a person confirm its unit, and tries the login that the agent will use. */
 export async function describeServer(
-  wish: InitWish,
+  wish: InitRequest,
   { setup, world }: { readonly setup: Setup; readonly world: World },
 ): Promise<ServerPart> {
   const found = await setup.findServer({ socket: wish.mysqlSocket ?? null, port: wish.mysqlPort });
@@ -69,7 +69,7 @@ interface Trying {
 }
 
 /** Without a password first: root often needs none on the socket, and a person then none to type. */
-async function tryLogin(wish: InitWish, { setup, world, place }: Trying): Promise<ServerPart> {
+async function tryLogin(wish: InitRequest, { setup, world, place }: Trying): Promise<ServerPart> {
   const { mysqlAdmin: user, mysqlPasswordFile: path } = wish;
   const check = "--mysql-passwd-file";
   if (path !== undefined) {

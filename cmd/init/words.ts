@@ -5,7 +5,7 @@ import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, type Tree, wholeNumber } from "../words.ts";
 
 /** What the operator said; undefined for what is to be asked, or taken as it usually is. */
-export interface InitWish {
+export interface InitRequest {
   readonly address: string | undefined;
   readonly port: number;
   readonly vip: { readonly address: string; readonly prefix: number | undefined } | undefined;
@@ -29,7 +29,7 @@ export interface InitWish {
 
 export interface InitCommand {
   readonly group: "init";
-  readonly wish: InitWish;
+  readonly wish: InitRequest;
   readonly common: CommonOptions;
 }
 
@@ -104,7 +104,7 @@ export function parseAddress(word: string): string {
 }
 
 /** An address, with the length of its prefix behind a slash where it is known. */
-export function parseVip(word: string): NonNullable<InitWish["vip"]> {
+export function parseVip(word: string): NonNullable<InitRequest["vip"]> {
   const [address = "", prefix, ...rest] = word.split("/");
   if (rest.length > 0) throw new InvalidArgumentError(`"${word}" is no IP/PREFIX.`);
   const most = address.includes(":") ? 128 : 32;

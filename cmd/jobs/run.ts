@@ -8,7 +8,7 @@ import {
 } from "../../agent/rpc/wire_jobs.ts";
 import { CommandError, exitCodes, failure, type Outcome, success } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
-import { refusedBy, silentAgent } from "../calls/gather.ts";
+import { refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { jobsTable, progressLine } from "./lines.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import type { Answer, Cluster, Surroundings } from "../ports.ts";
@@ -88,7 +88,7 @@ export async function followJob(cluster: Cluster, following: Following): Promise
       screen.progress(progressLine(page.job));
     } else if (world.now() - heardAt > silentMsMax) {
       const because = `no answer for ${silentMsMax / 1_000} s`;
-      throw silentAgent(cluster.local, { because });
+      throw unreachableAgent(cluster.local, { because });
     }
     if (screen.detached) return detachedFrom(number);
     await screen.wait(askEveryMs);
@@ -132,7 +132,7 @@ export async function askJobs(
 ): Promise<unknown> {
   const answer = await cluster.call(cluster.local, question);
   if (answer.kind === "answered") return answer.result;
-  if (answer.kind === "silent") throw silentAgent(cluster.local, answer);
+  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   throw refused(cluster, answer);
 }
 

@@ -4,7 +4,7 @@ import { getPage, type Page } from "./get_page.ts";
 
 const answerMs = 500;
 
-export abstract class AskedAgent {
+export abstract class AgentClient {
   /** `host:port` of the agent. */
   readonly id: string;
 

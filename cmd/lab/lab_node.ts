@@ -6,7 +6,7 @@ import { Connection } from "../../mysql/client/client.ts";
 import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../mysql/sandbox.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
 import { AgentProcess } from "./agent_process.ts";
-import { AskedAgent } from "./asked_agent.ts";
+import { AgentClient } from "./asked_agent.ts";
 import { nodeConfigText, type Timing } from "./node_config.ts";
 
 export interface LabNodeOptions {
@@ -33,7 +33,7 @@ const statementMs = 5_000;
 const goneMs = 60_000;
 
 /** One agent with its MySQL. */
-export class LabNode extends AskedAgent {
+export class LabNode extends AgentClient {
   readonly mysql: string;
   readonly name: string;
   readonly configPath: string;

@@ -29,7 +29,7 @@ const rowsMax = 20_000;
 const examplesMax = 5;
 
 /** Call it when no writer runs any more. */
-export async function judge(lab: Lab, ledger: Ledger): Promise<Verdict> {
+export async function verifyWrites(lab: Lab, ledger: Ledger): Promise<Verdict> {
   const leader = await lab.waitForLeader(30_000);
   if (leader === null) throw new Error("Cannot count the writes as nobody leads");
   const statuses = await Promise.all(lab.nodes.map((node) => node.status()));

@@ -3,7 +3,7 @@ import type { Facts } from "../output/facts.ts";
 import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
 import type { Cluster } from "../ports.ts";
-import { decodeTakenBack, readersWarning } from "../../agent/taken_back.ts";
+import { decodeRewindRecords, readersWarning } from "../../agent/taken_back.ts";
 import { askAgent } from "../calls/ask.ts";
 import { CommandError } from "../exit.ts";
 
@@ -19,11 +19,11 @@ export async function mysqlStatus(cluster: Cluster, deadlineMs: number): Promise
 const next = "run the same version of xenon everywhere";
 
 /** The newest first. */
-export async function takenBack(cluster: Cluster, deadlineMs: number): Promise<Facts> {
+export async function showRewound(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const what = "tell what was taken back";
   const question = { method: "node.takenBack", params: {}, deadlineMs };
   const answer = await askAgent(cluster, { ...question, what, next });
-  const taken = decodeTakenBack(answer.result);
+  const taken = decodeRewindRecords(answer.result);
   if (taken === null) throw new CommandError(`Cannot ${what}: the answer cannot be read`, { next });
   const rows = taken.map(({ at, transactions, gtids, file }) => {
     return [at, String(transactions), gtids, file];

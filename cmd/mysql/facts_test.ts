@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createFakeCluster, guideNodes, statusOf } from "../fake_cluster.ts";
-import { mysqlStatus, takenBack } from "./facts.ts";
+import { mysqlStatus, showRewound } from "./facts.ts";
 import { printFacts } from "../output/facts.ts";
 import { createFakeWorld } from "../fake_world.ts";
 import type { Answer, Cluster } from "../ports.ts";
@@ -66,7 +66,7 @@ const one = { at: "2026-11-23 15:58:33", gtids: "u:7-8", transactions: 2, file: 
 
 Deno.test("mysql takenback lists what was given up and how to read it", async () => {
   const result = { taken: [one] };
-  const facts = await takenBack(clusterThat({ kind: "answered", result }), 100);
+  const facts = await showRewound(clusterThat({ kind: "answered", result }), 100);
   const shown = printFacts(facts, { form: "table", world: createFakeWorld() }).stdout;
   assert.match(shown, /2026-11-23 15:58:33 \| +2 \| u:7-8 \| \/m\/binlog\.1 \|/);
   assert.match(shown, /mysqlbinlog --verbose FILE/);
@@ -75,7 +75,10 @@ Deno.test("mysql takenback lists what was given up and how to read it", async ()
 
 Deno.test("mysql takenback says why there is no list", async () => {
   const refused = clusterThat({ kind: "refused", because: "unknown method" });
-  await assert.rejects(takenBack(refused, 100), /Cannot tell what was taken back: unknown method/);
+  await assert.rejects(
+    showRewound(refused, 100),
+    /Cannot tell what was taken back: unknown method/,
+  );
   const strange = clusterThat({ kind: "answered", result: [] });
-  await assert.rejects(takenBack(strange, 100), /the answer cannot be read/);
+  await assert.rejects(showRewound(strange, 100), /the answer cannot be read/);
 });

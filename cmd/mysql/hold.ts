@@ -1,5 +1,5 @@
 /** Runs `xenon mysql hold` and `xenon mysql release`. */
-import { tellAgent } from "../calls/ask.ts";
+import { callAgent } from "../calls/ask.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import type { Outcome } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
@@ -10,7 +10,7 @@ export async function holdOrRelease(cluster: Cluster, command: HoldCommand): Pro
   const params = command.kind === "hold"
     ? { forMs: command.forMs, reason: command.reason }
     : { clearDelay: command.clearDelay };
-  return await tellAgent(cluster, {
+  return await callAgent(cluster, {
     method: `mysql.${command.kind}`,
     params,
     deadlineMs: changeDeadlineMs(command.common),

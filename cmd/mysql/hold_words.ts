@@ -13,7 +13,7 @@ export type HoldCommand =
 const holdDaysMax = 7;
 
 /** Adds both commands to the group `mysql`. */
-export function addHoldWords(group: Tree, found: Found<HoldCommand>): void {
+export function addHoldCommands(group: Tree, found: Found<HoldCommand>): void {
   group.command("hold")
     .description("Stop this replica's applier for a limited time")
     .requiredOption("--for <span>", "How long: 30m, 2h, 1d; 7 days at most", parseHoldMs)

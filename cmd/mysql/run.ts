@@ -3,12 +3,12 @@ import type { Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { mysqlBackup, mysqlRebuild } from "./copies.ts";
 import { killServer, prepareStop, setVariables, workOnServer } from "./server.ts";
-import { mysqlStatus, takenBack } from "./facts.ts";
+import { mysqlStatus, showRewound } from "./facts.ts";
 import { holdOrRelease } from "./hold.ts";
 import { changeUser, getUsers } from "./users.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster, workDeadlineMs } from "../calls/open.ts";
 import type { Surroundings } from "../ports.ts";
-import { turnSwitch } from "../calls/ask.ts";
+import { setSwitch } from "../calls/ask.ts";
 import type { MysqlCommand } from "./words.ts";
 
 /** The runner of the group. */
@@ -27,7 +27,7 @@ export async function runMysql(command: MysqlCommand, around: Surroundings): Pro
       return printFacts(facts, { form: command.form, world });
     }
     case "takenback": {
-      const facts = await takenBack(cluster, factsDeadlineMs(command.common));
+      const facts = await showRewound(cluster, factsDeadlineMs(command.common));
       return printFacts(facts, { form: command.form, world });
     }
     case "getuser": {
@@ -56,7 +56,7 @@ export async function runMysql(command: MysqlCommand, around: Surroundings): Pro
     case "startmonitor":
     case "stopmonitor": {
       const on = command.kind === "startmonitor";
-      return await turnSwitch(cluster, { name: "monitor", on, deadlineMs });
+      return await setSwitch(cluster, { name: "monitor", on, deadlineMs });
     }
     case "sysvar":
       return await setVariables(cluster, { statement: command.statement, deadlineMs });

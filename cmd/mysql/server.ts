@@ -1,9 +1,9 @@
 /** `mysql start`, `shutdown`, `kill` and `sysvar`: the process and the settings of this host's server. */
-import { askAgent, tellAgent } from "../calls/ask.ts";
+import { askAgent, callAgent } from "../calls/ask.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
 
-export interface ServerWish {
+export interface ServerRequest {
   readonly what: "start" | "shutdown";
   readonly params: Readonly<Record<string, unknown>>;
   /** For all of it; the work goes on without the command after that. */
@@ -25,7 +25,7 @@ const next = "look at it with xenon cluster status";
 export async function workOnServer(
   cluster: Cluster,
   world: World,
-  wish: ServerWish,
+  wish: ServerRequest,
 ): Promise<Outcome> {
   const { what, params, deadlineMs } = wish;
   const endsAt = world.now() + deadlineMs;
@@ -59,7 +59,7 @@ export async function workOnServer(
 /** `mysql kill`: SIGKILL, which is safe on a leader too, as nothing is acknowledged any more. */
 export async function killServer(cluster: Cluster, deadlineMs: number): Promise<Outcome> {
   const what = "kill mysqld";
-  return await tellAgent(cluster, { method: "mysql.kill", params: {}, deadlineMs, what, next });
+  return await callAgent(cluster, { method: "mysql.kill", params: {}, deadlineMs, what, next });
 }
 
 /** Below the 90 s that systemd allows a stop command by default. */
@@ -74,7 +74,7 @@ export async function prepareStop(cluster: Cluster, pid: number): Promise<Outcom
   });
   if (ping.kind === "silent") return success("Nothing to do: the agent does not answer\n");
   const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs };
-  return await tellAgent(cluster, { ...question, what: "prepare the stop of mysqld", next });
+  return await callAgent(cluster, { ...question, what: "prepare the stop of mysqld", next });
 }
 
 /** `mysql sysvar`: the agent reads the statement and sends settings of its own making. */
@@ -82,7 +82,7 @@ export async function setVariables(
   cluster: Cluster,
   wish: { readonly statement: string; readonly deadlineMs: number },
 ): Promise<Outcome> {
-  return await tellAgent(cluster, {
+  return await callAgent(cluster, {
     method: "mysql.setGlobal",
     params: { statement: wish.statement },
     deadlineMs: wish.deadlineMs,

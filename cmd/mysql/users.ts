@@ -1,5 +1,5 @@
 /** `mysql createuser` and its kin: accounts, changed at the leader whichever node is asked. */
-import { askAgent, tellAgent } from "../calls/ask.ts";
+import { askAgent, callAgent } from "../calls/ask.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster, World } from "../ports.ts";
@@ -17,7 +17,7 @@ export async function changeUser(
   const params = "password" in change
     ? { ...change.account, password: await world.readSecret(change.password, "--password-file") }
     : change.account;
-  return await tellAgent(cluster, {
+  return await callAgent(cluster, {
     method: "user.change",
     params: { ...params },
     confidential: true,

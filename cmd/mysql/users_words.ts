@@ -1,19 +1,19 @@
 /** The words of the account commands of `xenon mysql`. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import type { CommonOptions, FactsForm } from "../options.ts";
-import type { AccountWish, Grants } from "../../mysql/accounts.ts";
+import type { AccountRequest, Grants } from "../../mysql/accounts.ts";
 import { normalPrivileges, parsePrivileges } from "../../mysql/accounts.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import type { SecretSource } from "../ports.ts";
 import { commonOf, examples, type Found, outputOption, type Tree } from "../words.ts";
 
-type Create = Omit<AccountWish & { readonly kind: "create" }, "password">;
-type Password = Omit<AccountWish & { readonly kind: "password" }, "password">;
+type Create = Omit<AccountRequest & { readonly kind: "create" }, "password">;
+type Password = Omit<AccountRequest & { readonly kind: "password" }, "password">;
 
 /** What to change, without the password, which is read only when the command runs. */
 export type UserChange =
   | { readonly account: Create | Password; readonly password: SecretSource }
-  | { readonly account: AccountWish & { readonly kind: "drop" } };
+  | { readonly account: AccountRequest & { readonly kind: "drop" } };
 
 export type UserCommand =
   & { readonly group: "mysql"; readonly common: CommonOptions }
@@ -27,7 +27,7 @@ const normal: Grants = { kind: "some", privileges: normalPrivileges, ...everywhe
 const everything: Grants = { kind: "everything" };
 
 /** Adds the account commands to the group `mysql`. */
-export function addUserWords(group: Tree, found: Found<UserCommand>): void {
+export function addUserCommands(group: Tree, found: Found<UserCommand>): void {
   addCreate(group, found, {
     name: "createuser",
     description: "Make an account with the usual privileges on everything, at the leader",

@@ -1,8 +1,8 @@
 /** The words of `xenon mysql ...`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { addBackups, addRebuild, type BackupCommand, type RebuildCommand } from "./copies_words.ts";
-import { addHoldWords, type HoldCommand } from "./hold_words.ts";
-import { addUserWords, type UserCommand } from "./users_words.ts";
+import { addHoldCommands, type HoldCommand } from "./hold_words.ts";
+import { addUserCommands, type UserCommand } from "./users_words.ts";
 import { commonOf, examples, type Found, outputOption, type Tree, wholeNumber } from "../words.ts";
 
 export type MysqlCommand =
@@ -54,8 +54,8 @@ export function addMysql(tree: Tree, found: Found<MysqlCommand>): void {
       })
     );
   addServerWords(group, found);
-  addHoldWords(group, found);
-  addUserWords(group, found);
+  addHoldCommands(group, found);
+  addUserCommands(group, found);
 }
 
 export type ServerCommand =

@@ -29,7 +29,7 @@ export interface Facts {
   readonly complete?: boolean;
 }
 
-export interface Look {
+export interface OutputStyle {
   readonly form: FactsForm;
   readonly world: Pick<World, "colour" | "columns">;
 }
@@ -38,13 +38,13 @@ export interface Look {
 const usualColumns = 80;
 
 /** The outcome of a command that prints facts. */
-export function printFacts(facts: Facts, look: Look): Outcome {
+export function printFacts(facts: Facts, look: OutputStyle): Outcome {
   const code = facts.complete === false ? exitCodes.partial : exitCodes.ok;
   const stderr = (facts.notes ?? []).map((note) => `xenon: ${note}\n`).join("");
   return { ...success(textOf(facts, look), code), stderr };
 }
 
-function textOf(facts: Facts, { form, world: { colour, columns } }: Look): string {
+function textOf(facts: Facts, { form, world: { colour, columns } }: OutputStyle): string {
   const { table, wide = table, value, exact = value } = facts;
   const paint = colour ? tint : undefined;
   switch (form) {

@@ -1,10 +1,10 @@
 /** What changes the role of this host: `raft trytoleader`, `disable` and `enable`. */
 import { CommandError, type Outcome } from "../exit.ts";
-import { silentAgent } from "../calls/gather.ts";
+import { unreachableAgent } from "../calls/gather.ts";
 import type { Cluster } from "../ports.ts";
-import { tellSentences } from "../calls/ask.ts";
+import { callForMessages } from "../calls/ask.ts";
 
-export type RoleWord = "trytoleader" | "disable" | "enable";
+export type RoleVerb = "trytoleader" | "disable" | "enable";
 
 interface RoleChange {
   readonly method: string;
@@ -12,7 +12,7 @@ interface RoleChange {
   readonly cannot: (node: string) => string;
 }
 
-const changes: Readonly<Record<RoleWord, RoleChange>> = {
+const changes: Readonly<Record<RoleVerb, RoleChange>> = {
   trytoleader: { method: "raft.tryToLeader", cannot: (node) => `make ${node} the leader` },
   disable: { method: "raft.disable", cannot: (node) => `disable ${node}` },
   enable: { method: "raft.enable", cannot: (node) => `enable ${node}` },
@@ -24,15 +24,15 @@ const changes: Readonly<Record<RoleWord, RoleChange>> = {
  */
 export async function changeRole(
   cluster: Cluster,
-  word: RoleWord,
+  word: RoleVerb,
   request: { readonly deadlineMs: number; readonly forMs?: number },
 ): Promise<Outcome> {
   const { method, cannot } = changes[word];
   const { deadlineMs, forMs } = request;
   const params = forMs === undefined ? {} : { forMs };
   const answer = await cluster.call(cluster.local, { method, params, deadlineMs });
-  if (answer.kind === "answered") return tellSentences(cluster.local, answer);
-  if (answer.kind === "silent") throw silentAgent(cluster.local, answer);
+  if (answer.kind === "answered") return callForMessages(cluster.local, answer);
+  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   throw new CommandError(`Cannot ${cannot(`"${cluster.local}"`)}: ${answer.because}`, {
     next: "see every node's own sentence with xenon cluster status",
   });

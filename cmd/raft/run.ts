@@ -5,7 +5,7 @@ import { type Facts, printFacts } from "../output/facts.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import { changeRole } from "./change.ts";
-import { turnSwitch } from "../calls/ask.ts";
+import { setSwitch } from "../calls/ask.ts";
 import type { RaftCommand } from "./words.ts";
 import { askLocal } from "../calls/gather.ts";
 
@@ -25,7 +25,7 @@ export async function runRaft(command: RaftCommand, around: Surroundings): Promi
       return await runChange(cluster, command, around);
     case "switch": {
       const { name, on } = command;
-      return await turnSwitch(cluster, { name, on, deadlineMs });
+      return await setSwitch(cluster, { name, on, deadlineMs });
     }
     default: {
       const facts = await shown[command.kind](cluster, factsDeadlineMs(command.common));

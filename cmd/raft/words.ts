@@ -1,7 +1,7 @@
 /** The words of `xenon raft ...`. */
 import type { ChangeCommand } from "../cluster/change.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
-import type { RoleWord } from "./change.ts";
+import type { RoleVerb } from "./change.ts";
 import { addChange } from "../cluster/change_words.ts";
 import { commonOf, examples, type Found, outputOption, parseSpan, type Tree } from "../words.ts";
 
@@ -9,7 +9,7 @@ export type RaftCommand =
   & { readonly group: "raft"; readonly common: CommonOptions }
   & (
     | { readonly kind: "status" | "nodes"; readonly form: FactsForm }
-    | { readonly kind: RoleWord; readonly forMs?: number }
+    | { readonly kind: RoleVerb; readonly forMs?: number }
     | ChangeCommand<SharedWord>
     | {
       readonly kind: "switch";
@@ -66,7 +66,7 @@ interface Words<Kind> {
 function addRole(
   group: Tree,
   found: Found<RaftCommand>,
-  { kind, description }: Words<RoleWord>,
+  { kind, description }: Words<RoleVerb>,
 ): void {
   group.command(kind)
     .description(description)

@@ -1,5 +1,9 @@
 /** The real agents of a cluster, called with the secret that the config of this host names. */
-import { describeRemark, type DetailedConfig, readConfigText } from "../../agent/config/config.ts";
+import {
+  describeConfigMessage,
+  type DetailedConfig,
+  readConfigText,
+} from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { createPeers, type Peers } from "../../agent/real/peers.ts";
 import { readSecretFile } from "../../agent/real/secrets.ts";
@@ -49,7 +53,7 @@ export function readConfig(found: FoundConfig): Config {
 export function readWhole({ path, text }: FoundConfig): DetailedConfig {
   const result = readConfigText(text);
   if (result.kind === "config") return result;
-  const details = result.problems.map((problem) => describeRemark(path, problem));
+  const details = result.problems.map((problem) => describeConfigMessage(path, problem));
   throw wrongConfig(path, details.length, details);
 }
 

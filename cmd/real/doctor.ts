@@ -1,6 +1,6 @@
 /** What `xenon doctor` looks at and writes on this host. */
 import type { Config } from "../../agent/config/config_shape.ts";
-import { seeHost } from "../../agent/process/host_sight.ts";
+import { readHostFacts } from "../../agent/process/host_sight.ts";
 import { readNodeReplication } from "../../agent/process/replication.ts";
 import { connectAsAgent } from "../../agent/process/server_sight.ts";
 import { stopHookPath, stopHookText } from "../../agent/doctor/stop_hook.ts";
@@ -16,7 +16,7 @@ const optionMode = 0o644;
 export { checkFiles } from "../../agent/process/check_files.ts";
 
 export const doctor: Doctor = {
-  see: seeHost,
+  see: readHostFacts,
   replication: readNodeReplication,
   writeOptions,
   installStopHook,

@@ -1,7 +1,7 @@
 /** The state of this host's agent while that does not run: for `xenon cluster leave` and `readdress`. */
-import { readdressed } from "../../agent/members/readdress.ts";
+import { applyAddresses } from "../../agent/members/readdress.ts";
 import { read, writeDurably } from "../../agent/real/files.ts";
-import { lockFolder } from "../../agent/real/lock.ts";
+import { lockDirectory } from "../../agent/real/lock.ts";
 import { replaceInPlace } from "../../agent/real/replace_in_place.ts";
 import { Store } from "../../agent/store.ts";
 import { messageOf } from "../../mysql/message_of.ts";
@@ -12,7 +12,7 @@ import { readConfig } from "./cluster.ts";
 /** Keeps the agent from starting until it is disposed of; an agent that runs is an error. */
 export async function openIdleState(found: FoundConfig): Promise<IdleState> {
   const { metaFolder } = readConfig(found).raft;
-  const lock = await lockFolder(metaFolder).catch((cause: unknown) => {
+  const lock = await lockDirectory(metaFolder).catch((cause: unknown) => {
     throw new CommandError(
       `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
       {
@@ -38,7 +38,7 @@ export async function openIdleState(found: FoundConfig): Promise<IdleState> {
       async readdress(addresses, configText) {
         // The command can be repeated after an interruption between any two of these.
         if (configText !== found.text) await replaceInPlace(found.path, configText);
-        const { durable, memory } = readdressed(store.current, addresses);
+        const { durable, memory } = applyAddresses(store.current, addresses);
         const { uid, gid } = await Deno.stat(path);
         await store.remember(memory);
         await store.saveDurable(durable);

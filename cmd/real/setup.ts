@@ -2,14 +2,14 @@
 import { changeOfLocal } from "../../agent/members/unreached.ts";
 import { hostAddresses } from "../../agent/real/addresses.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
-import { readDoor } from "../../mysql/client/door.ts";
+import { readListenAddress } from "../../mysql/client/door.ts";
 import { messageOf } from "../../mysql/message_of.ts";
 import { rowsOf, text } from "../../mysql/rows.ts";
 import { findUnit } from "../../mysql/server/running_servers.ts";
-import { firstLook } from "../../mysql/take_look.ts";
-import { unfit } from "../../mysql/unfit.ts";
+import { firstPoll } from "../../mysql/take_look.ts";
+import { whyIneligible } from "../../mysql/unfit.ts";
 import { parseVersion, type VersionRead } from "../../mysql/version.ts";
-import { visit } from "../../mysql/client/visit.ts";
+import { probeLogin } from "../../mysql/client/visit.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundServer, MysqlLogin, MysqlPlace, Setup, Welcome } from "../ports.ts";
 import { chooseRunning } from "../../agent/process/server.ts";
@@ -52,7 +52,7 @@ async function findServer(place: MysqlPlace): Promise<FoundServer | null> {
 
 async function welcome({ socket, port }: MysqlPlace, login: MysqlLogin): Promise<Welcome> {
   const place = socket === null ? { host: "localhost", port } : { socketPath: socket };
-  const visited = await visit({ ...login, ...place, deadlineMs: visitMs });
+  const visited = await probeLogin({ ...login, ...place, deadlineMs: visitMs });
   if (visited.kind === "in") return { kind: "in", lacks: await lacks({ ...login, ...place }) };
   const { because, errorNumber } = visited;
   if (errorNumber === unknownVariable) {
@@ -77,8 +77,8 @@ async function lacks(endpoint: Endpoint): Promise<readonly string[]> {
   try {
     await using connection = await Connection.connect({ ...endpoint, connectMs: visitMs });
     const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs: visitMs }));
-    const change = changeOfLocal(await readDoor(ask));
-    const reasons = unfit(await firstLook(connection, visitMs), "manage");
+    const change = changeOfLocal(await readListenAddress(ask));
+    const reasons = whyIneligible(await firstPoll(connection, visitMs), "manage");
     return change === null
       ? reasons
       : [...reasons, `no other host can connect to it: ${change} and restart it`];

@@ -4,8 +4,8 @@ import type { Gathered, Unanswered } from "../calls/gather.ts";
 import { nodeLines } from "../cluster/brief.ts";
 import { sentenceOf } from "../cluster/node_json.ts";
 import { oneLine } from "../cluster/node_tables.ts";
-import { judge } from "../cluster/verdict.ts";
-import { changeSentence } from "../history/show.ts";
+import { assessCluster } from "../cluster/verdict.ts";
+import { describeChange } from "../history/show.ts";
 import { wrap } from "../output/blocks.ts";
 
 /** With three nodes everything fits 24 rows. */
@@ -32,12 +32,12 @@ export class TopView {
       `If ${seen.view?.id} died now, writes would be away for ${oneLine(away.sentence)}`,
       columns,
     );
-    const change = last === null ? [] : ["", ...wrap(changeSentence(last), columns)];
+    const change = last === null ? [] : ["", ...wrap(describeChange(last), columns)];
     const news = this.#news.map((line) => [...line].slice(0, columns).join(""));
     return [
       `${timeOf(date)}  q ends`,
       "",
-      ...wrap(judge(seen).sentence, columns),
+      ...wrap(assessCluster(seen).sentence, columns),
       ...estimate,
       "",
       ...nodeLines(seen, columns),

@@ -1,6 +1,6 @@
 /** Runs `xenon webhook test`: the agents post, as they will when it matters, and tell what came of it. */
-import { decodeTried, type TriedWebhooks } from "../../agent/webhooks/wire_webhooks.ts";
-import { nodesOf, refusedBy, silentAgent } from "../calls/gather.ts";
+import { decodeWebhookTest, type WebhookTestResults } from "../../agent/webhooks/wire_webhooks.ts";
+import { nodesOf, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome } from "../exit.ts";
@@ -10,7 +10,7 @@ import type { WebhookCommand } from "./words.ts";
 
 interface Told {
   readonly id: string;
-  readonly tried: TriedWebhooks;
+  readonly tried: WebhookTestResults;
   /** Why the agent did not try; null where it did. */
   readonly failed: CommandError | null;
 }
@@ -30,13 +30,13 @@ export async function runWebhook(
 async function ask(cluster: Cluster, id: string, deadlineMs: number): Promise<Told> {
   const answer = await cluster.call(id, { method: "node.tryWebhooks", params: {}, deadlineMs });
   const none = (failed: CommandError): Told => ({ id, tried: [], failed });
-  if (answer.kind === "silent") return none(silentAgent(id, answer));
+  if (answer.kind === "silent") return none(unreachableAgent(id, answer));
   if (answer.kind === "refused") {
     if (answer.denied) return none(refusedBy(id, answer.because));
     const next = "update its agent if it is of an earlier version";
     return none(new CommandError(`Cannot test webhooks of "${id}": ${answer.because}`, { next }));
   }
-  const tried = decodeTried(answer.result) ?? [];
+  const tried = decodeWebhookTest(answer.result) ?? [];
   if (tried.length > 0) return { id, tried, failed: null };
   return none(
     new CommandError(`Cannot test webhooks of "${id}", as its configuration has none`, {

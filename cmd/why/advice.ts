@@ -1,6 +1,6 @@
 /** What an operator should do about a node, by the names of its reasons and troubles. Pure. */
 import type { NodeAnswer } from "../calls/gather.ts";
-import { isOnlyClosed } from "../../raft/priority.ts";
+import { isNeverWritable } from "../../raft/priority.ts";
 import { oneLine } from "../cluster/node_tables.ts";
 
 export interface Advice {
@@ -49,7 +49,7 @@ export function adviceFor(node: NodeAnswer): readonly Advice[] {
   const { reasons, unfit, troubles, mysql, mysqld, witness, role } = status;
   // It does what it is set to do.
   const unfitName = unfit?.reasons[0]?.name ?? "";
-  const closed = isOnlyClosed({ unfitName }) ||
+  const closed = isNeverWritable({ unfitName }) ||
     (unfitName === "replica_delayed" && status.leader !== "");
   const named = [...new Set([...unfit?.reasons ?? [], ...reasons].map(({ name }) => name))];
   // Who follows an open leader in a pause needs no help.

@@ -1,14 +1,14 @@
 /** `xenon why`: the whole cluster. What its first line says, and what stands behind that. */
 import type { Gathered, NodeAnswer, Unanswered } from "../calls/gather.ts";
-import { judge, pauseOf, type Verdict } from "../cluster/verdict.ts";
+import { assessCluster, pauseOf, type Verdict } from "../cluster/verdict.ts";
 import { sentenceOf } from "../cluster/node_json.ts";
 import { oneLine } from "../cluster/node_tables.ts";
 import type { Change } from "../../agent/history/changes.ts";
-import { counted } from "../../mysql/counted.ts";
-import { changeSentence, timeOf } from "../history/show.ts";
+import { plural } from "../../mysql/counted.ts";
+import { describeChange, timeOf } from "../history/show.ts";
 import { type Advice, adviceFor } from "./advice.ts";
-import { type Chance, nextLeader, type Outlook, policyInWords } from "./next_leader.ts";
-import { awayVoters, type Loss, nextLosses } from "./next_loss.ts";
+import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";
+import { type Loss, nextLosses, unavailableVoters } from "./next_loss.ts";
 import type { Line, Section } from "./sections.ts";
 
 /** With fewer the loss of any host stops writes, or they wait for nobody. */
@@ -24,7 +24,7 @@ export interface Explained<Judged = Verdict> {
 
 /** Everything that can be said of a cluster whose nodes were asked. */
 export function explainCluster(seen: Gathered | Unanswered, last: Change | null): Explained {
-  const verdict = judge(seen);
+  const verdict = assessCluster(seen);
   const { nodes, view } = seen;
   const advice = [
     ...nodes.flatMap(adviceFor),
@@ -61,7 +61,7 @@ export function explainCluster(seen: Gathered | Unanswered, last: Change | null)
   const leads = view.role === "LEADER";
   const next = nextLeader(seen, leads ? [view.id] : []);
   const losses = nextLosses(seen);
-  const away = awayVoters({ nodes, view });
+  const away = unavailableVoters({ nodes, view });
   const title = leads ? `Who would follow ${view.id} as leader` : "Who would win an election now";
   return {
     verdict,
@@ -115,7 +115,7 @@ function remediesOf(advice: readonly Advice[], { name }: Verdict): readonly Line
 function lastLines(last: Change | null): readonly Line[] {
   if (last === null) return [];
   const { ended, leader } = last;
-  const came = { node: "", sentence: changeSentence(last) };
+  const came = { node: "", sentence: describeChange(last) };
   if (ended === null) return [came];
   const sentence = `${leader} leads no more since ${timeOf(ended.at)}: ${oneLine(ended.sentence)}`;
   return [{ node: "", sentence }, came];
@@ -125,17 +125,17 @@ function outlookLines({ winner, chances, votes, needed }: Outlook): readonly Lin
   const short = votes < needed
     ? [{
       node: "",
-      sentence: `Nobody: an election needs ${counted(needed, "vote")}, and ${votes} would be there`,
+      sentence: `Nobody: an election needs ${plural(needed, "vote")}, and ${votes} would be there`,
     }]
     : [];
   return [...short, ...chances.map((chance) => chanceLine(chance, winner))];
 }
 
-function chanceLine({ id, hindrance, ...policy }: Chance, winner: string | null): Line {
+function chanceLine({ id, hindrance, ...policy }: CandidateOutlook, winner: string | null): Line {
   if (hindrance !== null) return { node: id, sentence: `no: ${hindrance.sentence}` };
   if (winner === null) return { node: id, sentence: "could lead, with enough votes" };
   const could = id === winner ? "would lead" : "could lead as well";
-  return { node: id, sentence: `${could}${policyInWords(policy)}` };
+  return { node: id, sentence: `${could}${describePolicy(policy)}` };
 }
 
 /** What the loss of one node would mean, where so many voters are away already. */

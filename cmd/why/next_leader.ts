@@ -5,7 +5,7 @@
 import { gtidPositions, position } from "../../agent/positions.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { count, parse } from "../../mysql/gtid.ts";
-import { counted } from "../../mysql/counted.ts";
+import { plural } from "../../mysql/counted.ts";
 import type { Position } from "../../raft/types.ts";
 import { comparePreference, type Preference, PRIORITY_MAX } from "../../raft/priority.ts";
 import { dataRefusal } from "../../raft/vote.ts";
@@ -13,16 +13,16 @@ import type { Gathered, NodeAnswer } from "../calls/gather.ts";
 import { oneLine } from "../cluster/node_tables.ts";
 
 /** Why a node would not be elected: a name for scripts, a sentence for people. */
-export interface Hindrance {
+export interface Blocker {
   readonly name: string;
   readonly sentence: string;
 }
 
 /** One voter with data. */
-export interface Chance {
+export interface CandidateOutlook {
   readonly id: string;
   /** Null for one that could lead. */
-  readonly hindrance: Hindrance | null;
+  readonly hindrance: Blocker | null;
   readonly priority: number;
   readonly zone: string;
 }
@@ -31,7 +31,7 @@ export interface Chance {
 export interface Outlook {
   readonly winner: string | null;
   /** The winner first, then who could lead as well, then the others. */
-  readonly chances: readonly Chance[];
+  readonly chances: readonly CandidateOutlook[];
   /** Voters that would answer, and how many it takes. */
   readonly votes: number;
   readonly needed: number;
@@ -40,7 +40,9 @@ export interface Outlook {
 type Answered = NodeAnswer & { readonly kind: "answered" };
 
 /** Behind what a node could do: its priority where that is not the usual one, and its zone. */
-export function policyInWords({ priority, zone }: Pick<Chance, "priority" | "zone">): string {
+export function describePolicy(
+  { priority, zone }: Pick<CandidateOutlook, "priority" | "zone">,
+): string {
   const said = [
     ...priority === PRIORITY_MAX ? [] : [`with priority ${priority}`],
     ...zone === "" ? [] : [`in zone ${zone}`],
@@ -93,7 +95,7 @@ interface Others {
   readonly view: NodeStatus;
 }
 
-function hindranceOf(node: NodeAnswer, { voting, view }: Others): Hindrance | null {
+function hindranceOf(node: NodeAnswer, { voting, view }: Others): Blocker | null {
   if (node.kind === "missing") return { name: "silent", sentence: "it does not answer" };
   const { unfit, role, mysql } = node.status;
   if (mysql.state !== "ALIVE") return { name: "server_unavailable", sentence: "its MySQL is down" };
@@ -109,7 +111,7 @@ function hindranceOf(node: NodeAnswer, { voting, view }: Others): Hindrance | nu
   return lackingOf(node, { voting, view });
 }
 
-function lackingOf({ id, status }: Answered, { voting, view }: Others): Hindrance | null {
+function lackingOf({ id, status }: Answered, { voting, view }: Others): Blocker | null {
   const candidate = gtidPositions.union(heldBy(status), position(status.errant));
   const refusals = voting.flatMap((voter) => {
     if (voter.id === id) return [];
@@ -127,7 +129,7 @@ function lackingOf({ id, status }: Answered, { voting, view }: Others): Hindranc
   const lacking = Number(count(parse(gtidPositions.subtract(first.promised, candidate))));
   return {
     name: first.refused.name,
-    sentence: `it lacks ${counted(lacking, "transaction")} that ${first.voter} holds`,
+    sentence: `it lacks ${plural(lacking, "transaction")} that ${first.voter} holds`,
   };
 }
 

@@ -1,6 +1,6 @@
 /** What the loss of one more node would mean for writes, told for each voter that answers. Pure. */
 import type { Gathered, NodeAnswer } from "../calls/gather.ts";
-import { leaderIsOpen } from "../calls/conditions.ts";
+import { primaryIsWritable } from "../calls/conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 
 export interface Loss {
@@ -15,7 +15,7 @@ export interface Loss {
 /** Nothing where writes are down already. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
   const { nodes, view } = gathered;
-  if (view.role !== "LEADER" || leaderIsOpen(gathered) !== null) return [];
+  if (view.role !== "LEADER" || primaryIsWritable(gathered) !== null) return [];
   const acknowledging = nodes.filter((node) => acknowledges(node, view.id)).map(({ id }) => id);
   return nodes.filter((node) => node.kind === "answered" && view.voters.includes(node.id))
     .map(({ id }): Loss => {
@@ -35,7 +35,7 @@ export function nextLosses(gathered: Gathered): readonly Loss[] {
 }
 
 /** Voters that are away already: the next loss is over as soon as one of them is back. */
-export function awayVoters(gathered: Gathered): number {
+export function unavailableVoters(gathered: Gathered): number {
   return gathered.view.voters.length - nextLeader(gathered).votes;
 }
 

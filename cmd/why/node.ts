@@ -3,11 +3,11 @@ import { unhealthy } from "../calls/conditions.ts";
 import type { Gathered, NodeAnswer, Unanswered } from "../calls/gather.ts";
 import { oneLine } from "../cluster/node_tables.ts";
 import { sentenceOf } from "../cluster/node_json.ts";
-import { judge } from "../cluster/verdict.ts";
+import { assessCluster } from "../cluster/verdict.ts";
 import { adviceFor } from "./advice.ts";
 import { type Explained, lossLine, nodeJson } from "./cluster.ts";
 import { nextLeader } from "./next_leader.ts";
-import { awayVoters, nextLosses } from "./next_loss.ts";
+import { nextLosses, unavailableVoters } from "./next_loss.ts";
 
 /** How one node is: a name for scripts, a sentence for people. */
 interface NodeVerdict {
@@ -20,9 +20,9 @@ export function explainNode(seen: Gathered | Unanswered, node: NodeAnswer): Expl
   const verdict = judgeNode(seen, node);
   const advice = adviceFor(node);
   const losses = seen.view === null ? [] : nextLosses(seen);
-  const away = seen.view === null ? 0 : awayVoters(seen);
+  const away = seen.view === null ? 0 : unavailableVoters(seen);
   const own = losses.filter((loss) => loss.node === node.id);
-  const whole = judge(seen);
+  const whole = assessCluster(seen);
   const remedies = advice.length === 0 ? [{ node: "", sentence: "Nothing: it is well" }] : advice;
   return {
     verdict,
@@ -47,7 +47,7 @@ function judgeNode(seen: Gathered | Unanswered, node: NodeAnswer): NodeVerdict {
   }
   const { view } = seen;
   if (id === view.id && view.role === "LEADER") {
-    return { name: "node_leads", sentence: judge(seen).sentence };
+    return { name: "node_leads", sentence: assessCluster(seen).sentence };
   }
   const leads = view.role === "LEADER";
   const missing = leads ? unhealthy(node, view) : null;

@@ -14,7 +14,7 @@ import {
   readQuery,
   readTaggedGtid,
 } from "./binary_log_events.ts";
-import { counted } from "../counted.ts";
+import { plural } from "../counted.ts";
 import {
   contains,
   count,
@@ -135,7 +135,7 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
     backwards.push(one);
   }
   if (missing > 0) {
-    const what = counted(Number(count(extra)), "transaction");
+    const what = plural(Number(count(extra)), "transaction");
     return refused(`the ${what} that only this server has are not the last of its binary log`);
   }
   const tail = backwards.toReversed();

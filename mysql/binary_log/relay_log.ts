@@ -1,5 +1,5 @@
 /** The relay log of a server: where it stands, and whether what was received can still be read from it. */
-import { applierGaveUp, type ReplicationFacts, type ServerFacts } from "../facts.ts";
+import { applierHasFailed, type ReplicationFacts, type ServerFacts } from "../facts.ts";
 import { contains, parse } from "../gtid.ts";
 
 /**
@@ -21,7 +21,7 @@ export function relayLogLost({ relayLogBase, replication }: ServerFacts): string
 }
 
 function isTorn(replication: ReplicationFacts): boolean {
-  return applierGaveUp(replication) && unreadable.includes(replication.applierErrorNumber);
+  return applierHasFailed(replication) && unreadable.includes(replication.applierErrorNumber);
 }
 
 /**

@@ -6,7 +6,7 @@ import { quoteString } from "../text.ts";
 import { parseVersion } from "../version.ts";
 
 /** Where a server takes logins, by its own words, and the option files that say so. */
-export interface Door {
+export interface ListenAddress {
   readonly port: number;
   readonly bindAddress: string;
   readonly skipNetworking: boolean;
@@ -17,7 +17,9 @@ export interface Door {
 const settings = ["bind_address", "port", "skip_networking"];
 
 /** `ask` runs one query. */
-export async function readDoor(ask: (sql: string) => Promise<readonly Row[]>): Promise<Door> {
+export async function readListenAddress(
+  ask: (sql: string) => Promise<readonly Row[]>,
+): Promise<ListenAddress> {
   const [row = {}] = await ask(
     "SELECT @@GLOBAL.port AS port, @@GLOBAL.bind_address AS bind_address, " +
       "@@GLOBAL.skip_networking AS skip_networking, @@version AS version",

@@ -36,7 +36,7 @@ export function explainRefusal(
   const number = error.errno > 0 ? ` (error ${error.errno})` : "";
   return {
     because: `${error.message}${number}`,
-    cure: `${cureOf(error)}${strangerCure(error)}`,
+    cure: `${loginAdvice(error)}${strangerCure(error)}`,
   };
 }
 
@@ -49,14 +49,14 @@ function strangerCure({ message, errno }: DatabaseError): string {
 }
 
 /** The same for a server to which there is no way. */
-export function noWayOf({ message }: DatabaseError): string {
+export function unreachableReason({ message }: DatabaseError): string {
   return /connect ENOENT/.test(message)
     ? `${message}: its socket has no file, correct mysql.socket or restart MySQL, which makes it anew`
     : message;
 }
 
 /** One clause without a full stop. */
-export function cureOf({ errno, code }: Pick<DatabaseErrorDetails, "errno" | "code">): string {
+export function loginAdvice({ errno, code }: Pick<DatabaseErrorDetails, "errno" | "code">): string {
   if (code === tlsFailed) {
     return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }

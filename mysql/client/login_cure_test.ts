@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { cannotConnect } from "./client_error.ts";
-import { cureOf, noWayOf, refusalOf } from "./login_cure.ts";
+import { loginAdvice, refusalOf, unreachableReason } from "./login_cure.ts";
 
 function answered(errno: number) {
   const error = Object.assign(new Error("no"), { code: "ER_X", errno, sqlState: "HY000" });
@@ -18,8 +18,11 @@ Deno.test("whatever number a server answers a login with, it keeps the agent out
 });
 
 Deno.test("a refusal has its cure", () => {
-  assert.match(cureOf(answered(3955)), /correct mysql\.passwd, then ALTER USER .* ACCOUNT UNLOCK/);
-  assert.match(cureOf(answered(1045)), /check mysql\.admin and mysql\.passwd/);
+  assert.match(
+    loginAdvice(answered(3955)),
+    /correct mysql\.passwd, then ALTER USER .* ACCOUNT UNLOCK/,
+  );
+  assert.match(loginAdvice(answered(1045)), /check mysql\.admin and mysql\.passwd/);
   const denied = (host: string) => {
     const text = `Access denied for user 'root'@'${host}' (using password: YES)`;
     const error = Object.assign(new Error(text), { code: "ER_X", errno: 1045, sqlState: "28000" });
@@ -27,12 +30,18 @@ Deno.test("a refusal has its cure", () => {
   };
   assert.match(denied("10.0.0.1"), /takes the agent for 'root'@'10\.0\.0\.1', .* mysql\.socket$/);
   assert.match(denied("localhost"), /check mysql\.admin and mysql\.passwd$/);
-  assert.match(cureOf({ errno: 0, code: "HANDSHAKE_SSL_ERROR" }), /mysql\.ssl-ca/);
+  assert.match(loginAdvice({ errno: 0, code: "HANDSHAKE_SSL_ERROR" }), /mysql\.ssl-ca/);
 });
 
 Deno.test("a socket without a file has its cure, and a cut cable none", () => {
   const missing = Object.assign(new Error("connect ENOENT /run/s"), { code: "ENOENT", errno: -2 });
-  assert.match(noWayOf(cannotConnect("/run/s", missing)), /correct mysql\.socket or restart MySQL/);
+  assert.match(
+    unreachableReason(cannotConnect("/run/s", missing)),
+    /correct mysql\.socket or restart MySQL/,
+  );
   const cut = Object.assign(new Error("connect EHOSTUNREACH db"), { code: "EHOSTUNREACH" });
-  assert.equal(noWayOf(cannotConnect("db", cut)), "Cannot connect to db: connect EHOSTUNREACH db");
+  assert.equal(
+    unreachableReason(cannotConnect("db", cut)),
+    "Cannot connect to db: connect EHOSTUNREACH db",
+  );
 });

@@ -10,7 +10,7 @@ import { type ReplicaName, replicationAccount } from "../replication_account.ts"
 import { rowsOf, text } from "../rows.ts";
 import type { Sessions } from "./sessions.ts";
 import { quoteString } from "../text.ts";
-import { visit, type Visited } from "./visit.ts";
+import { type LoginProbeResult, probeLogin } from "./visit.ts";
 
 export interface LoginsParts {
   readonly sessions: Sessions;
@@ -48,7 +48,7 @@ function stampQuery(condition: string): string {
 
 /** What is remembered of the last login with one account at one server, while it failed. */
 interface Failure {
-  readonly visited: Visited;
+  readonly visited: LoginProbeResult;
   /** Password and account as they were: with others it is another login. */
   readonly of: string;
   readonly times: number;
@@ -58,16 +58,16 @@ interface Failure {
 /** The new logins of one agent. None of them ever rejects. */
 export class Logins {
   readonly #parts: LoginsParts;
-  readonly #visit: typeof visit;
+  readonly #visit: typeof probeLogin;
   readonly #failures = new Map<string, Failure>();
 
-  constructor(parts: LoginsParts, once = visit) {
+  constructor(parts: LoginsParts, once = probeLogin) {
     this.#parts = parts;
     this.#visit = once;
   }
 
   /** As the agent at its own server, by the same rules as all its logins there. */
-  async agent(): Promise<Visited> {
+  async agent(): Promise<LoginProbeResult> {
     const { now, sessions } = this.#parts;
     const begunAt = now();
     try {
@@ -80,7 +80,7 @@ export class Logins {
   }
 
   /** As a replica: at another member, or at the own server, where the others may log in one day. */
-  async replica({ source, replica, user }: ReplicaLogin): Promise<Visited> {
+  async replica({ source, replica, user }: ReplicaLogin): Promise<LoginProbeResult> {
     const { endpoint, replication } = this.#parts;
     const name = user ?? replicationAccount(replication.user, replica);
     const place = { ...(source ?? endpoint), user: name, password: replication.password };
@@ -90,7 +90,7 @@ export class Logins {
   }
 
   /** Where a failure must not be repeated yet, its answer is given again. */
-  async #login(key: string, endpoint: Endpoint, account: string): Promise<Visited> {
+  async #login(key: string, endpoint: Endpoint, account: string): Promise<LoginProbeResult> {
     const of = [endpoint.user, endpoint.password, await this.#stamp(account)].join(" ");
     const last = this.#failures.get(key);
     const before = last?.of === of ? last : undefined;
@@ -121,7 +121,7 @@ export class Logins {
   }
 }
 
-function failed(error: unknown): Visited {
+function failed(error: unknown): LoginProbeResult {
   const { kind = "sql", errno = 0, code } = error instanceof DatabaseError ? error : {};
   const because = messageOf(error);
   return {
@@ -137,7 +137,7 @@ function failed(error: unknown): Visited {
 
 /** How long a login that failed so often is not tried again. */
 function pauseAfter(
-  { connected, errorNumber }: Visited & { readonly kind: "failed" },
+  { connected, errorNumber }: LoginProbeResult & { readonly kind: "failed" },
   times: number,
 ): number {
   if (wrongPassword.has(errorNumber)) return times < triesMax ? 0 : Infinity;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Logins, type LoginsParts } from "./logins.ts";
-import type { Visited } from "./visit.ts";
+import type { LoginProbeResult } from "./visit.ts";
 
 const login = { source: null, replica: { id: "a", since: 0 }, user: null };
 
@@ -23,7 +23,7 @@ class Stage {
     };
     this.logins = new Logins(parts as unknown as LoginsParts, () => {
       this.tries++;
-      const failed: Visited = {
+      const failed: LoginProbeResult = {
         kind: "failed",
         reason,
         errorNumber,

@@ -8,7 +8,7 @@
 import { Connection, type ConnectOptions, type Endpoint } from "./client.ts";
 import { DatabaseError } from "./client_error.ts";
 import { Login } from "./login.ts";
-import { EndedAppliers } from "../ended_appliers.ts";
+import { KilledAppliers } from "../ended_appliers.ts";
 import type { ReplicationThreads } from "../replication_threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
@@ -56,7 +56,7 @@ const straysMax = 64;
 export class Sessions implements AsyncDisposable {
   /** What the statements of these sessions keep others from. */
   readonly stalls = new OwnStalls(() => performance.now());
-  readonly endedAppliers: EndedAppliers;
+  readonly endedAppliers: KilledAppliers;
   readonly threads: ReplicationThreads | undefined;
   readonly #settings: SessionSettings;
   readonly #kept = new Map<SessionName, Connection>();
@@ -78,7 +78,7 @@ export class Sessions implements AsyncDisposable {
   constructor(settings: SessionSettings) {
     this.#settings = settings;
     this.threads = settings.threads;
-    this.endedAppliers = new EndedAppliers(() => settings.threads?.applierKilled());
+    this.endedAppliers = new KilledAppliers(() => settings.threads?.applierKilled());
     const usual = {
       ...settings,
       connect: (options: ConnectOptions) => Connection.connect(options),

@@ -11,7 +11,7 @@ import { integer } from "../rows.ts";
 /** A name server is asked twice for 5 s, and there may be three of them. */
 export const lookupMsMax = 30_000;
 
-export const slowLoginCure =
+export const slowLoginAdvice =
   "it may be looking up names that no name server knows: write skip_name_resolve=ON into its my.cnf";
 
 /** A session that waits for a lock of the account tables has another state. */
@@ -19,7 +19,7 @@ const enteringQuery = "SELECT COUNT(*) AS entering FROM information_schema.PROCE
   `WHERE USER = 'unauthenticated user' AND STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}`;
 
 /** Do commits wait, and somebody for this server's first word, as replicas do then? */
-export async function replicasEnter(
+export async function replicasCanLogIn(
   { semiSyncSource }: Pick<ServerFacts, "semiSyncSource">,
   connection: Connection,
   deadlineMs: number,

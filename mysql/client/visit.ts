@@ -11,12 +11,12 @@ import { DatabaseError, type DatabaseErrorKind } from "./client_error.ts";
 import { messageOf } from "../message_of.ts";
 import { integer, rowsOf, text } from "../rows.ts";
 
-export interface VisitWish extends Endpoint {
+export interface LoginProbeRequest extends Endpoint {
   /** Limit of the whole visit. */
   readonly deadlineMs: number;
 }
 
-export type Visited =
+export type LoginProbeResult =
   | {
     readonly kind: "in";
     /** Who answered: two addresses may lead to one server. */
@@ -45,7 +45,9 @@ export type Visited =
 const visitName = "xenon-visit";
 
 /** Logs in, asks who is there and leaves. Never rejects. */
-export async function visit({ deadlineMs, ...endpoint }: VisitWish): Promise<Visited> {
+export async function probeLogin(
+  { deadlineMs, ...endpoint }: LoginProbeRequest,
+): Promise<LoginProbeResult> {
   const begunAt = performance.now();
   const passedMs = () => Math.round(performance.now() - begunAt);
   let connected = false;

@@ -1,7 +1,7 @@
 /** What several plans begin with: the receiver stands still, and what it received is applied. */
 
 import {
-  applierGaveUp,
+  applierHasFailed,
   dialectOfFacts,
   type ReplicationFacts,
   type ServerFacts,
@@ -31,7 +31,7 @@ export function applyReceived(facts: ServerFacts): Plan | undefined {
   const missing = unapplied(facts);
   if (isEmpty(missing) || facts.replication === null) return undefined;
   const replication: ReplicationFacts = facts.replication;
-  if (applierGaveUp(replication)) return refuse(applierFailed(replication));
+  if (applierHasFailed(replication)) return refuse(applierFailed(replication));
   const what = `wait until ${count(missing)} received transactions are applied`;
   const wait = statement(waitForExecuted(format(missing), waitSliceSeconds), what, {
     deadline: "wait",

@@ -9,7 +9,7 @@ import { type Plan, refuse, run } from "./plan.ts";
  * which tells commits that wait "committed": only where the stored membership says so. Null leaves
  * semi-sync as it is.
  */
-export function arrangeLeader(facts: ServerFacts, k: number | null): Plan {
+export function reconcilePrimary(facts: ServerFacts, k: number | null): Plan {
   // A leader that never takes writes keeps read_only ON, and commits itself all the same.
   if (facts.superReadOnly) {
     return refuse("the server is closed: only a leader arranges its settings");
@@ -20,7 +20,7 @@ export function arrangeLeader(facts: ServerFacts, k: number | null): Plan {
 }
 
 /** Are commits confirmed here before k others have them? */
-export function confirmsAlone({ semiSyncSource }: ServerFacts, k: number | null): boolean {
+export function commitsWithoutAcks({ semiSyncSource }: ServerFacts, k: number | null): boolean {
   const { installed, enabled, status } = semiSyncSource;
   return k !== null && k > 0 && !(installed && enabled && status);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts, followerWith, statementsOf } from "../fake_server.ts";
-import { arrangeLeader, confirmsAlone } from "./plan_arrange.ts";
+import { commitsWithoutAcks, reconcilePrimary } from "./plan_arrange.ts";
 import type { ServerFacts } from "../facts.ts";
 
 function leader(source: Partial<ServerFacts["semiSyncSource"]>): ServerFacts {
@@ -19,7 +19,7 @@ function leader(source: Partial<ServerFacts["semiSyncSource"]>): ServerFacts {
 }
 
 function sqlOf(facts: ServerFacts, k: number | null): readonly string[] {
-  return statementsOf(arrangeLeader(facts, k)).map(({ sql }) => sql);
+  return statementsOf(reconcilePrimary(facts, k)).map(({ sql }) => sql);
 }
 
 const loose = { ...followerFacts.durability, syncBinlog: 0, flushLogAtTrxCommit: 2 };
@@ -90,14 +90,14 @@ Deno.test("arrangeLeader() wakes a semi-sync up that gave up waiting, and releas
 });
 
 Deno.test("arrangeLeader() refuses a server that is not an open leader", () => {
-  assert.equal(arrangeLeader(followerFacts, 1).kind, "refuse");
+  assert.equal(reconcilePrimary(followerFacts, 1).kind, "refuse");
 });
 
 Deno.test("confirmsAlone() is true where a commit waits for nobody and should", () => {
   const broken = [{ installed: false }, { enabled: false }, { status: false }];
-  assert.equal(confirmsAlone(leader({}), 1), false);
+  assert.equal(commitsWithoutAcks(leader({}), 1), false);
   for (const change of broken) {
-    assert.deepEqual([1, 0, null].map((k) => confirmsAlone(leader(change), k)), [
+    assert.deepEqual([1, 0, null].map((k) => commitsWithoutAcks(leader(change), k)), [
       true,
       false,
       false,

@@ -10,20 +10,20 @@ import { type Statement, statement } from "./plan.ts";
  * No round number: by it an agent knows a brake that its former run left behind from an operator's setting. But a
  * multiple of ten: with any other, early servers of 5.7 never finish a commit again.
  */
-export const brakeMicros = 50_020;
+export const throttleMicros = 50_020;
 
 /** Puts the brake on or takes it off, where it differs. A delay of the operator's own stays as it is. */
-export function brake(
+export function throttleCommits(
   { commitDelayMicros }: Pick<ServerFacts, "commitDelayMicros">,
   wanted: boolean,
 ): readonly Statement[] {
   const set = "SET GLOBAL binlog_group_commit_sync_delay";
   if (wanted && commitDelayMicros === 0) {
     return [
-      statement(`${set} = ${brakeMicros}`, "slow commits down while the successor catches up"),
+      statement(`${set} = ${throttleMicros}`, "slow commits down while the successor catches up"),
     ];
   }
-  if (!wanted && commitDelayMicros === brakeMicros) {
+  if (!wanted && commitDelayMicros === throttleMicros) {
     return [statement(`${set} = 0`, "let commits go at full speed again")];
   }
   return [];

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { brake, brakeMicros } from "./plan_brake.ts";
+import { throttleCommits, throttleMicros } from "./plan_brake.ts";
 
 const said = (commitDelayMicros: number, wanted: boolean) =>
-  brake({ commitDelayMicros }, wanted).map(({ sql }) => sql);
+  throttleCommits({ commitDelayMicros }, wanted).map(({ sql }) => sql);
 
 Deno.test("the brake goes on and off, and nothing is said where it is as wanted", () => {
   assert.deepEqual(said(0, true), ["SET GLOBAL binlog_group_commit_sync_delay = 50020"]);
-  assert.deepEqual(said(brakeMicros, false), ["SET GLOBAL binlog_group_commit_sync_delay = 0"]);
-  assert.deepEqual([...said(brakeMicros, true), ...said(0, false)], []);
+  assert.deepEqual(said(throttleMicros, false), ["SET GLOBAL binlog_group_commit_sync_delay = 0"]);
+  assert.deepEqual([...said(throttleMicros, true), ...said(0, false)], []);
 });
 
 Deno.test("a delay of the operator's own is neither raised nor removed", () => {

@@ -6,7 +6,7 @@
  * Only then semi-sync goes off, which lets the waiting commits end and the request complete. The other way
  * round, unreplicated commits would be acknowledged.
  */
-import { counted } from "../counted.ts";
+import { plural } from "../counted.ts";
 
 /** One row of SHOW PROCESSLIST. That statement shows kills, performance_schema does not. */
 export interface Session {
@@ -17,14 +17,14 @@ export interface Session {
 }
 
 /** What a fence sees of a session besides. */
-export interface ClosingSession extends Session {
+export interface FenceSession extends Session {
   readonly state: string;
   /** Its statement. That of a plugin's session, such as one of the X Protocol, has "PLUGIN" in front. */
   readonly info: string;
 }
 
 /** One look at a server that is being closed, all read after `superReadOnly`. */
-export interface FenceSeen {
+export interface FenceFacts {
   /** `@@super_read_only`: 1 also while the request hangs. Must be read before the sessions are. */
   readonly superReadOnly: boolean;
   readonly readOnly: boolean;
@@ -32,7 +32,7 @@ export interface FenceSeen {
   readonly request: "none" | "pending" | "completed";
   /** The session that holds the request. */
   readonly requestId?: number;
-  readonly sessions: readonly ClosingSession[];
+  readonly sessions: readonly FenceSession[];
   /** True where performance_schema gave that list: it tells neither kills nor sessions of plugins. */
   readonly listLacks?: boolean;
   /** Sessions whose KILL returned, or was answered with "unknown thread" (1094). */
@@ -92,7 +92,7 @@ export const fenceStart: FenceMemory = { olderIds: null };
 /** The next actions of a hard fence. */
 export function fence(
   memory: FenceMemory,
-  seen: FenceSeen,
+  seen: FenceFacts,
   waiting: Waiting = "released",
 ): FenceStep {
   if (seen.listLacks === true) return { memory: fenceStart, actions: [{ kind: "listFully" }] };
@@ -123,7 +123,7 @@ export function fence(
  * Where read_only was ON before, super_read_only reads OFF until its request is through. The lock that this
  * waits for keeps new writes out as well, but only a list that is read later has everybody who came before.
  */
-function waitsForLocks({ request, requestId, sessions }: FenceSeen): boolean {
+function waitsForLocks({ request, requestId, sessions }: FenceFacts): boolean {
   return request === "pending" &&
     sessions.some(({ id, state }) => id === requestId && lockState.test(state));
 }
@@ -131,7 +131,7 @@ function waitsForLocks({ request, requestId, sessions }: FenceSeen): boolean {
 const lockState = /^Waiting for (global read|commit) lock/;
 
 /** One thing a planned close does next. */
-export type CloseAction =
+export type DemoteAction =
   | { readonly kind: "requestSuperReadOnly" }
   | { readonly kind: "wait"; readonly because: string }
   | { readonly kind: "done" }
@@ -139,8 +139,8 @@ export type CloseAction =
   | { readonly kind: "giveUp"; readonly because: string };
 
 /** What a planned close looks at: it decides about no session. */
-export type PlannedSeen = Pick<
-  FenceSeen,
+export type DemoteFacts = Pick<
+  FenceFacts,
   "superReadOnly" | "readOnly" | "request" | "owned" | "xaPending"
 >;
 
@@ -148,9 +148,9 @@ export type PlannedSeen = Pick<
  * The next action of a planned close: no write is killed, commits that wait get their acknowledgements, new
  * writes wait behind the request. When it is done, `fence` has nothing left but to throw the clients out.
  */
-export function plannedClose(seen: PlannedSeen, outOfTime: boolean): CloseAction {
+export function planDemote(seen: DemoteFacts, outOfTime: boolean): DemoteAction {
   if (seen.xaPending > 0) {
-    const pending = counted(
+    const pending = plural(
       seen.xaPending,
       "prepared XA transaction is",
       "prepared XA transactions are",
@@ -165,16 +165,16 @@ export function plannedClose(seen: PlannedSeen, outOfTime: boolean): CloseAction
 }
 
 /** What a given-up planned close does next. Only before the point of no return. */
-export type ReopenAction =
+export type UndoDemoteAction =
   /** KILL of the connection that holds the request; then look again. */
   | { readonly kind: "killRequest" }
   | { readonly kind: "run"; readonly sql: string }
   | { readonly kind: "done" };
 
 /** Takes a planned close back: first the request that hangs, else it would land after the opening. */
-export function reopen(
-  seen: Pick<FenceSeen, "superReadOnly" | "readOnly" | "request">,
-): ReopenAction {
+export function planUndoDemote(
+  seen: Pick<FenceFacts, "superReadOnly" | "readOnly" | "request">,
+): UndoDemoteAction {
   if (seen.request === "pending") return { kind: "killRequest" };
   if (seen.superReadOnly) return { kind: "run", sql: "SET GLOBAL super_read_only = OFF" };
   if (seen.readOnly) return { kind: "run", sql: "SET GLOBAL read_only = OFF" };
@@ -219,7 +219,7 @@ export function ownedByClients(owned: string, sessions: readonly Session[]): str
   return holders.length > 0 && holders.every((id) => appliers.has(id)) ? "" : owned;
 }
 
-function isKilled(session: Session, seen: FenceSeen): boolean {
+function isKilled(session: Session, seen: FenceFacts): boolean {
   return session.command === "Killed" || seen.killedIds.has(session.id);
 }
 
@@ -228,7 +228,7 @@ function isKilled(session: Session, seen: FenceSeen): boolean {
  * hear how its statement ended. One that commits waits for its acknowledgement in spite of the KILL, and
  * without semi-sync would hear "committed". Any other statement ends by the KILL.
  */
-function stillHearing(older: readonly ClosingSession[], seen: FenceSeen): FenceAction | null {
+function stillHearing(older: readonly FenceSession[], seen: FenceFacts): FenceAction | null {
   if (!seen.semiSyncSourceEnabled) return null;
   const working = older.filter(pluginWorks);
   if (working.some(({ state }) => commitState.test(state))) {
@@ -245,12 +245,12 @@ function stillHearing(older: readonly ClosingSession[], seen: FenceSeen): FenceA
 /** Waiting for its own acknowledgement, or behind a commit that does. */
 const commitState = /semi-?sync|commit/i;
 
-function pluginWorks(session: ClosingSession): boolean {
+function pluginWorks(session: FenceSession): boolean {
   return session.info.startsWith("PLUGIN") && !pluginIdles(session);
 }
 
 /** After its KILL it stays in the list for half a second, which is longer than a fence has. */
-function pluginIdles({ command, state, info }: ClosingSession): boolean {
+function pluginIdles({ command, state, info }: FenceSession): boolean {
   return info === "PLUGIN" && (command === "Sleep" || command === "Killed") && state === "";
 }
 
@@ -264,10 +264,10 @@ const waitForReading: FenceAction = {
  * A killed statement may still get as far as its commit.
  */
 function leavesCommits(
-  { semiSyncSourceEnabled, ownsOwn = false }: FenceSeen,
+  { semiSyncSourceEnabled, ownsOwn = false }: FenceFacts,
   by: {
-    readonly clients: readonly ClosingSession[];
-    readonly staying: readonly ClosingSession[];
+    readonly clients: readonly FenceSession[];
+    readonly staying: readonly FenceSession[];
     readonly waiting: Waiting;
   },
 ): FenceAction | null {
@@ -284,11 +284,11 @@ function leavesCommits(
 }
 
 /** No session that is older than the closed reading can hear an acknowledgement any more. */
-function ending(seen: FenceSeen): FenceAction {
+function ending(seen: FenceFacts): FenceAction {
   if (seen.semiSyncSourceEnabled && seen.xaPending > 0) {
     return {
       kind: "mustKillServer",
-      because: `${counted(seen.xaPending, "prepared XA transaction")} could still be committed, ` +
+      because: `${plural(seen.xaPending, "prepared XA transaction")} could still be committed, ` +
         "as XA COMMIT ignores super_read_only",
     };
   }
@@ -300,6 +300,6 @@ function ending(seen: FenceSeen): FenceAction {
 }
 
 /** While the request hangs only super_read_only reads ON; read_only follows when it completes. */
-function isClosed(seen: Pick<FenceSeen, "request" | "superReadOnly" | "readOnly">): boolean {
+function isClosed(seen: Pick<FenceFacts, "request" | "superReadOnly" | "readOnly">): boolean {
   return seen.request === "completed" && seen.superReadOnly && seen.readOnly;
 }

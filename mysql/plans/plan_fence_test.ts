@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import {
   clientSessions,
-  type ClosingSession,
   fence,
   type FenceAction,
+  type FenceFacts,
   type FenceMemory,
-  type FenceSeen,
+  type FenceSession,
   fenceStart,
   ownedByClients,
-  plannedClose,
-  reopen,
+  planDemote,
+  planUndoDemote,
   type Session,
 } from "./plan_fence.ts";
 
 const plain = { user: "app", host: "10.0.0.9:5", command: "Query", state: "", info: "" } as const;
-const client: ClosingSession = { ...plain, id: 11 };
-const killed: ClosingSession = { ...client, command: "Killed" };
-const newcomer: ClosingSession = { ...plain, id: 99, host: "10.0.0.9:6", command: "Sleep" };
+const client: FenceSession = { ...plain, id: 11 };
+const killed: FenceSession = { ...client, command: "Killed" };
+const newcomer: FenceSession = { ...plain, id: 99, host: "10.0.0.9:6", command: "Sleep" };
 /** A session over the X Protocol after its KILL. */
-const plugin: ClosingSession = { ...killed, info: "PLUGIN: INSERT INTO t VALUES (1)" };
+const plugin: FenceSession = { ...killed, info: "PLUGIN: INSERT INTO t VALUES (1)" };
 const waiting = "Waiting for semi-sync ACK from replica";
 
-const open: FenceSeen = {
+const open: FenceFacts = {
   superReadOnly: false,
   readOnly: false,
   request: "none",
@@ -32,8 +32,8 @@ const open: FenceSeen = {
   owned: "",
   xaPending: 0,
 };
-const pending: FenceSeen = { ...open, superReadOnly: true, request: "pending" };
-const completed: FenceSeen = { ...pending, readOnly: true, request: "completed" };
+const pending: FenceFacts = { ...open, superReadOnly: true, request: "pending" };
+const completed: FenceFacts = { ...pending, readOnly: true, request: "completed" };
 
 function kinds(actions: readonly FenceAction[]): string {
   return actions.map((action) => action.kind === "kill" ? `kill ${action.ids}` : action.kind)
@@ -44,7 +44,7 @@ function memory(...ids: readonly number[]): FenceMemory {
   return { olderIds: new Set(ids) };
 }
 
-const cases: readonly (readonly [string, FenceMemory, FenceSeen, string])[] = [
+const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
   [
     "an open server: request first, then kill",
     fenceStart,
@@ -190,8 +190,8 @@ Deno.test("fence() keeps the first list from one look to the next", () => {
 });
 
 Deno.test("fence() goes on where read_only was ON, though super_read_only reads OFF meanwhile", () => {
-  const request: ClosingSession = { ...plain, id: 2, state: "Waiting for commit lock" };
-  const seen: FenceSeen = { ...open, readOnly: true, request: "pending", requestId: 2 };
+  const request: FenceSession = { ...plain, id: 2, state: "Waiting for commit lock" };
+  const seen: FenceFacts = { ...open, readOnly: true, request: "pending", requestId: 2 };
   const first = fence(fenceStart, { ...seen, sessions: [request, client] });
   assert.equal(first.memory.olderIds, null, "somebody may have come while this list was made");
   const second = fence(first.memory, { ...seen, sessions: [request, killed, newcomer] });
@@ -232,7 +232,7 @@ Deno.test("clientSessions() spares system threads, dump threads and the agent, a
 });
 
 Deno.test("plannedClose() requests, waits for acknowledgements, and is done when nobody waits", () => {
-  const answer = (seen: FenceSeen, outOfTime = false) => plannedClose(seen, outOfTime).kind;
+  const answer = (seen: FenceFacts, outOfTime = false) => planDemote(seen, outOfTime).kind;
   assert.equal(answer(open), "requestSuperReadOnly");
   assert.equal(answer({ ...pending, owned: "x:1" }), "wait");
   assert.equal(answer({ ...pending, owned: "x:1" }, true), "giveUp");
@@ -243,20 +243,20 @@ Deno.test("plannedClose() requests, waits for acknowledgements, and is done when
 });
 
 Deno.test("reopen() ends the request that hangs before it opens", () => {
-  assert.deepEqual(reopen(pending), { kind: "killRequest" });
+  assert.deepEqual(planUndoDemote(pending), { kind: "killRequest" });
   const over = { ...completed, request: "completed" } as const;
-  assert.deepEqual(reopen(over), { kind: "run", sql: "SET GLOBAL super_read_only = OFF" });
-  assert.deepEqual(reopen({ ...over, superReadOnly: false }), {
+  assert.deepEqual(planUndoDemote(over), { kind: "run", sql: "SET GLOBAL super_read_only = OFF" });
+  assert.deepEqual(planUndoDemote({ ...over, superReadOnly: false }), {
     kind: "run",
     sql: "SET GLOBAL read_only = OFF",
   });
-  assert.deepEqual(reopen(open), { kind: "done" });
+  assert.deepEqual(planUndoDemote(open), { kind: "done" });
 });
 
 Deno.test("fence() kills a server in which clients wait, where their commits are to be taken back", () => {
   const memory = { olderIds: new Set([7]) };
   const client = { id: 7, user: "app", host: "h:1", command: "Killed", info: "COMMIT" };
-  const seen = (state: string): FenceSeen => ({
+  const seen = (state: string): FenceFacts => ({
     superReadOnly: true,
     readOnly: false,
     request: "pending",

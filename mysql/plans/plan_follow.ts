@@ -10,7 +10,7 @@
 
 import { addressProblem, changeSource, type SourceAddress } from "../dialect.ts";
 import {
-  applierGaveUp,
+  applierHasFailed,
   applierMayResume,
   dialectOfFacts,
   type ReplicationFacts,
@@ -18,7 +18,7 @@ import {
   unapplied,
 } from "../facts.ts";
 import { isEmpty } from "../gtid.ts";
-import { sourceOff, wholeAfterCrash } from "../leader_settings.ts";
+import { crashSafeSettings, sourceOff } from "../leader_settings.ts";
 import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
 import { applierFailed, applyReceived, startApplier, stopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
@@ -65,7 +65,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   const settings = settle(facts, goal.acknowledge);
   if (isReceiverHeld(facts)) {
     // The channel stays as it is. An operator who starts the receiver finds the right settings.
-    const resumes = replication !== null && !applierGaveUp(replication);
+    const resumes = replication !== null && !applierHasFailed(replication);
     return run(...settings, ...resumes ? startStopped(facts, replication) : []);
   }
   if (replication === null) {
@@ -73,7 +73,7 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   }
   if (goal.mayForget === true && relayLogLost(facts) !== null) return forgetReceived(facts);
   const resumes = goal.mayResume === true && !isApplierHeld(facts) && applierMayResume(replication);
-  if (applierGaveUp(replication) && !resumes) {
+  if (applierHasFailed(replication) && !resumes) {
     // It is reported and never pointed elsewhere, but it may go on receiving and acknowledging.
     const receiving = replication.receiver !== "stopped" || !reads(replication, goal);
     if (receiving) return refuse(applierFailed(replication));
@@ -120,7 +120,7 @@ export function discardRelayLog(facts: ServerFacts, why: keyof typeof discarded)
 /** The settings of a follower that differ, before any receiver starts. */
 function settle(facts: ServerFacts, acknowledge: boolean): readonly Statement[] {
   const dialect = dialectOfFacts(facts);
-  const statements: Statement[] = [...wholeAfterCrash(facts)];
+  const statements: Statement[] = [...crashSafeSettings(facts)];
   const half = dialect.semiSyncReplica;
   const missing = acknowledge && !facts.semiSyncReplica.installed;
   if (missing) {

@@ -11,7 +11,7 @@
 import { clientSessions, isSystem, type Session } from "./plan_fence.ts";
 import { has } from "../since.ts";
 import type { Version } from "../version.ts";
-import { counted } from "../counted.ts";
+import { plural } from "../counted.ts";
 
 /** A session with what it does at the moment, as SHOW PROCESSLIST words it. */
 export interface BusySession extends Session {
@@ -19,7 +19,7 @@ export interface BusySession extends Session {
 }
 
 /** The sessions of a server, and which of them are ours. */
-export interface SessionsSeen {
+export interface SessionFacts {
   readonly sessions: readonly BusySession[];
   readonly agentConnectionIds: ReadonlySet<number>;
 }
@@ -38,7 +38,7 @@ export interface ServerLock {
 }
 
 /** Sessions to end, and by what they hold the promotion up. */
-export interface HoldUp {
+export interface BlockingSession {
   readonly ids: readonly number[];
   readonly by: string;
 }
@@ -54,8 +54,8 @@ const lockWait = /^Waiting for (?:.+ lock|table flush)$/;
  * sessions wait for one another in chains: so all clients are named, as a fence would end them.
  */
 export function waitsForClients(
-  seen: SessionsSeen & { readonly rowWaits: readonly RowWait[] },
-): HoldUp | null {
+  seen: SessionFacts & { readonly rowWaits: readonly RowWait[] },
+): BlockingSession | null {
   const clients = clientSessions(seen).filter(({ command }) => command !== "Killed");
   const held = seen.sessions.filter((session) =>
     isSystem(session) || seen.agentConnectionIds.has(session.id)
@@ -71,8 +71,8 @@ export function waitsForClients(
 
 /** The clients that hold a lock of the whole server, or null. */
 export function serverLockHolders(
-  seen: SessionsSeen & { readonly locks: readonly ServerLock[] },
-): HoldUp | null {
+  seen: SessionFacts & { readonly locks: readonly ServerLock[] },
+): BlockingSession | null {
   const holders = new Set(seen.locks.map(({ id }) => id));
   // One that is told to end holds its lock until it does.
   const chosen = clientSessions(seen).filter(({ id }) => holders.has(id));
@@ -83,8 +83,8 @@ export function serverLockHolders(
 }
 
 /** One sentence for the log. */
-export function endedSentence({ ids, by }: HoldUp): string {
-  const who = counted(ids.length, "client session: it", "client sessions: they");
+export function killedMessage({ ids, by }: BlockingSession): string {
+  const who = plural(ids.length, "client session: it", "client sessions: they");
   return `ended ${who} held the promotion up by ${by}`;
 }
 
@@ -109,6 +109,6 @@ export function rowWaitsQuery(version: Version): string {
     "WHERE r.PROCESSLIST_ID IS NOT NULL AND b.PROCESSLIST_ID IS NOT NULL";
 }
 
-function holdUp(clients: readonly Session[], by: string): HoldUp | null {
+function holdUp(clients: readonly Session[], by: string): BlockingSession | null {
   return clients.length === 0 ? null : { ids: clients.map(({ id }) => id), by };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import {
   type BusySession,
-  endedSentence,
+  killedMessage,
   type RowWait,
   type ServerLock,
   serverLockHolders,
@@ -103,11 +103,11 @@ Deno.test("clients with a lock of the whole server are named, and nobody else", 
 
 Deno.test("the log says how many sessions were ended, and why", () => {
   assert.equal(
-    endedSentence({ ids: [11, 12], by: "a backup lock" }),
+    killedMessage({ ids: [11, 12], by: "a backup lock" }),
     "ended 2 client sessions: they held the promotion up by a backup lock",
   );
   assert.equal(
-    endedSentence({ ids: [11], by: "locked rows" }),
+    killedMessage({ ids: [11], by: "locked rows" }),
     "ended 1 client session: it held the promotion up by locked rows",
   );
 });

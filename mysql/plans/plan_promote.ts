@@ -22,8 +22,8 @@ import { applyReceived, stopReceiver } from "./plan_apply.ts";
 import { waitForExecuted } from "../dialect.ts";
 import type { Sysvars } from "../sysvars.ts";
 import { createAccounts, givePassword } from "../replication_account.ts";
-import { unfit } from "../unfit.ts";
-import { counted } from "../counted.ts";
+import { whyIneligible } from "../unfit.ts";
+import { plural } from "../counted.ts";
 
 /** An account with which one replica reads from this server. All have one password. */
 export interface ReplicationAccount {
@@ -65,7 +65,7 @@ export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
       "the server is writable although this promotion has not opened it: fence it first",
     );
   }
-  const reasons = [...unfit(facts, "stand"), ...keptOffline(facts, goal)];
+  const reasons = [...whyIneligible(facts, "stand"), ...keptOffline(facts, goal)];
   if (reasons.length > 0) return refuse(reasons.join("; "));
   return stopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
     verifySafe(facts, goal) ??
@@ -80,7 +80,7 @@ function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal
   if (!offlineMode || xaPending === 0 || k === 0) return [];
   return [
     `offline_mode is ON because of ${
-      counted(xaPending, "prepared XA transaction")
+      plural(xaPending, "prepared XA transaction")
     }, which clients ` +
     "could commit before the marker, and it keeps replicas out too: XA COMMIT or XA ROLLBACK here " +
     "what XA RECOVER lists",
@@ -89,12 +89,12 @@ function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal
 
 /** Does it write the marker, or open the server? All before that is taken back unseen. */
 export function isDecisive(plan: Plan): boolean {
-  return opensServer(plan) || plan.kind === "run" &&
+  return makesWritable(plan) || plan.kind === "run" &&
       plan.statements.some(({ deadline }) => deadline === "acknowledged");
 }
 
 /** Can clients write behind it? */
-export function opensServer(plan: Plan): boolean {
+export function makesWritable(plan: Plan): boolean {
   return plan.kind === "run" && plan.statements.some(({ sql }) => sql === openSql);
 }
 
@@ -107,14 +107,14 @@ export function afterRun(goal: PromoteGoal, ran: readonly Statement[]): PromoteG
   return last !== undefined && ran.includes(last) ? { ...goal, leaderSysvarsApplied: true } : goal;
 }
 
-/** The most lower markers that one call of `settlePlan` writes. */
+/** The most lower markers that one call of `reconcilePlan` writes. */
 const lowerMarkersMax = 32;
 
 /**
  * What an open leader tidies up, asked at each tick until it is done: markers of lower terms that it lacks,
  * so that no old marker can ever decide an election again, and the source it followed.
  */
-export function settlePlan(
+export function reconcilePlan(
   facts: ServerFacts,
   goal: Pick<PromoteGoal, "clusterUuid" | "term">,
 ): Plan {
@@ -185,7 +185,7 @@ function allowSuper(facts: ServerFacts): readonly Statement[] {
 
 /** The settings were set; here the server's own words about them decide. */
 function verifySafe(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
-  const reasons = [...unfit(facts, "lead"), ...semiSyncUnverified(facts, goal.k)];
+  const reasons = [...whyIneligible(facts, "lead"), ...semiSyncUnverified(facts, goal.k)];
   return reasons.length === 0 ? undefined : refuse(reasons.join("; "));
 }
 
@@ -196,7 +196,7 @@ function semiSyncUnverified(facts: ServerFacts, k: number): readonly string[] {
   if (!seen.enabled || !seen.status) reasons.push("semi-sync source is OFF and must be ON");
   if (seen.waitForCount !== k) {
     reasons.push(
-      `semi-sync asks for ${counted(seen.waitForCount, "acknowledgement")} and must ask for ${k}`,
+      `semi-sync asks for ${plural(seen.waitForCount, "acknowledgement")} and must ask for ${k}`,
     );
   }
   if (!seen.waitNoReplica || seen.timeoutMs !== semiSyncTimeoutMs) {
@@ -214,7 +214,7 @@ function mark(facts: ServerFacts, goal: PromoteGoal, marker: GtidSet): Plan {
 /** A second session that wrote the same GTID would only queue behind the first. */
 function waitForMarker(goal: PromoteGoal): Plan {
   const sql = waitForExecuted(`${goal.clusterUuid}:${goal.term}`, waitSliceSeconds);
-  const acknowledged = counted(goal.k, "replica acknowledges", "replicas acknowledge");
+  const acknowledged = plural(goal.k, "replica acknowledges", "replicas acknowledge");
   const what = `wait until ${acknowledged} the marker of term ${goal.term}`;
   return run(statement(sql, what, { deadline: "wait" }));
 }
@@ -234,7 +234,7 @@ function admitLogins({ offlineMode }: ServerFacts): readonly Statement[] {
 
 function opened(facts: ServerFacts, goal: PromoteGoal): boolean {
   return !facts.superReadOnly && semiSyncUnverified(facts, goal.k).length === 0 &&
-    unfit(facts, "lead").length === 0 && facts.replication?.receiver !== "running" &&
+    whyIneligible(facts, "lead").length === 0 && facts.replication?.receiver !== "running" &&
     facts.replication?.receiver !== "connecting";
 }
 

@@ -12,9 +12,9 @@ import {
   sourceUuid,
   statementsOf,
 } from "../fake_server.ts";
-import { afterRun, promote, type PromoteGoal, settlePlan } from "./plan_promote.ts";
+import { afterRun, promote, type PromoteGoal, reconcilePlan } from "./plan_promote.ts";
 import type { Plan, Statement } from "./plan.ts";
-import { nudge } from "../empty_transaction.ts";
+import { noopCommit } from "../empty_transaction.ts";
 import { parseSysvars } from "../sysvars.ts";
 
 const goal: PromoteGoal = {
@@ -321,7 +321,7 @@ Deno.test("promote() is done only while every promise of an open leader holds", 
 });
 
 function settle(facts: ServerFacts): Plan {
-  return settlePlan(facts, goal);
+  return reconcilePlan(facts, goal);
 }
 
 Deno.test("settlePlan() forgets the source and writes the markers the leader lacks", () => {
@@ -340,7 +340,7 @@ Deno.test("settlePlan() forgets the source and writes the markers the leader lac
 });
 
 Deno.test("settlePlan() writes a bounded number of markers at a time and none that waits", () => {
-  const many = settlePlan(leader({}), { clusterUuid, term: 1000n });
+  const many = reconcilePlan(leader({}), { clusterUuid, term: 1000n });
   assert.equal(statementsOf(many).filter(({ sql }) => sql === "COMMIT").length, 32);
   const waiting = settle(leader({ executed: `${clusterUuid}:2-5`, owned: `${clusterUuid}:1` }));
   assert.equal(waiting.kind, "done");
@@ -356,16 +356,16 @@ Deno.test("settlePlan() refuses a closed server and keeps what is not applied", 
 });
 
 Deno.test("nudge() takes the next free number of its own source", () => {
-  const plan = nudge(leader({ executed: `${ownUuid}:1-3`, owned: `${ownUuid}:4` }), ownUuid);
+  const plan = noopCommit(leader({ executed: `${ownUuid}:1-3`, owned: `${ownUuid}:4` }), ownUuid);
   assert.equal(statementsOf(plan)[0]?.sql, `SET SESSION gtid_next = '${ownUuid}:5'`);
-  assert.equal(nudge(followerFacts, ownUuid).kind, "refuse");
+  assert.equal(noopCommit(followerFacts, ownUuid).kind, "refuse");
 });
 
 Deno.test("nudge() leaves it at two that nobody acknowledges", () => {
   let server = modelServer(leader({ executed: `${clusterUuid}:5` }));
   const owned: string[] = [];
   for (let asked = 0; asked < 10; asked++) {
-    for (const { sql } of statementsOf(nudge(server.facts, ownUuid))) {
+    for (const { sql } of statementsOf(noopCommit(server.facts, ownUuid))) {
       const gtid = /gtid_next = '(.*:\d+)'/.exec(sql)?.[1];
       if (gtid !== undefined) owned.push(gtid);
     }
@@ -373,7 +373,7 @@ Deno.test("nudge() leaves it at two that nobody acknowledges", () => {
   }
   assert.deepEqual(owned, [`${ownUuid}:1`, `${ownUuid}:2`]);
   const released = { ...server.facts, owned: "", executed: `${clusterUuid}:5,${owned.join(",")}` };
-  assert.equal(statementsOf(nudge(released, ownUuid))[0]?.sql.includes(`${ownUuid}:3`), true);
+  assert.equal(statementsOf(noopCommit(released, ownUuid))[0]?.sql.includes(`${ownUuid}:3`), true);
 });
 
 Deno.test("the model refuses what a server refuses, so the tests above can fail", () => {

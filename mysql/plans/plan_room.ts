@@ -4,7 +4,7 @@ import { done, type Plan, run, statement } from "./plan.ts";
 import { integer, type Row } from "../rows.ts";
 
 /** How many connections there are, and may be. */
-export interface ConnectionsSeen {
+export interface ConnectionFacts {
   readonly connected: number;
   readonly connectionsMax: number;
 }
@@ -15,7 +15,7 @@ export const connectionsQuery = "SELECT @@GLOBAL.max_connections AS connections_
   "WHERE VARIABLE_NAME = 'Threads_connected') AS connected";
 
 /** Reads the row of `connectionsQuery`. */
-export function connectionsOf(row: Row): ConnectionsSeen {
+export function connectionsOf(row: Row): ConnectionFacts {
   return {
     connected: integer(row, "connected"),
     connectionsMax: integer(row, "connections_max"),
@@ -26,7 +26,10 @@ export function connectionsOf(row: Row): ConnectionsSeen {
  * Lets so many more in while all connections are taken. Replicas log in like everybody else and are
  * refused then (error 1040), while the clients that took their places wait for their acknowledgement.
  */
-export function makeRoom({ connected, connectionsMax }: ConnectionsSeen, more: number): Plan {
+export function raiseConnectionLimit(
+  { connected, connectionsMax }: ConnectionFacts,
+  more: number,
+): Plan {
   if (connected < connectionsMax) return done;
   const sql = `SET GLOBAL max_connections = ${connectionsMax + more}`;
   return run(statement(sql, `let ${more} more connections in`));

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { connectionsOf, makeRoom } from "./plan_room.ts";
+import { connectionsOf, raiseConnectionLimit } from "./plan_room.ts";
 import { statementsOf } from "../fake_server.ts";
 
 function sqlAt(connected: number): readonly string[] {
   const seen = connectionsOf({ connected: String(connected), connections_max: 151 });
-  return statementsOf(makeRoom(seen, 3)).map(({ sql }) => sql);
+  return statementsOf(raiseConnectionLimit(seen, 3)).map(({ sql }) => sql);
 }
 
 Deno.test("makeRoom() lets a few more in only while all connections are taken", () => {

@@ -4,7 +4,7 @@ import { isEnding } from "./process_stat.ts";
 import { findStart, type ServerStart } from "./server_place.ts";
 import { argumentsOf, homeOf, isBelow, readStat } from "./server_process.ts";
 import { readUnit, type UnitState } from "./server_service.ts";
-import { serverWords } from "./which_process.ts";
+import { serverArguments } from "./which_process.ts";
 
 export interface RunningServer extends ServerStart {
   readonly pid: number;
@@ -24,7 +24,7 @@ export function runningServers(): readonly RunningServer[] {
   for (const { name } of Deno.readDirSync("/proc")) {
     const pid = /^\d+$/.test(name) ? Number(name) : 0;
     const argumentList = pid > 0 ? argumentsOf(pid) : [];
-    const words = serverWords(argumentList);
+    const words = serverArguments(argumentList);
     const stat = words === null ? undefined : readStat(pid);
     if (words === null || stat === undefined || isEnding(stat)) continue;
     if (homeOf(pid) === "container") continue;
@@ -57,7 +57,7 @@ export async function findUnit(
 }
 
 function startsIn({ enabled, command }: UnitState, dataFolder: string): boolean {
-  const words = serverWords(command);
+  const words = serverArguments(command);
   return enabled && words !== null && findStart(words).paths.dataFolder === dataFolder;
 }
 

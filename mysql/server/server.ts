@@ -10,12 +10,12 @@
 import { isEnding, isReleased, type Liveness, livenessOf } from "./process_stat.ts";
 import { describeResult, run, startDetached, succeeded } from "../process.ts";
 import { ServerFinder } from "./server_finder.ts";
-import { makePlaces } from "./server_folders.ts";
+import { makeDirectories } from "./server_folders.ts";
 import { explainEnd, logSize } from "./server_log.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { namedLibraries, readVariables, readWritten, usualSocket } from "./server_place.ts";
-import { type ServerVariables, writtenFolders } from "./server_variables.ts";
-import { closedStartOptions } from "./start_options.ts";
+import { type ServerVariables, writtenDirectories } from "./server_variables.ts";
+import { readOnlyStartOptions } from "./start_options.ts";
 import {
   isBelow,
   livingProcess,
@@ -26,7 +26,7 @@ import {
 import { readUnit, startUnit, stopUnit } from "./server_service.ts";
 import {
   type DirectSettings,
-  ownWords,
+  ownArguments,
   type ServerSettings,
   type ServiceSettings,
   startOf,
@@ -100,7 +100,7 @@ export class MysqlServer {
     const values = [...options].map(([name, value]) =>
       [name.replaceAll("-", "_"), value ?? ""] as const
     );
-    return writtenFolders(new Map([...values, ["datadir", (await this.paths()).dataFolder]]));
+    return writtenDirectories(new Map([...values, ["datadir", (await this.paths()).dataFolder]]));
   }
 
   /** Is every start one of ours, with options that close the server? */
@@ -200,11 +200,11 @@ export class MysqlServer {
     const { errorLog } = this;
     const paths = await writtenPaths(settings);
     const socket = paths.socket ?? await usualSocket(settings.mysqld);
-    makePlaces({ ...paths, socket, errorLog });
+    makeDirectories({ ...paths, socket, errorLog });
     const pid = await startDetached([
       settings.mysqld,
-      ...ownWords(settings),
-      ...closed ? closedStartOptions(version, namedLibraries(ownWords(settings))) : [],
+      ...ownArguments(settings),
+      ...closed ? readOnlyStartOptions(version, namedLibraries(ownArguments(settings))) : [],
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {

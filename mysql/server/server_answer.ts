@@ -8,7 +8,7 @@ import { type Row, text } from "../rows.ts";
 import { below, errorLogBelow, type ServerPaths } from "./server_paths.ts";
 import { within } from "../time_left.ts";
 
-export interface SelfPortrait extends ServerPaths {
+export interface ReportedIdentity extends ServerPaths {
   readonly uuid: string;
   readonly hostname: string;
   /** Where it answered: a socket or host:port. */
@@ -20,7 +20,7 @@ export type Answer =
   | { readonly kind: "silent" }
   /** Somebody does, and says nothing of himself. */
   | { readonly kind: "shut"; readonly because: string }
-  | { readonly kind: "server"; readonly is: SelfPortrait };
+  | { readonly kind: "server"; readonly is: ReportedIdentity };
 
 const askMs = 1_000;
 const sql =
@@ -53,7 +53,7 @@ export async function askServer({ ask, endpoint }: AnswerParts): Promise<Answer>
   }
 }
 
-function portraitOf(value: (name: string) => string, address: string): SelfPortrait {
+function portraitOf(value: (name: string) => string, address: string): ReportedIdentity {
   const dataFolder = below("/", value("folder"));
   return {
     dataFolder,

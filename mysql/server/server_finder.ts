@@ -2,7 +2,7 @@
  * Finds the server of this node among everything that runs here. Whoever answers at our address says where
  * its files are, and the process that works there is it. While nobody answers, the option files say it.
  */
-import type { Answer, SelfPortrait } from "./server_answer.ts";
+import type { Answer, ReportedIdentity } from "./server_answer.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 
@@ -24,7 +24,7 @@ const refusedMsMax = 60_000;
 export class ServerFinder {
   readonly #settings: FinderSettings;
   /** What the last server of this host said that answered at our address. */
-  #heard: SelfPortrait | null = null;
+  #heard: ReportedIdentity | null = null;
   #answer: Answer = { kind: "silent" };
   #askAt = -Infinity;
   #refusedMs = askAgainMs;
@@ -113,7 +113,7 @@ export class ServerFinder {
     if (answer.kind === "server" && isOfThisHost(answer.is)) await this.#believe(answer.is);
   }
 
-  async #believe(server: SelfPortrait): Promise<void> {
+  async #believe(server: ReportedIdentity): Promise<void> {
     this.#heard = server;
     const { dataFolder } = await this.#settings.written();
     const misled = dataFolder === server.dataFolder ? null : dataFolder;
@@ -152,7 +152,7 @@ function misleading(runs: string, written: string): string {
 }
 
 /** The file with the server's UUID lies in its data folder. Who may not read it goes by the host's name. */
-function isOfThisHost({ uuid, hostname, dataFolder }: SelfPortrait): boolean {
+function isOfThisHost({ uuid, hostname, dataFolder }: ReportedIdentity): boolean {
   try {
     return Deno.readTextFileSync(`${dataFolder}/auto.cnf`).includes(uuid);
   } catch (error) {

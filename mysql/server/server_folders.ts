@@ -5,7 +5,7 @@ import type { ServerPaths } from "./server_paths.ts";
  * The folders of its pid file, socket and log: /run is empty after a boot, and only a service fills it.
  * They and the log belong to whom the data belongs, as the server changes its user.
  */
-export function makePlaces(paths: ServerPaths & { readonly errorLog: string }): void {
+export function makeDirectories(paths: ServerPaths & { readonly errorLog: string }): void {
   const { dataFolder, pidFile, socket, errorLog } = paths;
   const owner = ownerOf(dataFolder) ?? ownerOf(parentOf(errorLog));
   for (const path of [pidFile, socket, errorLog]) {

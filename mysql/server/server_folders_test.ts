@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makePlaces } from "./server_folders.ts";
+import { makeDirectories } from "./server_folders.ts";
 
 Deno.test("what a boot has emptied is made again for whom the data belongs to", () => {
   const host = Deno.makeTempDirSync();
@@ -13,17 +13,17 @@ Deno.test("what a boot has emptied is made again for whom the data belongs to", 
     socket: `${host}/run/mysqld/mysqld.sock`,
     errorLog: `${host}/log/error.log`,
   };
-  makePlaces(paths);
+  makeDirectories(paths);
   Deno.writeTextFileSync(paths.errorLog, "kept");
   // As a rotation does it that makes the new log for root.
   if (Deno.uid() === 0) Deno.chownSync(paths.errorLog, 0, 0);
-  makePlaces(paths);
+  makeDirectories(paths);
   assert.equal(Deno.readTextFileSync(paths.errorLog), "kept");
   for (const path of [`${host}/run/mysqld`, `${host}/log`, paths.errorLog]) {
     assert.equal(Deno.statSync(path).uid, owner, path);
   }
   assert.throws(
-    () => makePlaces({ ...paths, pidFile: "/proc/mysqld/pid" }),
+    () => makeDirectories({ ...paths, pidFile: "/proc/mysqld/pid" }),
     /^Error: Cannot make the folder "\/proc\/mysqld", which mysqld needs$/,
   );
   Deno.removeSync(host, { recursive: true });

@@ -1,7 +1,7 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
 import { readServerOptions } from "./option_files.ts";
 import { errorLogBelow, pathsOf } from "./server_paths.ts";
-import { serverWords } from "./which_process.ts";
+import { serverArguments } from "./which_process.ts";
 
 const host = { hostname: "db1.example.com", dataFolder: "/var/lib/mysql/", basedir: "/usr/" };
 
@@ -118,7 +118,7 @@ const installed: readonly {
 
 Deno.test("pathsOf() finds the files of a server as it was installed", () => {
   for (const { name, files, command = ["/usr/sbin/mysqld"], paths } of installed) {
-    const words = serverWords(command);
+    const words = serverArguments(command);
     notEqual(words, null, name);
     const options = readServerOptions({ words: words ?? [], series: null }, {
       text: (path) => files[path] ?? null,

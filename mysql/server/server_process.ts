@@ -3,7 +3,7 @@
 import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
 import { findStart } from "./server_place.ts";
 import { pause } from "../time_left.ts";
-import { type Candidate, chooseServer, serverWords } from "./which_process.ts";
+import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
 
 /** One life of a server: another start is another incarnation, also with the same process id. */
 export interface ServerProcess {
@@ -57,7 +57,7 @@ export function readStat(pid: number): ProcessStat | undefined {
 }
 
 /** Looks at one process again and again, through a file that stays open: that takes half of the time. */
-export class ProcessGlance {
+export class ProcessCheck {
   #file: { readonly pid: number; readonly stat: Deno.FsFile } | null = null;
   readonly #text = new Uint8Array(4_096);
 
@@ -125,7 +125,7 @@ function readCandidates(
     if (!/^\d+$/.test(name)) continue;
     const pid = Number(name);
     const argumentList = argumentsOf(pid);
-    const words = serverWords(argumentList);
+    const words = serverArguments(argumentList);
     const stat = words === null && argumentList.join("") !== "" ? undefined : readStat(pid);
     if (stat === undefined || isEnding(stat)) continue;
     if (words === null) {

@@ -3,7 +3,7 @@ import type { Answer } from "./server_answer.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { readPaths, type StartedBy } from "./server_place.ts";
 import { readUnit, type Unit } from "./server_service.ts";
-import { serverWords } from "./which_process.ts";
+import { serverArguments } from "./which_process.ts";
 
 interface CommonSettings {
   /** The server's own pid file; null for the one that its options name. */
@@ -36,7 +36,7 @@ export interface ServiceSettings extends CommonSettings, Unit {
 export type ServerSettings = DirectSettings | ServiceSettings;
 
 /** What we write behind the program. */
-export function ownWords(settings: DirectSettings): readonly string[] {
+export function ownArguments(settings: DirectSettings): readonly string[] {
   return [...fileWords(settings.defaultsFile), ...settings.options ?? []];
 }
 
@@ -48,10 +48,10 @@ export async function writtenPaths(settings: ServerSettings): Promise<ServerPath
 
 /** The command line of the server: that of its unit, or the agent's own. */
 export async function startOf(settings: ServerSettings): Promise<StartedBy> {
-  if (settings.kind === "direct") return { mysqld: settings.mysqld, words: ownWords(settings) };
+  if (settings.kind === "direct") return { mysqld: settings.mysqld, words: ownArguments(settings) };
   // What systemd does not say now is left to the option files.
   const command = await readUnit(settings).then((unit) => unit.command, () => []);
-  const words = serverWords(command) ?? [];
+  const words = serverArguments(command) ?? [];
   const named = words.some((word) => word.startsWith("--defaults-file="));
   return {
     mysqld: command[0] ?? "mysqld",

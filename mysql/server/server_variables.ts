@@ -20,7 +20,7 @@ export function readHelpVariables(text: string): ServerVariables {
 }
 
 /** Where a server keeps its files: absolute folders without a slash at their end. */
-export interface ServerFolders {
+export interface ServerDirectories {
   readonly data: string;
   readonly redo: string;
   readonly undo: string;
@@ -29,12 +29,12 @@ export interface ServerFolders {
   /** Files of the system tablespace. */
   readonly systemFiles: readonly string[];
   /** Null when there is no binary log. */
-  readonly binaryLog: LogPlace | null;
-  readonly relayLog: LogPlace | null;
+  readonly binaryLog: LogLocation | null;
+  readonly relayLog: LogLocation | null;
 }
 
 /** Numbered files `BASE.000001` and the file that lists them. */
-export interface LogPlace {
+export interface LogLocation {
   readonly folder: string;
   readonly base: string;
   /** Absolute path. */
@@ -42,7 +42,7 @@ export interface LogPlace {
 }
 
 /** The folders that these settings name; null when not even the data folder is known. */
-export function foldersOf(values: ServerVariables): ServerFolders | null {
+export function directoriesOf(values: ServerVariables): ServerDirectories | null {
   const data = trimmed(values.get("datadir") ?? "");
   if (data === "") return null;
   const below = (name: string) => resolve(data, values.get(name) ?? "");
@@ -69,7 +69,7 @@ export function foldersOf(values: ServerVariables): ServerFolders | null {
 function logPlace(
   data: string,
   log: { readonly base: string; readonly index: string },
-): LogPlace | null {
+): LogLocation | null {
   // A running server says ON or OFF where the option file has a name.
   if (log.base === "" || /^(on|off|0|1|true|false)$/i.test(log.base)) return null;
   const path = resolve(data, log.base);
@@ -84,8 +84,8 @@ function logPlace(
 }
 
 /** Every directory in which a full disk stops commits, the data directory first. */
-export function writtenFolders(values: ServerVariables): readonly string[] {
-  const folders = foldersOf(values);
+export function writtenDirectories(values: ServerVariables): readonly string[] {
+  const folders = directoriesOf(values);
   if (folders === null) return [];
   const { data, redo, undo, system, binaryLog, relayLog } = folders;
   return [
@@ -94,7 +94,10 @@ export function writtenFolders(values: ServerVariables): readonly string[] {
 }
 
 /** The first file of InnoDB's temporary tablespace, which every start creates again. */
-export function temporaryTablespace(values: ServerVariables, { system }: ServerFolders): string {
+export function temporaryTablespace(
+  values: ServerVariables,
+  { system }: ServerDirectories,
+): string {
   const [name = ""] = (values.get("innodb_temp_data_file_path") ?? "ibtmp1").split(/[:;]/);
   return resolve(system, name);
 }

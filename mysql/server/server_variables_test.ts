@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { foldersOf, readHelpVariables } from "./server_variables.ts";
+import { directoriesOf, readHelpVariables } from "./server_variables.ts";
 
 const help = `mysqld  Ver 9.7.4 for Linux on x86_64
 Usage: mysqld [OPTIONS]
@@ -24,7 +24,7 @@ To see what values a running MySQL server is using, type
 `;
 
 Deno.test("foldersOf() finds all folders in what the server program says of its options", () => {
-  assert.deepEqual(foldersOf(readHelpVariables(help)), {
+  assert.deepEqual(directoriesOf(readHelpVariables(help)), {
     data: "/srv/my sql",
     redo: "/fast/redo",
     undo: "/srv/my sql/undo",
@@ -40,7 +40,7 @@ Deno.test("foldersOf() finds all folders in what the server program says of its 
 });
 
 Deno.test("foldersOf() reads the names of a running server as well", () => {
-  const folders = foldersOf(
+  const folders = directoriesOf(
     new Map([
       ["datadir", "/var/lib/mysql/"],
       ["log_bin", "ON"],
@@ -53,5 +53,5 @@ Deno.test("foldersOf() reads the names of a running server as well", () => {
   assert.equal(folders?.binaryLog?.base, "binlog");
   assert.equal(folders?.redo, "/var/lib/mysql");
   assert.equal(folders?.relayLog, null);
-  assert.equal(foldersOf(new Map()), null);
+  assert.equal(directoriesOf(new Map()), null);
 });

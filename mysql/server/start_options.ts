@@ -3,7 +3,7 @@
  * semi-sync loaded but off. A server opens only through an elected term, never by being started.
  */
 
-import { dialectOf, type SemiSyncHalf, type SemiSyncWords } from "../dialect.ts";
+import { dialectOf, type SemiSyncHalf, type SemiSyncNames } from "../dialect.ts";
 import { has } from "../since.ts";
 import type { Version } from "../version.ts";
 
@@ -14,9 +14,9 @@ const neverMs = 4_294_967_295;
  * Options for the command line, where they win over the option file and persisted settings.
  * `libraries` are those that the option file names, as it writes them.
  */
-export function closedStartOptions(version: Version, libraries = ""): readonly string[] {
+export function readOnlyStartOptions(version: Version, libraries = ""): readonly string[] {
   const older = has(version, "the libraries semisync_master and semisync_slave");
-  const wordsOf = (old: string, now: string): SemiSyncWords | undefined => {
+  const wordsOf = (old: string, now: string): SemiSyncNames | undefined => {
     if (older && libraries.includes(`semisync_${old}`)) return "master";
     return libraries.includes(`semisync_${now}`) ? "source" : undefined;
   };
@@ -40,7 +40,7 @@ export function closedStartOptions(version: Version, libraries = ""): readonly s
 }
 
 /** From 8.0.26 on each half has an old and a new library, and a server that is given both loads neither. */
-function load({ library }: SemiSyncHalf, named: SemiSyncWords | undefined): readonly string[] {
+function load({ library }: SemiSyncHalf, named: SemiSyncNames | undefined): readonly string[] {
   return named === undefined ? [`--plugin-load-add=${library}`] : [];
 }
 

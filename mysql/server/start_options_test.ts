@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { closedStartOptions } from "./start_options.ts";
+import { readOnlyStartOptions } from "./start_options.ts";
 import { parseVersion, type Version } from "../version.ts";
 
 function version(text: string): Version {
@@ -9,7 +9,7 @@ function version(text: string): Version {
 }
 
 Deno.test("closedStartOptions() closes the server and keeps semi-sync loaded and off", () => {
-  assert.deepEqual(closedStartOptions(version("9.7.4")), [
+  assert.deepEqual(readOnlyStartOptions(version("9.7.4")), [
     "--super-read-only=ON",
     "--skip-replica-start=ON",
     "--plugin-load-add=semisync_source.so",
@@ -22,16 +22,16 @@ Deno.test("closedStartOptions() closes the server and keeps semi-sync loaded and
 
 Deno.test("closedStartOptions() uses the old words for a server before 8.0.26", () => {
   for (const text of ["5.7.44", "8.0.25"]) {
-    const options = closedStartOptions(version(text)).join(" ");
+    const options = readOnlyStartOptions(version(text)).join(" ");
     assert.match(options, /^--super-read-only=ON --skip-slave-start --plugin-load-add=semisync_m/);
     assert.doesNotMatch(options, /replica|source/);
   }
-  assert.match(closedStartOptions(version("8.0.26")).join(" "), /semisync_source/);
+  assert.match(readOnlyStartOptions(version("8.0.26")).join(" "), /semisync_source/);
 });
 
 /** What the server gets of semi-sync: the libraries that are added, and whose settings are given. */
 function semiSync(libraries: string, of = "8.0.40"): readonly string[] {
-  return closedStartOptions(version(of), libraries).flatMap((option) =>
+  return readOnlyStartOptions(version(of), libraries).flatMap((option) =>
     /semisync_\w+|semi-sync-\w+-enabled/.exec(option)?.[0] ?? []
   );
 }

@@ -71,7 +71,7 @@ function worksForUs({ folder, named, bound }: Candidate): boolean {
  * What stands behind the server program, also where a wrapper script or the loader of libraries runs it. Null
  * for others: a debugger has the program among its words too.
  */
-export function serverWords(argumentList: readonly string[]): readonly string[] | null {
+export function serverArguments(argumentList: readonly string[]): readonly string[] | null {
   const names = argumentList.map((argument) => argument.slice(argument.lastIndexOf("/") + 1));
   const isServer = (name: string | undefined) => name === "mysqld" || name === "mariadbd";
   const [first = ""] = names;

@@ -1,5 +1,5 @@
 import { deepEqual } from "node:assert/strict";
-import { type Candidate, chooseServer, serverWords } from "./which_process.ts";
+import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
 
 const server: Candidate = {
   pid: 7,
@@ -64,7 +64,7 @@ Deno.test("chooseServer() names who else is in our folder", () => {
 });
 
 Deno.test("serverWords() finds a server behind a loader or a wrapper script, and nothing else", () => {
-  const of = (command: string) => serverWords(command.split(" "));
+  const of = (command: string) => serverArguments(command.split(" "));
   deepEqual(of("/usr/sbin/mysqld"), []);
   deepEqual(of("/x/ld-linux.so.2 --library-path /x /x/mysqld --port=1 "), ["--port=1"]);
   deepEqual(of("/bin/sh /x/bin/mysqld --port=1"), ["--port=1"]);

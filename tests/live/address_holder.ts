@@ -6,9 +6,9 @@
  * With "mute" it has no last will. It says "taken", and "given up" when its leadership was over because it was frozen.
  */
 import { createClock } from "../../agent/real/clock.ts";
-import { VirtualAddress } from "../../agent/real/address.ts";
-import { LastWill } from "../../agent/real/last_will.ts";
-import { StandingIp } from "../../agent/real/standing_ip.ts";
+import { VipLease } from "../../agent/real/address.ts";
+import { VipWatchdog } from "../../agent/real/last_will.ts";
+import { IpBatch } from "../../agent/real/standing_ip.ts";
 
 export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
 /** A quorum that always answers is asked so often. */
@@ -22,10 +22,10 @@ async function hold(words: readonly string[]): Promise<void> {
   const clock = createClock();
   let confirmedAt = clock.now();
   const vip = { address, prefix: Number(prefix), interface: name, leaseMs: Number(leaseMs) };
-  const virtual = new VirtualAddress({
+  const virtual = new VipLease({
     vip,
-    will: mute === "mute" ? noWill : new LastWill(vip),
-    standingIp: new StandingIp(vip),
+    will: mute === "mute" ? noWill : new VipWatchdog(vip),
+    standingIp: new IpBatch(vip),
     clock,
     log: { write: (_level, sentence) => say(sentence) },
     leadershipMs,

@@ -1,6 +1,6 @@
 /** The virtual address in the kernels of real hosts, seen by their neighbours. */
 import assert from "node:assert/strict";
-import { VirtualAddress } from "../../agent/real/address.ts";
+import { VipLease } from "../../agent/real/address.ts";
 import { createClock } from "../../agent/real/clock.ts";
 import { connectedCommand, refusalMs, resetCommand } from "../../agent/vip/moved_clients.ts";
 import type { Claim } from "../../agent/vip/vip.ts";
@@ -31,13 +31,13 @@ class Holder implements AsyncDisposable {
   confirmedAt = clock.now();
   /** Words before each command. */
   prefix: readonly string[] = [];
-  readonly address: VirtualAddress;
+  readonly address: VipLease;
   readonly #timer: ReturnType<typeof setInterval>;
   #confirming = true;
 
   constructor(host: Host, address: string, name = hostInterface) {
     this.host = host;
-    this.address = new VirtualAddress({
+    this.address = new VipLease({
       vip: { address, prefix: address.includes(":") ? 64 : 24, interface: name, leaseMs },
       // It would be this process's, outside of the host.
       will: noWill,

@@ -1,7 +1,7 @@
 /** Accounts, settings and binary logs on a real server: with hostile names, and without secrets in errors. */
 
 import assert from "node:assert/strict";
-import type { AccountWish } from "../../mysql/accounts.ts";
+import type { AccountRequest } from "../../mysql/accounts.ts";
 import { normalPrivileges } from "../../mysql/accounts.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { planPurge } from "../../mysql/plans/plan_purge.ts";
@@ -80,7 +80,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
 
   await test.step("the normal privileges, and the super user's", async () => {
     const grants = { kind: "some", privileges: normalPrivileges, database: "*", table: "*" };
-    await administration.changeAccount({ ...create("normal", "10.%"), grants } as AccountWish);
+    await administration.changeAccount({ ...create("normal", "10.%"), grants } as AccountRequest);
     await administration.changeAccount({ ...create("boss", "%"), requireX509: true });
     const accounts = await administration.accounts();
     const find = (name: string) => accounts.find(({ user }) => user === name);
@@ -96,13 +96,13 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
 
   await test.step("an account whose privileges fail is not left behind", async () => {
     const grants = { kind: "some", privileges: ["SELECT"], database: "no_db", table: "no_table" };
-    const wish = { ...create("half", "%"), grants } as AccountWish;
+    const wish = { ...create("half", "%"), grants } as AccountRequest;
     await assert.rejects(administration.changeAccount(wish), /Cannot grant privileges to "half"/);
     assert.ok(!(await administration.accounts()).some(({ user }) => user === "half"));
   });
 
   await test.step("accounts of the cluster, and what is there already, are left alone", async () => {
-    const change = (wish: AccountWish) => administration.changeAccount(wish);
+    const change = (wish: AccountRequest) => administration.changeAccount(wish);
     await assert.rejects(change({ kind: "drop", user: "repl", host: "%" }), /cluster itself/);
     const ofReplica = replicationAccount("repl", node.replica);
     await assert.rejects(change({ kind: "drop", user: ofReplica, host: "%" }), /cluster itself/);
@@ -194,7 +194,7 @@ async function purgesLogs(test: Deno.TestContext, node: DatabaseNode): Promise<v
   });
 }
 
-function create(user: string, host: string, password = "a good password"): AccountWish & {
+function create(user: string, host: string, password = "a good password"): AccountRequest & {
   readonly kind: "create";
 } {
   return { kind: "create", user, host, password, requireX509: false, grants: everything };

@@ -1,7 +1,7 @@
 /** A whole cluster of real servers and agents on this machine, for the tests of what they do together. */
 import { Lab, type LabOptions } from "../../cmd/lab/lab.ts";
 import type { Ledger } from "../../cmd/lab/ledger.ts";
-import { judge } from "../../cmd/lab/verdict.ts";
+import { verifyWrites } from "../../cmd/lab/verdict.ts";
 import { cacheFolder, findMysqld, program } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 import { setupError, SetupTimeout } from "./setup_timeout.ts";
@@ -40,7 +40,7 @@ export async function sentencesOf(lab: Lab): Promise<string> {
  * one, and the same table checksums. Call it while nothing writes.
  */
 export async function assertNothingLost(lab: Lab, ledger: Ledger): Promise<void> {
-  const { lost, examples, ghosts, behind, checked } = await judge(lab, ledger);
+  const { lost, examples, ghosts, behind, checked } = await verifyWrites(lab, ledger);
   const states = await sentencesOf(lab);
   assertSafe(lost === 0, `${lost} acknowledged writes are lost, such as ${examples}\n${states}`);
   assertSafe(ghosts === 0, `${ghosts} refused writes are present\n${states}`);

@@ -4,7 +4,7 @@ import { poll } from "../../cmd/lab/lab.ts";
 import { Ledger } from "../../cmd/lab/ledger.ts";
 import { FixedLocator } from "../../cmd/lab/locator.ts";
 import { tableName, Workload } from "../../cmd/lab/workload.ts";
-import { brakeMicros } from "../../mysql/plans/plan_brake.ts";
+import { throttleMicros } from "../../mysql/plans/plan_brake.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
@@ -51,7 +51,7 @@ await testWithHosts("the brake of a hand-over comes off again", async (test) => 
     assert.ok(await leader.agentGone());
     await braked.release();
     await braked.result;
-    await delayBecomes(leader, brakeMicros);
+    await delayBecomes(leader, throttleMicros);
     await leader.startAgent();
     assert.ok(await lab.whole(deadlineMs), await lab.sentences());
     await delayBecomes(leader, 0);
@@ -67,7 +67,7 @@ async function handOverBehind(lab: HostsLab, ledger: Ledger) {
   await lock.query(`LOCK TABLES ${tableName} READ`, { deadlineMs });
   await write(lab, ledger);
   const result = successor.xenon(["raft", "trytoleader"], deadlineMs);
-  await delayBecomes(leader, brakeMicros);
+  await delayBecomes(leader, throttleMicros);
   const release = () => lock.close();
   return { leader, result, release, [Symbol.asyncDispose]: release };
 }

@@ -7,7 +7,7 @@ import { DatabaseError, type DatabaseErrorKind } from "../../mysql/client/client
 import { connectAsRoot, findFreePorts, openForWrites } from "../../mysql/sandbox.ts";
 import { LabServer } from "./lab.ts";
 import { pause } from "../../mysql/time_left.ts";
-import { visit } from "../../mysql/client/visit.ts";
+import { probeLogin } from "../../mysql/client/visit.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 30_000;
@@ -33,17 +33,17 @@ async function checkVisits(lab: LabServer, connection: Connection): Promise<void
   const { port, rootPassword: password, serverId } = lab.sandbox;
   const wish = { user: "root", password, port, deadlineMs: patienceMs };
   const [row] = await connection.query("SELECT @@server_uuid AS uuid", quick);
-  const visited = await visit(wish);
+  const visited = await probeLogin(wish);
   assert.ok(visited.kind === "in", JSON.stringify(visited));
   assert.deepEqual([visited.serverUuid, visited.serverId], [row?.uuid, serverId]);
   assert.ok(visited.greetingMs <= visited.loggedInMs);
-  const stranger = await visit({ ...wish, user: "nobody", password: "hidden" });
+  const stranger = await probeLogin({ ...wish, user: "nobody", password: "hidden" });
   assert.ok(stranger.kind === "failed" && stranger.greetingMs !== null);
   assert.deepEqual([stranger.reason, stranger.errorNumber], ["denied", 1045]);
   assert.match(stranger.because, /Access denied for user 'nobody'@/);
   assert.doesNotMatch(stranger.because, /hidden/);
   const [nowhere = 0] = findFreePorts(1);
-  const closed = await visit({ ...wish, port: nowhere });
+  const closed = await probeLogin({ ...wish, port: nowhere });
   assert.ok(closed.kind === "failed" && closed.greetingMs === null);
   assert.equal(closed.reason, "refused");
 }

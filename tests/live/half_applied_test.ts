@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
 import { poll } from "../../cmd/lab/lab.ts";
-import { endHalfApplied } from "../../mysql/half_applied.ts";
+import { killPartialAppliers } from "../../mysql/half_applied.ts";
 import { connectAsRoot, openForWrites } from "../../mysql/sandbox.ts";
 import { LabServer } from "./lab.ts";
 import { assertSafe } from "./safety.ts";
@@ -27,7 +27,10 @@ Deno.test("endHalfApplied() ends an applier that waits for the rest of a transac
   const early = await Promise.race([stopped.then(() => "stopped"), later(1_000, "waiting")]);
   assert.equal(early, "waiting", "without the half transaction this test shows nothing");
 
-  const ended = await endHalfApplied(atReplica, { version: replica.sandbox.version, deadlineMs });
+  const ended = await killPartialAppliers(atReplica, {
+    version: replica.sandbox.version,
+    deadlineMs,
+  });
   assert.ok(ended >= 1);
   await stopped;
   assert.equal((await statusOf(atReplica)).Replica_SQL_Running, "No");

@@ -11,7 +11,7 @@ import { look } from "../../mysql/server/server.ts";
 import { pause } from "../../mysql/time_left.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
-import { say } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 
 const slow = { deadlineMs: 120_000 } as const;
 const hungMs = 500;
@@ -119,7 +119,7 @@ class Seen implements Disposable {
 
   #hear(view: ServerView, facts: ServerFacts | null): void {
     const now = performance.now();
-    const unfit = say(view.unfit ?? "");
+    const unfit = reasonMessage(view.unfit ?? "");
     if (facts === null && unfit.includes("binary log")) this.odd.push(unfit);
     if (facts !== null && facts.binlogEnd === null) this.lateMs += now - this.#at;
     this.#at = now;

@@ -1,6 +1,6 @@
 /** One host of a cluster as tests of faults see it: a server and an agent that can be asked and hit. */
 import { formatEndpoint } from "../../agent/config/endpoint.ts";
-import { AskedAgent } from "../../cmd/lab/asked_agent.ts";
+import { AgentClient } from "../../cmd/lab/asked_agent.ts";
 import { tableName } from "../../cmd/lab/workload.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
 import type { ProcessResult } from "../../mysql/process.ts";
@@ -13,7 +13,7 @@ const statementMs = 5_000;
 /** A server whose disk was full looks once a minute whether it still is. */
 const catchUpSeconds = 90;
 
-export abstract class Member extends AskedAgent {
+export abstract class Member extends AgentClient {
   readonly host: Host;
   /** What its agent writes. */
   abstract readonly logPath: string;

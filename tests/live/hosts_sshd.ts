@@ -1,5 +1,5 @@
 /** A real sshd on a host, with keys, configuration and known hosts of its own in one folder. */
-import type { SshIdentity, SshPlace } from "../../backup/ssh.ts";
+import type { SshIdentity, SshTarget } from "../../backup/ssh.ts";
 import { startDetached } from "../../mysql/process.ts";
 import { poll } from "../../cmd/lab/lab.ts";
 import type { Host } from "./hosts.ts";
@@ -64,7 +64,7 @@ export class SshKeys {
 
 /** One sshd. It ends with its host, or when it is stopped. */
 export class Sshd {
-  readonly place: SshPlace;
+  readonly place: SshTarget;
   readonly hostKey: string;
   readonly #host: Host;
   readonly #folder: string;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { checkLogAccess, laterStart } from "../../agent/real/dead_log.ts";
 import { connectAsRoot, startSandbox } from "../../mysql/sandbox.ts";
-import { foldersOf, temporaryTablespace } from "../../mysql/server/server_variables.ts";
+import { directoriesOf, temporaryTablespace } from "../../mysql/server/server_variables.ts";
 import { has } from "../../mysql/since.ts";
 import { LabServer } from "./lab.ts";
 
@@ -47,7 +47,7 @@ Deno.test("binary log, relay log and temporary tablespace are found in every lay
     await test.step(name, async () => {
       Deno.writeTextFileSync(myCnfPath, `${original}${lines.join("\n")}\n`);
       const variables = await server.variables(mysqld);
-      const folders = foldersOf(variables);
+      const folders = directoriesOf(variables);
       assert.ok(folders !== null);
       if (name.startsWith("moved")) await checkLogAccess(folders);
       await startSandbox(sandbox, { deadlineMs: startMs });

@@ -3,15 +3,20 @@
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/dialect.ts";
-import { nudge } from "../../mysql/empty_transaction.ts";
+import { noopCommit } from "../../mysql/empty_transaction.ts";
 import { factQueries } from "../../mysql/fact_queries.ts";
 import { heldSet, readFacts, type ServerFacts } from "../../mysql/facts.ts";
 import { compare, count, formatLine, subtract } from "../../mysql/gtid.ts";
 import { deadlinesMs, type Plan, type Statement } from "../../mysql/plans/plan.ts";
-import { fence, type FenceSeen, fenceSql, fenceStart } from "../../mysql/plans/plan_fence.ts";
+import { fence, type FenceFacts, fenceSql, fenceStart } from "../../mysql/plans/plan_fence.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
 import { freeze } from "../../mysql/plans/plan_freeze.ts";
-import { afterRun, promote, type PromoteGoal, settlePlan } from "../../mysql/plans/plan_promote.ts";
+import {
+  afterRun,
+  promote,
+  type PromoteGoal,
+  reconcilePlan,
+} from "../../mysql/plans/plan_promote.ts";
 import { accountRows, accountsQuery, isUsable } from "../../mysql/replication_account.ts";
 import { parseSysvars } from "../../mysql/sysvars.ts";
 import { connectAsRoot } from "../../mysql/sandbox.ts";
@@ -109,7 +114,7 @@ async function fenceNode(node: Node): Promise<readonly string[]> {
   await using asking = await connectAsRoot(node.lab.sandbox, deadlineMs);
   const killedIds = new Set<number>();
   const agentConnectionIds = new Set([eyes.id, asking.id, node.work.id]);
-  let request: FenceSeen["request"] = "none";
+  let request: FenceFacts["request"] = "none";
   let memory = fenceStart;
   const happened: string[] = [];
   for (let at = 0; at < 1000; at++) {
@@ -207,11 +212,11 @@ async function found(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
   await test.step("the next term needs one acknowledgement, and fills in markers", async () => {
     await fenceNode(a);
     await lead(a, 3n, 1);
-    await runPlan(a, (facts) => settlePlan(facts, { clusterUuid, term: 3n }));
+    await runPlan(a, (facts) => reconcilePlan(facts, { clusterUuid, term: 3n }));
     assert.ok((await look(a)).executed.includes(`${clusterUuid}:1-3`));
     await a.work.query("INSERT INTO lab.t VALUES (1)", { deadlineMs });
     let asked = 0;
-    await runPlan(a, (facts) => asked++ === 0 ? nudge(facts, nudgeUuid) : { kind: "done" });
+    await runPlan(a, (facts) => asked++ === 0 ? noopCommit(facts, nudgeUuid) : { kind: "done" });
     assert.ok((await look(a)).executed.includes(`${nudgeUuid}:1`));
   });
 }
@@ -247,7 +252,7 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     await followNode(a, b);
     const ran = await opening;
     assert.equal(ran.filter(({ sql }) => sql === "COMMIT").length, 1);
-    await runPlan(b, (facts) => settlePlan(facts, { clusterUuid, term: 4n }));
+    await runPlan(b, (facts) => reconcilePlan(facts, { clusterUuid, term: 4n }));
     assert.equal((await look(b)).replication, null);
     await b.work.query("INSERT INTO lab.t VALUES (3)", { deadlineMs });
     await until("the old leader has all", async () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
 import { parseSysvars } from "../../mysql/sysvars.ts";
-import { unfit } from "../../mysql/unfit.ts";
+import { whyIneligible } from "../../mysql/unfit.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 
@@ -24,7 +24,7 @@ Deno.test("an account that lacks PROCESS makes a server unfit and a fence kill i
     const look = await database.look(limitMs);
     assert.ok(look.kind === "seen");
     await open();
-    return { database, reasons: unfit(look.facts, "manage") };
+    return { database, reasons: whyIneligible(look.facts, "manage") };
   };
   const root = await open();
   for (const user of ["part", "full", "roled"]) {

@@ -1,6 +1,6 @@
 /** Hosts get new IP addresses, first one and then all, and `cluster readdress` brings the cluster back. */
 import assert from "node:assert/strict";
-import { AskedAgent } from "../../cmd/lab/asked_agent.ts";
+import { AgentClient } from "../../cmd/lab/asked_agent.ts";
 import { poll } from "../../cmd/lab/lab.ts";
 import { ok, refusal, sql } from "./copy_data_lab.ts";
 import { hostInterface, testWithHosts } from "./hosts.ts";
@@ -11,7 +11,7 @@ import { must } from "./hosts_sweep.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
 
-class Agent extends AskedAgent {}
+class Agent extends AgentClient {}
 
 await testWithHosts("cluster readdress gives members new addresses", async (test) => {
   await using lab = await HostsLab.open(3, { ownDisks: false });

@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
-import { listTakenBack, openDeadLog } from "../../agent/real/dead_log.ts";
+import { listRewound, openOfflineBinlog } from "../../agent/real/dead_log.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../mysql/process.ts";
-import { foldersOf } from "../../mysql/server/server_variables.ts";
+import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { testWithHosts } from "./hosts.ts";
 import { whyNoBreaking } from "./hosts_disk.ts";
 import { HostsLab } from "./hosts_lab.ts";
@@ -56,7 +56,7 @@ await testWithHosts(
     await test.step("its mysqld is killed during the start that rolls back", async () => {
       const { former, gtid } = await endWhileCommitting(lab, 0);
       const begun = await poll(patienceMs, async () => {
-        return (await listTakenBack(former.metaFolder)).some((one) => holds(one.gtids, gtid)) ||
+        return (await listRewound(former.metaFolder)).some((one) => holds(one.gtids, gtid)) ||
           null;
       });
       assert.ok(begun, await lab.sentences());
@@ -119,17 +119,17 @@ async function followsWithout(lab: HostsLab, former: HostNode, gtid: string): Pr
   const held = parse(await former.executed());
   assert.ok(contains(parse(await leader.executed()), held), "nothing that the leader lacks");
   assert.ok(!contains(held, parse(gtid)), `${gtid} is taken back`);
-  const kept = (await listTakenBack(former.metaFolder)).find((one) => holds(one.gtids, gtid));
+  const kept = (await listRewound(former.metaFolder)).find((one) => holds(one.gtids, gtid));
   assert.ok(kept, `${gtid} is kept`);
   const folder = kept.file.replace(/\/[^/]*$/, "");
   const index = `${lab.folder}/kept.index`;
   Deno.writeTextFileSync(index, `${kept.file}\n`);
-  const folders = foldersOf(
+  const folders = directoriesOf(
     new Map([["datadir", folder], ["log_bin", "binlog"], ["log_bin_index", index]]),
   );
   assert.ok(folders !== null);
   const refusal = () => Promise.resolve(null);
-  const log = await openDeadLog({ folders, keepIn: folder, date: String, refusal });
+  const log = await openOfflineBinlog({ folders, keepIn: folder, date: String, refusal });
   assert.ok(contains(log.held, parse(gtid)), `${kept.file} has ${gtid}`);
 }
 

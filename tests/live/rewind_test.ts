@@ -5,12 +5,12 @@
 import assert from "node:assert/strict";
 import { type Lab, poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { openDeadLog } from "../../agent/real/dead_log.ts";
+import { openOfflineBinlog } from "../../agent/real/dead_log.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import { run, succeeded } from "../../mysql/process.ts";
 import { connectAsRoot, type Sandbox } from "../../mysql/sandbox.ts";
-import { foldersOf } from "../../mysql/server/server_variables.ts";
+import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
 import { thorough } from "./thorough.ts";
@@ -335,10 +335,10 @@ Deno.test("the end of a binary log reads as the server that wrote it says", asyn
     "DROP DATABASE office",
   ]);
   const { data, executed } = await settingsOf(root);
-  const folders = foldersOf(new Map([["datadir", data], ["log_bin", "binlog"]]));
+  const folders = directoriesOf(new Map([["datadir", data], ["log_bin", "binlog"]]));
   assert.ok(folders !== null);
   const refusal = () => Promise.resolve(null);
-  const log = await openDeadLog({ folders, keepIn: data, date: String, refusal });
+  const log = await openOfflineBinlog({ folders, keepIn: data, date: String, refusal });
   assert.equal(formatLine(log.held), formatLine(parse(executed)));
   const { last } = await log.end(100);
   const [{ name = "" } = {}] = (await root.query("SHOW BINARY LOGS", quick)).slice(-1)

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../cmd/lab/lab.ts";
 import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { brake } from "../../mysql/plans/plan_brake.ts";
+import { throttleCommits } from "../../mysql/plans/plan_brake.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
@@ -81,7 +81,7 @@ async function comeBack(former: LabNode): Promise<void> {
 async function commitBraked(ward: RebuildLab): Promise<void> {
   const { leader } = await ward.cast();
   await using root = await leader.root(commitMs);
-  const braking = brake({ commitDelayMicros: 0 }, true).map(({ sql }) => sql);
+  const braking = throttleCommits({ commitDelayMicros: 0 }, true).map(({ sql }) => sql);
   for (const sql of [...braking, "CREATE DATABASE braked"]) {
     await root.query(sql, { deadlineMs: commitMs });
   }

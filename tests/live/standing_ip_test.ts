@@ -1,7 +1,7 @@
 /** The ip(8) that stays for the renewals of a virtual address, in the kernel of a real host. */
 import assert from "node:assert/strict";
 import { whyFailed } from "../../agent/real/neighbours.ts";
-import { StandingIp } from "../../agent/real/standing_ip.ts";
+import { IpBatch } from "../../agent/real/standing_ip.ts";
 import { poll } from "../../cmd/lab/lab.ts";
 import { type ProcessResult, succeeded } from "../../mysql/process.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
@@ -14,13 +14,13 @@ const limits = { deadlineMs: patienceMs, signal: new AbortController().signal };
 
 /** A standing ip in a host where nothing else runs. */
 class Stand implements AsyncDisposable {
-  readonly ip: StandingIp;
+  readonly ip: IpBatch;
   readonly #host: Host;
 
   constructor(host: Host, address: string, name = hostInterface) {
     const vip = { address, prefix: address.includes(":") ? 64 : 24, interface: name, leaseMs };
     this.#host = host;
-    this.ip = new StandingIp(vip, host.command([]));
+    this.ip = new IpBatch(vip, host.command([]));
   }
 
   /** A renewal, as soon as it is ready for one. */

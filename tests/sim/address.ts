@@ -5,7 +5,7 @@
  */
 import { kernelLateMs } from "../../agent/vip/vip.ts";
 import type { Clock } from "./clock.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 
 /** A command on its way. */
 export interface AddressCommand {
@@ -33,7 +33,7 @@ const stuckMsMax = 400;
 export class HostAddress {
   readonly index: number;
   readonly #clock: Clock;
-  readonly #dice: Dice;
+  readonly #dice: Random;
   /** Told whenever a command has added the address or lengthened its life. */
   onLanded: (host: HostAddress) => void = () => {};
   /** When the kernel removes it by itself. */
@@ -41,7 +41,7 @@ export class HostAddress {
   #excuse: Excuse = { ms: 0, late: false, orphaned: false };
   #command: AddressCommand | null = null;
 
-  constructor(index: number, world: { readonly clock: Clock; readonly dice: Dice }) {
+  constructor(index: number, world: { readonly clock: Clock; readonly dice: Random }) {
     this.index = index;
     this.#clock = world.clock;
     this.#dice = world.dice;

@@ -8,8 +8,8 @@ import {
   afterCommand,
   confirmedAt,
   type Leadership,
+  leaseFreshness,
   renewalDue,
-  standing,
   waitBeforeAddMs,
 } from "../../agent/vip/vip.ts";
 import type { Promotion } from "../../raft/effect.ts";
@@ -117,7 +117,7 @@ export class AddressKeeper {
 
   #addWhenSure(turn: number): void {
     if (turn !== this.#turn) return;
-    const sure = standing(this.#leadership(), this.#agent.now());
+    const sure = leaseFreshness(this.#leadership(), this.#agent.now());
     if (sure === "over") return;
     if (sure === "aging") {
       return this.#agent.later(freshEveryMs, () => this.#addWhenSure(turn));
@@ -136,7 +136,7 @@ export class AddressKeeper {
       this.#unseen++;
       later(0, () => {
         this.#unseen--;
-        const sure = standing(this.#leadership(), now());
+        const sure = leaseFreshness(this.#leadership(), now());
         const verdict = afterCommand({ wanted: this.#wanted, standing: sure });
         if (verdict === "keep" || flaws.addressBroughtBack) return;
         this.#wanted = false;

@@ -7,7 +7,7 @@ import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { State } from "../../raft/state.ts";
 import { mayForget } from "../../raft/receipt.ts";
-import { mayReturn } from "../../raft/returning.ts";
+import { mayResume } from "../../raft/returning.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
 import { Askers } from "./askers.ts";
 import { AddressKeeper } from "./address_keeper.ts";
@@ -368,7 +368,7 @@ export class SimAgent {
   #newKeeper(): AddressKeeper {
     const { config, address, addressMs, site } = this.#world;
     return new AddressKeeper({
-      stays: mayReturn(config.id, this.disk, this.localNow() + dayMs),
+      stays: mayResume(config.id, this.disk, this.localNow() + dayMs),
       config,
       flaws: site.flaws,
       host: address,

@@ -3,7 +3,7 @@
  * look around soon, some stay with an old leader as long as its socket lives.
  */
 import type { Clock } from "./clock.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { FakeServer, Session } from "./fake_mysql.ts";
 
 export interface Habits {
@@ -19,7 +19,7 @@ const stayMsMax = 5000;
 
 export class Client {
   readonly #clock: Clock;
-  readonly #dice: Dice;
+  readonly #dice: Random;
   readonly #servers: readonly FakeServer[];
   readonly #habits: Habits;
   #server: FakeServer | null = null;
@@ -28,7 +28,7 @@ export class Client {
 
   constructor(
     servers: readonly FakeServer[],
-    world: { readonly clock: Clock; readonly dice: Dice; readonly habits: Habits },
+    world: { readonly clock: Clock; readonly dice: Random; readonly habits: Habits },
   ) {
     this.#servers = servers;
     this.#clock = world.clock;

@@ -1,7 +1,7 @@
 /** All randomness of a simulated run. It comes from the seed alone, so a seed is a whole story. */
 import { next } from "../../raft/prng.ts";
 
-export class Dice {
+export class Random {
   #seed: number;
 
   constructor(seed: number) {
@@ -40,12 +40,12 @@ export class Dice {
    * A source for a part of the model that was added later: the others draw what they drew before, so
    * the seeds from before keep their stories.
    */
-  static aside(seed: number, part: number): Dice {
-    return new Dice((Math.imul(seed, 31) + part) ^ 0x5bd1e995);
+  static aside(seed: number, part: number): Random {
+    return new Random((Math.imul(seed, 31) + part) ^ 0x5bd1e995);
   }
 
   /** An independent source; drawing from it leaves this one alone. */
-  fork(): Dice {
-    return new Dice(this.below(2 ** 31));
+  fork(): Random {
+    return new Random(this.below(2 ** 31));
   }
 }

@@ -3,7 +3,7 @@
  * Each seed draws its own mix: some runs are calm, some are cruel. Aimed ones wait for a moment.
  */
 import type { HookPoint } from "./surroundings.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import { nameOf } from "./view.ts";
 
 export type FaultKind =
@@ -116,7 +116,7 @@ const forgettingPart = 0.1;
 const pausedPart = 0.25;
 
 /** Draws the plan of one run. */
-export function drawFaults(dice: Dice, world: FaultWorld): readonly Fault[] {
+export function drawFaults(dice: Random, world: FaultWorld): readonly Fault[] {
   const mix = kinds.filter(() => dice.chance(0.35));
   const done = operations.filter(() => dice.chance(0.7));
   if (mix.length === 0) return [];
@@ -142,7 +142,7 @@ export function drawFaults(dice: Dice, world: FaultWorld): readonly Fault[] {
  * Faults of parts that were added later, drawn from a source of their own: the runs that do not meet
  * them stay as they were.
  */
-export function drawLateAnswers(dice: Dice, world: FaultWorld): readonly Fault[] {
+export function drawLateAnswers(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(laterPart)) return [];
   return Array.from({ length: 1 + dice.below(3) }, (): Fault => ({
     kind: "lateAnswers",
@@ -154,7 +154,7 @@ export function drawLateAnswers(dice: Dice, world: FaultWorld): readonly Fault[]
 }
 
 /** Only where a cluster need not do without some of its hosts in the end: see `drawShape`. */
-export function drawLooseness(dice: Dice, world: FaultWorld): readonly Fault[] {
+export function drawLooseness(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(loosePart)) return [];
   return Array.from({ length: 1 + dice.below(world.nodes) }, (): Fault => ({
     kind: "looseRelayLog",
@@ -166,7 +166,7 @@ export function drawLooseness(dice: Dice, world: FaultWorld): readonly Fault[] {
 }
 
 /** Drawn where looseness is, and for the same reason. */
-export function drawForgetting(dice: Dice, world: FaultWorld): readonly Fault[] {
+export function drawForgetting(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(forgettingPart)) return [];
   return Array.from({ length: 1 + dice.below(3) }, (): Fault => ({
     kind: dice.pick(["renamedHost", "emptiedRelayLog"]),
@@ -178,7 +178,7 @@ export function drawForgetting(dice: Dice, world: FaultWorld): readonly Fault[] 
 }
 
 /** Pauses, and agents that are stopped in them, the leader's most of all. */
-export function drawPauses(dice: Dice, world: FaultWorld): readonly Fault[] {
+export function drawPauses(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(pausedPart)) return [];
   const at = dice.between(1000, world.untilMs - 4000);
   const pause = { kind: "pause", node: 0, other: 0 } as const;
@@ -196,7 +196,7 @@ export function drawPauses(dice: Dice, world: FaultWorld): readonly Fault[] {
 }
 
 function drawFault(
-  dice: Dice,
+  dice: Random,
   world: FaultWorld,
   taste: {
     readonly mix: readonly FaultKind[];
@@ -219,7 +219,7 @@ function drawFault(
  * Faults that belong together: the leader's agent goes silent while its server runs on, and whoever
  * passes a point of interest of the election that follows is hit twice at the same moment.
  */
-function drawRecipe(dice: Dice, at: number): readonly Fault[] {
+function drawRecipe(dice: Random, at: number): readonly Fault[] {
   const silence = dice.pick(["agentCrash", "isolateAgent", "agentPause", "isolate"] as const);
   const pair = dice.pick<readonly FaultKind[]>([
     ["agentPause", "serverCrash"],
@@ -243,12 +243,12 @@ function drawRecipe(dice: Dice, at: number): readonly Fault[] {
   ];
 }
 
-function drawNode(dice: Dice, world: FaultWorld, aimed: boolean): Fault["node"] {
+function drawNode(dice: Random, world: FaultWorld, aimed: boolean): Fault["node"] {
   if (aimed && dice.chance(0.6)) return "passing";
   return dice.chance(0.4) ? "leader" : dice.below(world.nodes);
 }
 
-function duration(dice: Dice, kind: FaultKind): number {
+function duration(dice: Random, kind: FaultKind): number {
   if (
     kind === "slowDisk" || kind === "slowStatements" || kind === "slowNetwork" ||
     kind === "slowApplier"

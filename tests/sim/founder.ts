@@ -2,15 +2,15 @@
  * "cluster add" on fresh nodes, as one agent serves it: promise, store, go, each step everywhere before
  * the next one anywhere. It stops where its own agent dies, and an operator begins again.
  */
-import type { FoundingMessage, Verdict } from "../../raft/message.ts";
-import type { Founding, Member, NodeId } from "../../raft/types.ts";
+import type { BootstrapMessage, Verdict } from "../../raft/message.ts";
+import type { Bootstrap, Member, NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { ask, type AskingWorld } from "./asking.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import { nameOf } from "./view.ts";
 
 export interface FounderWorld extends AskingWorld {
-  readonly dice: Dice;
+  readonly dice: Random;
 }
 
 /** What the members answered, null where one did not in time. */
@@ -92,7 +92,7 @@ export class Founder {
   }
 
   /** Without the founder's own promise its list is never stored, so all may be free of it. */
-  #end({ cluster, founder, members }: Founding): void {
+  #end({ cluster, founder, members }: Bootstrap): void {
     const release = { kind: "foundingRelease", cluster } as const;
     const named = (wanted: (id: NodeId) => boolean) =>
       this.#members.filter(({ id }) => members.includes(id) && wanted(id));
@@ -121,7 +121,7 @@ export class Founder {
   }
 
   /** The own node first, and nobody else where it refuses. */
-  #tellHereFirst(message: FoundingMessage, then: Heard): void {
+  #tellHereFirst(message: BootstrapMessage, then: Heard): void {
     const others = this.#members.filter(({ id }) => indexOf(id) !== this.#at);
     const own = this.#members.filter(({ id }) => indexOf(id) === this.#at);
     this.#tellEach(own, message, (here) => {
@@ -130,12 +130,12 @@ export class Founder {
     });
   }
 
-  #tellAll(message: FoundingMessage, then: Heard): void {
+  #tellAll(message: BootstrapMessage, then: Heard): void {
     this.#tellEach(this.#members, message, then);
   }
 
   /** Goes on when all answered or the round is over, if the own agent still lives. */
-  #tellEach(members: readonly Member[], message: FoundingMessage, then: Heard): void {
+  #tellEach(members: readonly Member[], message: BootstrapMessage, then: Heard): void {
     const { clock } = this.#world;
     const run = this.#agent(this.#at).run;
     const verdicts: (Verdict | null)[] = members.map(() => null);

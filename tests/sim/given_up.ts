@@ -2,15 +2,15 @@
  * A majority that never comes back, and an operator who gives it up on one of the nodes that are left, as
  * `agent/members/failover_steps.ts` does it. Later the others return all the same, with all that they had.
  */
-import { assess, listWithout, type Surveyed } from "../../raft/override.ts";
+import { assess, listWithout, type SurveyResult } from "../../raft/override.ts";
 import type { Message, SurveyReply } from "../../raft/message.ts";
-import { quorumOf, wasLeftOut } from "../../raft/quorum.ts";
+import { quorumOf, wasEvicted } from "../../raft/quorum.ts";
 import { hasMarker } from "../../raft/stage.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { ask, type AskingWorld } from "./asking.ts";
 import { type Checkers, Violation } from "./checkers.ts";
-import { Dice } from "./dice.ts";
+import { Random } from "./dice.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Hosts } from "./hosts.ts";
 import type { Shape } from "./shape.ts";
@@ -33,7 +33,7 @@ const config: Pick<Config, "positions"> = { positions: compactPositions };
 
 /** The hosts that are lost for good: too many for an election, but for one server at least. */
 export function drawMajority(seed: number, shape: Shape, wanted?: boolean): readonly number[] {
-  const dice = Dice.aside(seed, 19);
+  const dice = Random.aside(seed, 19);
   const { founders, witness, lateWitnesses, lost, fresh, changes, rivals } = shape;
   const plain = lost.length === 0 && lateWitnesses.length === 0 && !fresh && !changes && !rivals;
   const drawn = dice.chance(givenUpPart) && plain;
@@ -86,7 +86,7 @@ export class GivenUp {
     if (membership === null) return then(null);
     const members = membership.members.map(({ id }) => id);
     this.#askEach(at, { members, message: { kind: "survey" } }, (answers) => {
-      const surveyed: Surveyed = new Map(
+      const surveyed: SurveyResult = new Map(
         [...answers].filter((entry): entry is [NodeId, SurveyReply] =>
           entry[1].kind === "surveyReply"
         ),
@@ -119,7 +119,7 @@ export class GivenUp {
   demandKnown(): void {
     const { agents } = this.#world;
     for (const index of this.#lost) {
-      const knows = ({ disk }: SimAgent) => wasLeftOut(disk.membership, nameOf(index) as NodeId);
+      const knows = ({ disk }: SimAgent) => wasEvicted(disk.membership, nameOf(index) as NodeId);
       // A leader of two goes on alone, and then nobody was given up.
       if (knows(agents[index] as SimAgent) || !agents.some(knows)) continue;
       throw new Violation("liveness", `${nameOf(index)} was left out and does not know it`);

@@ -4,7 +4,7 @@
  */
 import type { Message } from "../../raft/message.ts";
 import type { Clock } from "./clock.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 
 interface Held {
   readonly asker: number;
@@ -24,13 +24,13 @@ const longestMs = 3000;
 
 export class LateAnswers {
   readonly #clock: Clock;
-  readonly #dice: Dice;
+  readonly #dice: Random;
   /** Number of faults that hold the answers to a node back now. */
   readonly #struck = new Map<number, number>();
   #held: Held[] = [];
 
   /** `dice` is a source of its own: a run without this fault draws as if it did not exist. */
-  constructor(clock: Clock, dice: Dice) {
+  constructor(clock: Clock, dice: Random) {
     this.#clock = clock;
     this.#dice = dice;
   }

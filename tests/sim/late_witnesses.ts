@@ -1,5 +1,5 @@
 /** Witnesses that operators add to a cluster that runs, replace and remove. */
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import type { Shape } from "./shape.ts";
 
@@ -18,14 +18,14 @@ const sizes: readonly Size[] = [
 ];
 
 /** Another cluster where witnesses come later; else the same. */
-export function withLateWitnesses(dice: Dice, shape: Shape, wanted?: boolean): Shape {
+export function withLateWitnesses(dice: Random, shape: Shape, wanted?: boolean): Shape {
   if (!(wanted ?? dice.chance(latePart))) return shape;
   const size = dice.pick(sizes);
   return { ...shape, ...size, idle: [], lost: [], fresh: false, changes: dice.chance(0.5) };
 }
 
 /** What operators do to them. */
-export function drawWitnessChanges(dice: Dice, shape: Shape, untilMs: number): readonly Fault[] {
+export function drawWitnessChanges(dice: Random, shape: Shape, untilMs: number): readonly Fault[] {
   const { lateWitnesses, witness } = shape;
   if (lateWitnesses.length === 0) return [];
   const all = witness === null ? lateWitnesses : [witness, ...lateWitnesses];

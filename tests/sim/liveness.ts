@@ -4,8 +4,8 @@ import { type Checkers, Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { compactPositions } from "./transactions.ts";
 import { nameOf } from "./view.ts";
-import { closedBy } from "../../raft/priority.ts";
-import { say } from "../../raft/reason_words.ts";
+import { readOnlyPolicy } from "../../raft/priority.ts";
+import { reasonMessage } from "../../raft/reason_words.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { Member, NodeId } from "../../raft/types.ts";
 
@@ -61,7 +61,7 @@ export function demandLife(
 /** All voters that are left never take writes: then nobody does, and one of them says so. */
 function nobodyMayWrite(agents: readonly SimAgent[]): boolean {
   const able = agents.filter((agent) =>
-    closedBy(agent.config) === null &&
+    readOnlyPolicy(agent.config) === null &&
     memberOf(agent.disk.membership, nameOf(agent.index) as NodeId)?.kind === "voter"
   );
   const says = ({ state }: SimAgent) =>
@@ -120,6 +120,6 @@ function sentence(agent: SimAgent): string {
   const { state } = agent;
   if (state === null) return `${nameOf(agent.index)} is down`;
   const stage = state.role === "leader" ? ` ${state.stage}` : "";
-  const why = state.why === null ? "" : say(state.why);
+  const why = state.why === null ? "" : reasonMessage(state.why);
   return `${nameOf(agent.index)} ${state.role}${stage} term ${state.durable.term} (${why})`;
 }

@@ -1,6 +1,6 @@
 /** An agent without a state file only observes, so a former leader's server stays writable for a while. */
 import assert from "node:assert/strict";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import { fault } from "./planted_faults.ts";
 import { threeVoters } from "./shape.ts";
@@ -9,7 +9,7 @@ import { run, type RunOptions } from "./world.ts";
 const seeds = Array.from({ length: 60 }, (_, index) => index + 1);
 
 /** The agent returns at once, and may hear no other agent for seconds while its server still replicates. */
-function lostState(dice: Dice): readonly Fault[] {
+function lostState(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const node = dice.pick(["leader", "leader", 0, 1] as const);
   return [

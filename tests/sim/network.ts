@@ -1,5 +1,5 @@
 /** Links between hosts. Each direction has its own delay and may be cut alone. */
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 
 /** How bad a network is in general; drawn once a run. */
 export interface NetworkMood {
@@ -14,12 +14,12 @@ export class Network {
   mood: NetworkMood;
   /** Number of faults that slow everything down now. */
   slowness = 0;
-  readonly #dice: Dice;
+  readonly #dice: Random;
   /** Number of faults that cut the way from one host to another now. */
   readonly #cuts = new Map<number, number>();
   readonly #wordCuts = new Map<number, number>();
 
-  constructor(mood: NetworkMood, dice: Dice) {
+  constructor(mood: NetworkMood, dice: Random) {
     this.mood = mood;
     this.#dice = dice;
   }
@@ -72,7 +72,7 @@ function key(from: number, to: number): number {
 }
 
 /** How the links of one run are. */
-export function drawMood(dice: Dice) {
+export function drawMood(dice: Random) {
   return {
     delayMs: dice.pick([0.5, 1, 5]),
     jitterMs: dice.pick([0, 5, 60]),

@@ -3,7 +3,7 @@ import type { MemberChange } from "../../raft/event.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { Durable, NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import { nameOf } from "./view.ts";
 
 export type Operation =
@@ -19,7 +19,7 @@ export type Operation =
 
 export class Operators {
   readonly #agents: readonly SimAgent[];
-  readonly #dice: Dice;
+  readonly #dice: Random;
   /** How long an agent that was told to leave stays away, by `node/request`. */
   readonly #leaving = new Map<string, number>();
   /** Nodes that were told "you are switched off" and not told otherwise since. */
@@ -28,7 +28,7 @@ export class Operators {
   #request = 0;
   #pauses = 0;
 
-  constructor(agents: readonly SimAgent[], dice: Dice) {
+  constructor(agents: readonly SimAgent[], dice: Random) {
     this.#agents = agents;
     this.#dice = dice;
   }

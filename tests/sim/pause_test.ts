@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Dice } from "./dice.ts";
+import { Random } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import { fault } from "./planted_faults.ts";
 import { threeVoters } from "./shape.ts";
@@ -8,7 +8,7 @@ import { run } from "./world.ts";
 const seeds = 50;
 
 /** Each agent is stopped or killed, twice, for as long as several elections would take. */
-function restarts(dice: Dice): readonly Fault[] {
+function restarts(dice: Random): readonly Fault[] {
   return [0, 1, 2, 0, 1, 2].map((node) =>
     fault(dice.pick(["leave", "agentCrash"]), {
       at: dice.between(4000, 8000),
@@ -19,7 +19,7 @@ function restarts(dice: Dice): readonly Fault[] {
 }
 
 /** In how many terms of three voters somebody led. */
-function termsLed(seed: number, faults: (dice: Dice) => readonly Fault[]): number {
+function termsLed(seed: number, faults: (dice: Random) => readonly Fault[]): number {
   const pause = fault("pause", { at: 3500, node: 0, forMs: 7500 });
   const { violation, leaders } = run(seed, {
     shape: threeVoters,

@@ -1,5 +1,5 @@
 /** Injected bugs around errant transactions; see raft/errant.ts. */
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./planted.ts";
 import { onEffect, withEvents } from "./planted_core.ts";
@@ -8,7 +8,7 @@ import { threeVoters } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 
 /** Host 0 leads; host 1 diverges, and alone receives the last writes before the primary's host is lost. */
-function divergedAhead(dice: Dice): readonly Fault[] {
+function divergedAhead(dice: Random): readonly Fault[] {
   const at = dice.between(4500, 6000);
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
@@ -19,7 +19,7 @@ function divergedAhead(dice: Dice): readonly Fault[] {
 }
 
 /** The same, but the GTID is accepted as empty while host 2 is away, and a switchover to host 1 is tried. */
-function acceptedUnverified(dice: Dice): readonly Fault[] {
+function acceptedUnverified(dice: Random): readonly Fault[] {
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
     fault("localWrite", { at: 3500, node: 1, forMs: 0 }),
@@ -30,7 +30,7 @@ function acceptedUnverified(dice: Dice): readonly Fault[] {
 }
 
 /** Host 2 has the empty transaction, host 1 the later writes, and the primary dies before host 1 knows. */
-function acceptedInCrash(dice: Dice): readonly Fault[] {
+function acceptedInCrash(dice: Random): readonly Fault[] {
   const at = dice.between(4500, 6000);
   return [
     fault("takeover", { at: 2000, node: 0, forMs: 0 }),
@@ -42,7 +42,7 @@ function acceptedInCrash(dice: Dice): readonly Fault[] {
 }
 
 /** Errant transactions, acceptances and failures in any order. Every server is accepted in the end. */
-export function errantMix(dice: Dice): readonly Fault[] {
+export function errantMix(dice: Random): readonly Fault[] {
   const any = (kinds: readonly Fault["kind"][], count: number) =>
     Array.from({ length: count }, () => ({
       kind: dice.pick(kinds),

@@ -1,9 +1,9 @@
 /** Faults aimed at one kind of bug, for planted ones that a general mix meets only rarely. */
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Fault, FaultKind } from "./faults.ts";
 
 /** The only acknowledger forgets what it received, its agent with it, and the leader's host is gone. */
-export function forgottenReceipt(dice: Dice): readonly Fault[] {
+export function forgottenReceipt(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const [one, two] = dice.pick([[0, 1], [0, 2], [1, 0], [1, 2], [2, 0], [2, 1]] as const);
   return [
@@ -15,7 +15,7 @@ export function forgottenReceipt(dice: Dice): readonly Fault[] {
 }
 
 /** The same by a loss of power, in servers whose relay log somebody set loose at runtime. */
-export function looseReceipt(dice: Dice): readonly Fault[] {
+export function looseReceipt(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const [one, two] = dice.pick([[0, 1], [0, 2], [1, 0], [1, 2], [2, 0], [2, 1]] as const);
   return [
@@ -28,17 +28,17 @@ export function looseReceipt(dice: Dice): readonly Fault[] {
 }
 
 /** The same in a host that returns with another name, after which its relay log is called. */
-export function renamedReceipt(dice: Dice): readonly Fault[] {
+export function renamedReceipt(dice: Random): readonly Fault[] {
   return lostReceipt(dice, (at, node) => fault("renamedHost", { at, node, forMs: 20 }));
 }
 
 /** The same by hand, while the server runs. */
-export function emptiedReceipt(dice: Dice): readonly Fault[] {
+export function emptiedReceipt(dice: Random): readonly Fault[] {
   return lostReceipt(dice, (at, node) => fault("emptiedRelayLog", { at, node, forMs: 0 }));
 }
 
 /** The same in the middle of the freeze that its vote, or its own standing, begins with. */
-export function emptiedInFreeze(dice: Dice): readonly Fault[] {
+export function emptiedInFreeze(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const [one, two] = dice.pick([[0, 1], [0, 2], [1, 0], [1, 2], [2, 0], [2, 1]] as const);
   const freeze = { on: "freezeStep", at: at + 260, count: 1 + dice.below(4) } as const;
@@ -52,7 +52,7 @@ export function emptiedInFreeze(dice: Dice): readonly Fault[] {
 }
 
 /** A leader's agent is stopped when it has just opened, and its vote is needed when it is back. */
-export function briefLeader(dice: Dice): readonly Fault[] {
+export function briefLeader(dice: Random): readonly Fault[] {
   const at = dice.between(8500, 9500);
   return [
     fault("takeover", { at, node: dice.below(2), forMs: 0 }),
@@ -63,7 +63,7 @@ export function briefLeader(dice: Dice): readonly Fault[] {
 }
 
 function lostReceipt(
-  dice: Dice,
+  dice: Random,
   lose: (at: number, node: number) => Fault,
 ): readonly Fault[] {
   const at = dice.between(3000, 6000);
@@ -77,7 +77,7 @@ function lostReceipt(
 }
 
 /** The agent is frozen in the middle of a promotion while its server restarts. */
-export function restartInPromotion(dice: Dice): readonly Fault[] {
+export function restartInPromotion(dice: Random): readonly Fault[] {
   const when = { on: "promoteStep", count: 1 + dice.below(5), at: 3000 } as const;
   return [
     fault("bothCrash", { at: 3000, node: "leader", forMs: 200 }),
@@ -88,7 +88,7 @@ export function restartInPromotion(dice: Dice): readonly Fault[] {
 }
 
 /** A promotion's statements are slow, and the leadership is lost in the middle of it. */
-export function slowPromotion(dice: Dice): readonly Fault[] {
+export function slowPromotion(dice: Random): readonly Fault[] {
   const when = { on: "promoteStep", count: 1 + dice.below(4), at: 3000 } as const;
   return [
     fault("bothCrash", { at: 3000, node: "leader", forMs: 200 }),
@@ -98,7 +98,7 @@ export function slowPromotion(dice: Dice): readonly Fault[] {
 }
 
 /** Only the leader's agent is dead; a voter restarts between its freeze and what follows from it. */
-export function restartAfterFreeze(dice: Dice): readonly Fault[] {
+export function restartAfterFreeze(dice: Random): readonly Fault[] {
   // The first to be frozen is the candidate itself.
   const when = { on: "frozen", at: 3000, count: 2 + dice.below(2) } as const;
   return [
@@ -109,7 +109,7 @@ export function restartAfterFreeze(dice: Dice): readonly Fault[] {
 }
 
 /** Hand-overs while acknowledgements take long. */
-export function busyHandover(dice: Dice): readonly Fault[] {
+export function busyHandover(dice: Random): readonly Fault[] {
   const takeovers = [3500, 5000, 6500, 8000].map((at) =>
     fault("takeover", { at, node: dice.below(7), forMs: 0 })
   );
@@ -117,7 +117,7 @@ export function busyHandover(dice: Dice): readonly Fault[] {
 }
 
 /** Only the leader's agent is dead, and the voters' statements are slow. */
-export function slowFreeze(dice: Dice): readonly Fault[] {
+export function slowFreeze(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 5000);
   return [
     fault("agentCrash", { at, node: "leader", forMs: 5000 }),
@@ -142,12 +142,12 @@ export function passing(kind: FaultKind, when: Fault["when"], forMs: number): Fa
 }
 
 /** The leader reaches only nodes without a vote for a moment, and then its host is gone. */
-export function idleOnly(dice: Dice): readonly Fault[] {
+export function idleOnly(dice: Random): readonly Fault[] {
   return silencedLeader([0, 1, 2], dice.between(3000, 6000));
 }
 
 /** The agent of a voter that is removed is dead, and its server goes on acknowledging. */
-export function deadRemoval(dice: Dice): readonly Fault[] {
+export function deadRemoval(dice: Random): readonly Fault[] {
   const node = dice.below(4);
   const others = [0, 1, 2, 3].filter((other) => other !== node);
   return [
@@ -177,7 +177,7 @@ export function silenced(
 }
 
 /** A node is switched off, its agent restarts, and an election needs its vote. */
-export function disabledElection(dice: Dice): readonly Fault[] {
+export function disabledElection(dice: Random): readonly Fault[] {
   const node = dice.below(3);
   return [
     fault("disable", { at: 2500, node, forMs: 0 }),
@@ -187,7 +187,7 @@ export function disabledElection(dice: Dice): readonly Fault[] {
 }
 
 /** A third voter joins while the leader's statements are slow; the leader is gone soon after. */
-export function slowGrowth(dice: Dice, kind: "add" | "addWitness" = "add"): readonly Fault[] {
+export function slowGrowth(dice: Random, kind: "add" | "addWitness" = "add"): readonly Fault[] {
   const joined = [2600, 3200, 3800].map((at) => fault(kind, { at, node: 2, forMs: 0 }));
   return [
     ...joined,
@@ -198,7 +198,7 @@ export function slowGrowth(dice: Dice, kind: "add" | "addWitness" = "add"): read
 }
 
 /** A fourth voter joins, and is alone with the leader from about the moment at which it hears of that. */
-export function splitGrowth(dice: Dice): readonly Fault[] {
+export function splitGrowth(dice: Random): readonly Fault[] {
   const leader = dice.below(3);
   const rest = [0, 1, 2].filter((node) => node !== leader);
   const at = dice.between(2600, 4000);
@@ -210,7 +210,7 @@ export function splitGrowth(dice: Dice): readonly Fault[] {
 }
 
 /** A founder is away while two voters join; then it meets one that knows the new list, and no others. */
-export function returnOfTheOldList(dice: Dice): readonly Fault[] {
+export function returnOfTheOldList(dice: Random): readonly Fault[] {
   const [away, other] = dice.pick([[0, 1], [1, 2], [2, 0]] as const);
   const joined = [3, 4].flatMap((node) =>
     [2600, 3400, 4200, 5000].map((at) => fault("add", { at, node, forMs: 0 }))
@@ -227,12 +227,12 @@ function cut(node: number, other: number, at: number): Fault {
 }
 
 /** The leader's server restarts at once, with nobody else hurt. */
-export function restartedLeader(dice: Dice): readonly Fault[] {
+export function restartedLeader(dice: Random): readonly Fault[] {
   return [fault("serverCrash", { at: dice.between(9000, 11_000), node: "leader", forMs: 15 })];
 }
 
 /** Founders answer late and are frozen at times. */
-export function twoFounders(dice: Dice): readonly Fault[] {
+export function twoFounders(dice: Random): readonly Fault[] {
   return [
     fault("slowNetwork", { at: 0, node: 0, forMs: 6000 }),
     ...[0, 1, 2].map((node) =>
@@ -242,7 +242,7 @@ export function twoFounders(dice: Dice): readonly Fault[] {
 }
 
 /** Every host loses its power for a moment, the leader's more often. */
-export function briefPowerLoss(dice: Dice): readonly Fault[] {
+export function briefPowerLoss(dice: Random): readonly Fault[] {
   const alone = [3000, 7000].map((at) =>
     fault("powerLoss", { at: at + dice.between(0, 500), node: "leader", forMs: 20 })
   );
@@ -250,7 +250,7 @@ export function briefPowerLoss(dice: Dice): readonly Fault[] {
 }
 
 /** Every follower's server commits something by itself, and the leader's host is gone for long. */
-export function localCommits(dice: Dice): readonly Fault[] {
+export function localCommits(dice: Random): readonly Fault[] {
   const local = [0, 1, 2].map((node) => fault("localCommit", { at: 2500, node, forMs: 0 }));
   return [
     ...local,
@@ -259,7 +259,7 @@ export function localCommits(dice: Dice): readonly Fault[] {
 }
 
 /** A hand-over to a node whose server committed something by itself is given up, as that node is gone. */
-export function givenUpHandover(dice: Dice): readonly Fault[] {
+export function givenUpHandover(dice: Random): readonly Fault[] {
   const node = dice.below(3);
   const at = dice.between(4000, 6000);
   return [

@@ -1,8 +1,8 @@
 /** Planted bugs of a lost majority that an operator gives up, and the faults that show them. */
 import type { Message } from "../../raft/message.ts";
-import { wasLeftOut } from "../../raft/quorum.ts";
+import { wasEvicted } from "../../raft/quorum.ts";
 import { type Core, realCore } from "./core.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./planted.ts";
 import { withState } from "./planted_core.ts";
@@ -32,7 +32,7 @@ export const plantedGivenUp: readonly PlantedBug[] = [
 ];
 
 /** Two nodes are cut off from the others, but one of them hears the leader; an operator asks the other one. */
-function halfHeardLeader(dice: Dice): readonly Fault[] {
+function halfHeardLeader(dice: Random): readonly Fault[] {
   const at = dice.between(4000, 6000);
   const [forMs, on] = [4000, null] as const;
   const apart = [0, 1, 2].flatMap((other) =>
@@ -56,7 +56,7 @@ function deafToLists(): Core {
       if (event.kind !== "received") return realCore.step(config, state, event);
       const { envelope, at } = event;
       const list = listOf(envelope.message);
-      if (!wasLeftOut(list, config.id)) return realCore.step(config, state, event);
+      if (!wasEvicted(list, config.id)) return realCore.step(config, state, event);
       return realCore.step(config, state, { kind: "tick", at });
     },
   };

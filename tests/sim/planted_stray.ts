@@ -1,5 +1,5 @@
 /** Planted bugs around a follower that keeps what a former leader took back, see raft/stray.ts. */
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./planted.ts";
 import { withEvents } from "./planted_core.ts";
@@ -8,7 +8,7 @@ import { threeVoters } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 
 /** The last commits of a leader reach only a follower without an agent; later the next leader dies too. */
-function strayFollower(dice: Dice): readonly Fault[] {
+function strayFollower(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 3500);
   const second = at + dice.between(5500, 7500);
   return [

@@ -6,7 +6,7 @@
 import type { Promotion } from "../../raft/effect.ts";
 import type { Incarnation, Position, Replica } from "../../raft/types.ts";
 import type { Clock } from "./clock.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Replication } from "./replication.ts";
@@ -17,7 +17,7 @@ export interface Site {
   readonly server: FakeServer;
   readonly replication: Replication;
   readonly clock: Clock;
-  readonly dice: Dice;
+  readonly dice: Random;
   readonly flaws: Flaws;
   /** How long a fence may take before the server is killed. */
   readonly fenceMs: number;

@@ -3,7 +3,7 @@
  * included), and acknowledges. A lost acknowledgement is never sent again.
  */
 import type { Clock } from "./clock.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Network } from "./network.ts";
 
@@ -29,7 +29,7 @@ const appliedAtOnceMax = 16;
 export class Replication {
   readonly #clock: Clock;
   readonly #network: Network;
-  readonly #dice: Dice;
+  readonly #dice: Random;
   readonly #servers: readonly FakeServer[];
   /** How long one batch of the applier takes, by server. */
   readonly applyMs: number[];
@@ -41,7 +41,7 @@ export class Replication {
 
   constructor(
     servers: readonly FakeServer[],
-    world: { readonly clock: Clock; readonly network: Network; readonly dice: Dice },
+    world: { readonly clock: Clock; readonly network: Network; readonly dice: Random },
   ) {
     this.#servers = servers;
     this.#clock = world.clock;

@@ -7,9 +7,9 @@ import {
   type MemberKind,
   type NodeId,
 } from "../../raft/types.ts";
-import { closedBy, PRIORITY_MAX } from "../../raft/priority.ts";
+import { PRIORITY_MAX, readOnlyPolicy } from "../../raft/priority.ts";
 import { quorumOf } from "../../raft/quorum.ts";
-import { Dice } from "./dice.ts";
+import { Random } from "./dice.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { compactPositions } from "./transactions.ts";
 import { mysqlPort, nameOf } from "./view.ts";
@@ -59,7 +59,7 @@ const sizes: readonly Size[] = [
 ];
 
 /** Where servers may forget what they received, only a full healing is sure to bring a leader back. */
-export function drawShape(dice: Dice): Shape {
+export function drawShape(dice: Random): Shape {
   const size = dice.pick(sizes);
   const careful = dice.chance(0.5);
   const fresh = dice.chance(0.15);
@@ -151,13 +151,13 @@ type Policy = Pick<Config, "priority" | "superIdle" | "zone">;
 
 /** Every other one of those that take no writes does without the virtual address. */
 function knowsAddress(config: Config, index: number): boolean {
-  return closedBy(config) === null || index % 2 === 0;
+  return readOnlyPolicy(config) === null || index % 2 === 0;
 }
 
 const noPolicy: Policy = { priority: PRIORITY_MAX, superIdle: false, zone: "" };
 
 /** In every third run; else all have the highest priority and no zone. Some never take writes. */
-function drawPolicies(dice: Dice, shape: Shape): readonly Policy[] {
+function drawPolicies(dice: Random, shape: Shape): readonly Policy[] {
   if (!dice.chance(0.35)) return [];
   const closed = dice.pick([0, 0.3, 0.6]);
   const zones = dice.pick([[""], ["north", "south"]]);
@@ -169,7 +169,7 @@ function drawPolicies(dice: Dice, shape: Shape): readonly Policy[] {
 }
 
 export function drawConfigs(
-  dice: Dice,
+  dice: Random,
   shape: Shape,
   { seed, priorities: wanted, configure = (config) => config }: {
     readonly seed: number;
@@ -177,7 +177,7 @@ export function drawConfigs(
     readonly configure?: (config: Config) => Config;
   },
 ): readonly Config[] {
-  const policies = wanted === false ? [] : drawPolicies(Dice.aside(seed, 29), shape);
+  const policies = wanted === false ? [] : drawPolicies(Random.aside(seed, 29), shape);
   const electionMs = dice.pick([600, 900, 1200]);
   return namesOf(shape.hosts).map((name, index) => {
     const config = {

@@ -7,13 +7,13 @@ import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
 import type { Core } from "./core.ts";
-import type { Dice } from "./dice.ts";
+import type { Random } from "./dice.ts";
 import type { Site } from "./procedures.ts";
 
 /** What an agent needs from the world around it. */
 export interface Surroundings {
   readonly clock: Clock;
-  readonly dice: Dice;
+  readonly dice: Random;
   readonly core: Core;
   readonly config: Config;
   readonly site: Omit<Site, "at" | "opened" | "stopServer">;

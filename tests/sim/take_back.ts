@@ -1,6 +1,6 @@
 /** What a former leader's agent does to its dead server before the next start; see agent/rewind.ts. */
 import { laterLeader, mayStart } from "../../agent/rewind.ts";
-import { extraOver } from "../../raft/heartbeat.ts";
+import { extraTransactions } from "../../raft/heartbeat.ts";
 import type { KnownLeader, State } from "../../raft/state.ts";
 import type { Config, Position } from "../../raft/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
@@ -70,7 +70,7 @@ function takeBack(
   const { base } = later;
   const { cluster } = membership;
   const isExtra = ({ origin, number }: Transaction) =>
-    extraOver(config, `${origin}${number}` as Position, { base, cluster }) !== "";
+    extraTransactions(config, `${origin}${number}` as Position, { base, cluster }) !== "";
   const isIdle = ({ origin, number }: Transaction) =>
     origin === MARKER &&
     !config.positions.contains(base.position, `${origin}${number}` as Position);

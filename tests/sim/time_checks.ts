@@ -4,7 +4,7 @@ import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { Clock } from "./clock.ts";
 import { nameOf } from "./view.ts";
-import { closedBy } from "../../raft/priority.ts";
+import { readOnlyPolicy } from "../../raft/priority.ts";
 
 /** A frozen agent that goes on gets so long to look at its lease and at its commands. */
 const wakeMs = 30;
@@ -59,7 +59,7 @@ export class TimeChecks {
   opened = (index: number, term: number): void => {
     const { now } = this.#clock;
     const opened = this.#agents[index];
-    if (opened !== undefined && closedBy(opened.config) !== null) {
+    if (opened !== undefined && readOnlyPolicy(opened.config) !== null) {
       throw new Violation("closedStays", `${nameOf(index)} never takes writes, and was opened`);
     }
     for (const agent of this.#agents) {

@@ -8,7 +8,7 @@ import { Checkers, Violation } from "./checkers.ts";
 import { Client } from "./clients.ts";
 import { Clock } from "./clock.ts";
 import { type Core, realCore } from "./core.ts";
-import { Dice } from "./dice.ts";
+import { Random } from "./dice.ts";
 import { FakeServer } from "./fake_mysql.ts";
 import {
   drawFaults,
@@ -49,7 +49,7 @@ export interface RunOptions {
   /** Changes the settings of every node; for planted bugs. */
   readonly configure?: (config: Config) => Config;
   /** Draws faults that are aimed at one bug, instead of a mix; for planted bugs. */
-  readonly aim?: (dice: Dice) => readonly Fault[];
+  readonly aim?: (dice: Random) => readonly Fault[];
   /** Fixes some of what is drawn about the cluster; for planted bugs. */
   readonly shape?: Partial<Shape>;
   /** Servers that forget what they received whenever they restart, in a cluster of three. */
@@ -82,8 +82,8 @@ const maintainMs = 250;
 
 /** Runs one seed to its end, or to the first broken promise. */
 export function run(seed: number, options: RunOptions = {}): RunResult {
-  const dice = new Dice(seed);
-  const late = Dice.aside(seed, 31);
+  const dice = new Random(seed);
+  const late = Random.aside(seed, 31);
   const drawnShape = withLateWitnesses(late, drawShape(dice), options.lateWitnesses);
   const shape = options.forgetful
     ? forgetfulShape
@@ -94,11 +94,11 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
   const faultWorld = { nodes: shape.hosts, changes: shape.changes, untilMs: faultsEndMs };
   const drawn = options.aim?.(fates) ?? [
     ...drawFaults(fates, faultWorld),
-    ...drawLateAnswers(Dice.aside(seed, 7), faultWorld),
-    ...drawPauses(Dice.aside(seed, 23), faultWorld),
+    ...drawLateAnswers(Random.aside(seed, 7), faultWorld),
+    ...drawPauses(Random.aside(seed, 23), faultWorld),
     ...drawWitnessChanges(late, shape, faultsEndMs),
-    ...shape.lost.length > 0 ? [] : drawLooseness(Dice.aside(seed, 13), faultWorld),
-    ...shape.lost.length > 0 ? [] : drawForgetting(Dice.aside(seed, 17), faultWorld),
+    ...shape.lost.length > 0 ? [] : drawLooseness(Random.aside(seed, 13), faultWorld),
+    ...shape.lost.length > 0 ? [] : drawForgetting(Random.aside(seed, 17), faultWorld),
   ];
   const faults = options.faults ?? drawn;
   const majority = drawMajority(seed, shape, options.givesUp);
@@ -159,13 +159,13 @@ interface Built extends GivenUpWorld {
 }
 
 function build(
-  dice: Dice,
+  dice: Random,
   shape: Shape,
   options: RunOptions & { readonly faults: readonly Fault[]; readonly seed: number },
 ): Built {
   const clock = new Clock();
   const flaws = { ...noFlaws, ...options.flaws };
-  const takesBack = options.takesBack ?? Dice.aside(options.seed, 17).chance(0.5);
+  const takesBack = options.takesBack ?? Random.aside(options.seed, 17).chance(0.5);
   const network = new Network(drawMood(dice), dice.fork());
   const servers = drawServers(dice, shape, { ...options, flaws });
   if (shape.rivals) makeRivals(servers);
@@ -174,9 +174,9 @@ function build(
   replication.onConnected = checkers.connected;
   const trace = options.trace === undefined ? null : tracer(clock, options.trace);
   const agents: SimAgent[] = [];
-  const kernels = Dice.aside(options.seed, 9);
+  const kernels = Random.aside(options.seed, 9);
   const addresses = watchTime(checkers, { clock, dice: kernels, agents, servers });
-  const lateAnswers = new LateAnswers(clock, Dice.aside(options.seed, 8));
+  const lateAnswers = new LateAnswers(clock, Random.aside(options.seed, 8));
   const cluster = {
     clock,
     dice: dice.fork(),
@@ -224,7 +224,7 @@ function build(
 }
 
 function drawServers(
-  dice: Dice,
+  dice: Random,
   shape: Shape,
   { forgetful, flaws }: { readonly forgetful?: boolean; readonly flaws: Flaws },
 ): readonly FakeServer[] {
@@ -262,7 +262,7 @@ function watchTime(
   checkers: Checkers,
   world: {
     readonly clock: Clock;
-    readonly dice: Dice;
+    readonly dice: Random;
     readonly agents: readonly SimAgent[];
     readonly servers: readonly FakeServer[];
   },
@@ -278,7 +278,7 @@ function watchTime(
 }
 
 /** One operator names all of them; sometimes a second one does, or names others: then it is true. */
-function foundings(dice: Dice, shape: Shape, world: FounderWorld): boolean {
+function foundings(dice: Random, shape: Shape, world: FounderWorld): boolean {
   const members = foundingMembers(shape);
   const at = dice.below(shape.founders);
   new Founder(world, { at, members, untilMs: Infinity }).run();
@@ -293,7 +293,7 @@ function foundings(dice: Dice, shape: Shape, world: FounderWorld): boolean {
 }
 
 function drawClients(
-  dice: Dice,
+  dice: Random,
   clock: Clock,
   servers: readonly FakeServer[],
 ): readonly Client[] {

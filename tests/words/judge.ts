@@ -1,5 +1,5 @@
 /** Does a server of some release know what a text says to it? */
-import { has, type Word, words } from "../../mysql/since.ts";
+import { capabilities, type Capability, has } from "../../mysql/since.ts";
 import type { Version } from "../../mysql/version.ts";
 import { everywhere, families, limited, optionsEverywhere } from "./names.ts";
 
@@ -14,7 +14,7 @@ export interface Stranger {
 export const hole = "…";
 
 /** Statements and phrases of the table: those in capital letters. The longest goes first. */
-const phrases = words.filter((word) => /^[A-Z_ ]+$/.test(word))
+const phrases = capabilities.filter((word) => /^[A-Z_ ]+$/.test(word))
   .toSorted((one, other) => other.length - one.length)
   .map((word) => [word, new RegExp(`\\b${word}\\b`)] as const);
 /** Those that contain a word of a phrase and are older than all of them. */
@@ -59,7 +59,7 @@ export function strangeOption(written: string, version: Version): Stranger | nul
   return { name, why: word === undefined ? "unlisted" : "absent", is: "variable" };
 }
 
-function wordOf(key: string): Word | undefined {
+function wordOf(key: string): Capability | undefined {
   return limited[key] ?? families.find(([pattern]) => pattern.test(key))?.[1];
 }
 

@@ -3,7 +3,7 @@
  * release has, and those that some lack, with their word in mysql/since.ts. The lists were compared with the
  * sources of MySQL 5.7.18 and 8.0.40. A name that stands in neither is unknown until somebody looks it up.
  */
-import type { Word } from "../../mysql/since.ts";
+import type { Capability } from "../../mysql/since.ts";
 
 const list = (text: string): readonly string[] => text.trim().toLowerCase().split(/\s+/);
 
@@ -68,7 +68,7 @@ export const optionsEverywhere: ReadonlySet<string> = new Set(list(`
   defaults_file innodb_data_home_dir innodb_undo_directory innodb_log_group_home_dir`));
 
 /** Without regard to case. */
-export const limited: Readonly<Record<string, Word>> = {
+export const limited: Readonly<Record<string, Capability>> = {
   applying_transaction: "what an applier applies",
   processing_transaction: "what an applier applies",
   data_lock_waits: "the table data_lock_waits",
@@ -121,7 +121,7 @@ export const limited: Readonly<Record<string, Word>> = {
 };
 
 /** Families of names, each told by its beginning. */
-export const families: readonly (readonly [RegExp, Word])[] = [
+export const families: readonly (readonly [RegExp, Capability])[] = [
   [/^rpl_semi_sync_(source|replica)/, "the libraries semisync_source and semisync_replica"],
   [/^rpl_semi_sync_(master|slave)/, "the libraries semisync_master and semisync_slave"],
   [/^semisync_(source|replica)/, "the libraries semisync_source and semisync_replica"],

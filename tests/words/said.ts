@@ -4,15 +4,15 @@ import { sizeQuery } from "../../backup/clone_offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
 import { missingGrants } from "../../backup/tool_grants.ts";
 import type { Connection } from "../../mysql/client/client.ts";
-import { readDoor } from "../../mysql/client/door.ts";
+import { readListenAddress } from "../../mysql/client/door.ts";
 import { plainSql } from "../../mysql/client/sessions.ts";
 import { waitLonger } from "../../mysql/client/slow_logins.ts";
 import { changeSource, type Dialect, dialectOf } from "../../mysql/dialect.ts";
 import { notesQuery } from "../../mysql/events.ts";
-import { factQueries, namedSemiSyncQuery, shortLook } from "../../mysql/fact_queries.ts";
+import { factQueries, namedSemiSyncQuery, shortPoll } from "../../mysql/fact_queries.ts";
 import type { ServerFacts } from "../../mysql/facts.ts";
 import { followerWith, statementsOf } from "../../mysql/fake_server.ts";
-import { endHalfApplied } from "../../mysql/half_applied.ts";
+import { killPartialAppliers } from "../../mysql/half_applied.ts";
 import { installSource, semiSync, sourceOff } from "../../mysql/leader_settings.ts";
 import { enableSemiSync, tolerateRestarts } from "../../mysql/plans/plan_adopt.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
@@ -21,7 +21,7 @@ import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
 import { givePassword } from "../../mysql/replication_account.ts";
 import { replicationQueries } from "../../mysql/replication_state.ts";
 import { sandboxOptionFile } from "../../mysql/sandbox_options.ts";
-import { closedStartOptions } from "../../mysql/server/start_options.ts";
+import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { originsQuery } from "../../mysql/survey.ts";
 import type { Version } from "../../mysql/version.ts";
 import { saidInRelease } from "./said_in_release.ts";
@@ -41,7 +41,7 @@ export async function saidTo(
     "backup/clone_offer.ts": [sizeQuery(version)],
     "backup/fixed_settings.ts": [fixedQuery],
     "backup/tool_grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
-    "mysql/client/door.ts": await heard((ask) => readDoor(ask), version),
+    "mysql/client/door.ts": await heard((ask) => readListenAddress(ask), version),
     "mysql/client/sessions.ts": [plainSql],
     "mysql/client/slow_logins.ts": statementsOf(waitLonger(silent) ?? { kind: "done" })
       .map(({ sql }) => sql),
@@ -50,11 +50,11 @@ export async function saidTo(
     "mysql/fact_queries.ts": [
       ...Object.values(factQueries(dialect)),
       namedSemiSyncQuery(whole(facts)) ?? "",
-      shortLook(whole(facts)),
+      shortPoll(whole(facts)),
     ],
     "mysql/half_applied.ts": await heard((ask) => {
       const connection = { query: ask } as unknown as Connection;
-      return endHalfApplied(connection, { version, deadlineMs: 1 });
+      return killPartialAppliers(connection, { version, deadlineMs: 1 });
     }, version),
     "mysql/leader_settings.ts": [
       ...installSource(facts, "thread"),
@@ -148,7 +148,7 @@ export function optionsFor(version: Version): readonly string[] {
   const file = { ...places, version, serverId: 1, port: 1, asRoot: true, extraLines: [] };
   return [
     ...["", "semisync_master.so", "semisync_slave.so"].flatMap((libraries) =>
-      closedStartOptions(version, libraries)
+      readOnlyStartOptions(version, libraries)
     ),
     ...sandboxOptionFile(file).split("\n").filter((line) => /^\w/.test(line)),
   ];
