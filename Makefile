@@ -101,11 +101,11 @@ bench-rate: dist/xenon ## What the agents cost the write rate of their servers; 
 
 bench-rest: dist/xenon ## What agents need while nothing happens; BENCH='--commit 4012f69' shows it beside.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A bench/rest.ts $(BENCH)
+	$(DENO) run -A bench/idle.ts $(BENCH)
 
 bench-rest-address: $(DENO) ## The same on hosts with a virtual address; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
-	$(DENO) run -A tests/live/rest_bench.ts
+	$(DENO) run -A tests/live/idle_bench.ts
 
 bench-rebuild: $(DENO) ## Measure a rebuild against CLONE by hand; BENCH='--gigabytes 4 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -45,8 +45,8 @@ export {
   type Client,
   type ClientOptions,
   createClient,
-} from "./agent/real/client.ts";
-export type { CallFailure } from "./agent/real/peers.ts";
+} from "./agent/rpc/client.ts";
+export type { CallFailure } from "./agent/rpc/peers.ts";
 export type { NodeStatus, Role } from "./agent/status/wire_status.ts";
 export type { GtidOrder, GtidSet, Interval } from "./mysql/gtid.ts";
 

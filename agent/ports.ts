@@ -2,23 +2,23 @@
  * What a running agent needs of the outside world, and nothing more. Adapters fit by shape: the real
  * ones live in `real/` and in the IO files of `mysql/`, the tests bring fakes with behaviour.
  */
-import type { Acknowledger } from "../mysql/acknowledgers.ts";
-import type { AccountRequest } from "../mysql/accounts.ts";
-import type { ConnectedReader } from "../mysql/administration.ts";
-import type { WaitCountChange } from "../mysql/arranging.ts";
+import type { Acknowledger } from "../mysql/replication/acknowledgers.ts";
+import type { AccountRequest } from "../mysql/accounts/users.ts";
+import type { ConnectedReader } from "../mysql/accounts/administration.ts";
+import type { WaitCountChange } from "../mysql/operations/wait_count.ts";
 import type { FenceResult, PromoteRequest } from "../mysql/database_types.ts";
 import type { ErrantServer } from "../mysql/errant/errant_server.ts";
-import type { ServerFacts } from "../mysql/facts.ts";
+import type { ServerFacts } from "../mysql/facts/facts.ts";
 import type { ReplicaLogin } from "../mysql/client/logins.ts";
 import type { Statement } from "../mysql/plans/plan.ts";
 import type { BinaryLog } from "../mysql/plans/plan_purge.ts";
 import type { DiskSpace } from "../mysql/plans/plan_retention.ts";
-import type { ReplicaName } from "../mysql/replication_account.ts";
-import type { ListenAddress } from "../mysql/client/door.ts";
-import type { ProbedServer } from "../mysql/trial_accounts.ts";
+import type { ReplicaName } from "../mysql/accounts/replication_account.ts";
+import type { ListenAddress } from "../mysql/client/listen_address.ts";
+import type { ProbedServer } from "../mysql/accounts/temporary_accounts.ts";
 import type { State } from "../raft/state.ts";
 import type { Position } from "../raft/types.ts";
-import type { LoginProbeResult } from "../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../mysql/client/login_probe.ts";
 
 /** Monotonic time and timers of this process. */
 export interface Clock {

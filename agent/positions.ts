@@ -12,7 +12,7 @@ import {
   subtract,
   union,
 } from "../mysql/gtid.ts";
-import { purposeUuid } from "../mysql/purpose_uuid.ts";
+import { purposeUuid } from "../mysql/sql/purpose_uuid.ts";
 
 /** The same few sets come up in every heartbeat; parsing each once is enough. */
 const parsedMax = 64;

@@ -3,7 +3,7 @@
  * whoever gets a copy of another server's data needs the same ones.
  */
 import * as v from "valibot";
-import { rowsOf, text } from "../mysql/rows.ts";
+import { rowsOf, text } from "../mysql/sql/rows.ts";
 import type { ServerVariables } from "../mysql/server/server_variables.ts";
 
 /** Each with what it is where nobody set it. */

@@ -4,11 +4,11 @@
  * can run in between. Pure.
  */
 import * as v from "valibot";
-import { outsideInnodb } from "../mysql/engines.ts";
-import { type Row, text } from "../mysql/rows.ts";
-import { has } from "../mysql/since.ts";
+import { outsideInnodb } from "../mysql/facts/engines.ts";
+import { type Row, text } from "../mysql/sql/rows.ts";
+import { has } from "../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../mysql/version.ts";
-import { grantToSeeAllTables } from "./tool_grants.ts";
+import { grantToSeeAllTables } from "./xtrabackup/grants.ts";
 
 /** Entries of each list. One entry is enough to refuse a copy. */
 export const entriesMax = 500;

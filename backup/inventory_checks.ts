@@ -1,5 +1,5 @@
 /** Why a copy method would lose some of a server's data, with the remedy. Pure. */
-import { describeTable, type EngineTable, quoteTable, toInnodb } from "../mysql/engines.ts";
+import { describeTable, type EngineTable, quoteTable, toInnodb } from "../mysql/facts/engines.ts";
 import type { CopyMethodName } from "./copy_method.ts";
 import { entriesMax, type Inventory, xtrabackupEngines } from "./inventory.ts";
 

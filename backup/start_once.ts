@@ -3,10 +3,10 @@
  * can connect to it meanwhile: the questions are in its init file. It reads no option file, because
  * that names files of the real server: temporary and external tablespaces, logs, the keyring.
  */
-import { describeResult, run, succeeded } from "../mysql/process.ts";
+import { describeResult, run, succeeded } from "../lib/process.ts";
 import { versionOf } from "../mysql/server/server.ts";
 import { readOnlyStartOptions } from "../mysql/server/start_options.ts";
-import { quoteString } from "../mysql/text.ts";
+import { quoteString } from "../mysql/sql/quote.ts";
 import type { Version } from "../mysql/version.ts";
 import { dictionaryQueries, type Inventory, inventoryOf } from "./inventory.ts";
 

@@ -7,14 +7,14 @@
  * `--mixed` adds rows of a megabyte and long transactions.
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/lab/find_mysqld.ts";
-import { Ledger, longestGap, median } from "../cmd/lab/ledger.ts";
-import { tableName, Workload } from "../cmd/lab/workload.ts";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { Ledger, longestGap, median } from "../lab/ledger.ts";
+import { tableName, Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { connectAsRoot } from "../mysql/sandbox.ts";
-import { pause } from "../mysql/time_left.ts";
+import { connectAsRoot } from "../lab/sandbox.ts";
+import { pause } from "../lib/time_left.ts";
 import { faultNamed } from "./fault_list.ts";
-import { GroupLab, GroupLocator } from "./group.ts";
+import { GroupLab, GroupLocator } from "./group_replication.ts";
 import { HeavyLoad } from "./heavy_load.ts";
 import { LabRunner } from "./runner.ts";
 

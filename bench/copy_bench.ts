@@ -2,10 +2,10 @@
  * What the benches of rebuilds share: the data that is copied, what is measured while something copies
  * it, and the table of all that.
  */
-import { type Ledger, longestGap, median } from "../cmd/lab/ledger.ts";
+import { type Ledger, longestGap, median } from "../lab/ledger.ts";
 import { count, parse } from "../mysql/gtid.ts";
 import type { Connection } from "../mysql/client/client.ts";
-import { pause } from "../mysql/time_left.ts";
+import { pause } from "../lib/time_left.ts";
 
 const statementMs = 600_000;
 const calmMs = 10_000;

@@ -1,9 +1,9 @@
 /** The faults that are measured, and how each is made and taken back. */
 import { readConfig } from "../cmd/real/cluster.ts";
 import { openCluster } from "../cmd/real/cluster.ts";
-import type { Lab } from "../cmd/lab/lab.ts";
-import type { LabNode } from "../cmd/lab/lab_node.ts";
-import { pause } from "../mysql/time_left.ts";
+import type { Lab } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { pause } from "../lib/time_left.ts";
 
 export interface Scene {
   readonly lab: Lab;

@@ -9,11 +9,11 @@
  * cost a small machine some time themselves, and `--mixed` adds rows of a megabyte and long transactions.
  */
 import { parseArgs } from "node:util";
-import { median } from "../cmd/lab/ledger.ts";
-import { describePhases } from "../cmd/lab/timeline.ts";
+import { median } from "../lab/ledger.ts";
+import { describePhases } from "../lab/timeline.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { findMysqld } from "../cmd/lab/find_mysqld.ts";
-import type { Timing } from "../cmd/lab/node_config.ts";
+import { findMysqld } from "../cmd/demo/find_mysqld.ts";
+import type { Timing } from "../lab/node_config.ts";
 import { faultNamed, faultNames } from "./fault_list.ts";
 import { LabRunner, type RunnerOptions, type RunResult } from "./runner.ts";
 

@@ -2,11 +2,11 @@
  * What real applications also write: now and then a row of a megabyte, and a transaction of many rows. Beside the
  * small rows of `Workload`, which are the ones that are counted.
  */
-import type { Locator } from "../cmd/lab/locator.ts";
-import type { Account } from "../cmd/lab/workload.ts";
+import type { Locator } from "../lab/locator.ts";
+import type { Account } from "../lab/workload.ts";
 import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
-import { pause } from "../mysql/time_left.ts";
+import { pause } from "../lib/time_left.ts";
 
 /** Where it writes. */
 export const papersName = "xenon_demo.papers";

@@ -5,15 +5,15 @@
  *     deno run -A bench/rate.ts [--writers 8] [--seconds 10] [--runs 5]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/lab/find_mysqld.ts";
-import { Lab } from "../cmd/lab/lab.ts";
-import type { LabNode } from "../cmd/lab/lab_node.ts";
-import { Ledger, median } from "../cmd/lab/ledger.ts";
-import { FixedLocator } from "../cmd/lab/locator.ts";
-import { Workload } from "../cmd/lab/workload.ts";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { Lab } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { Ledger, median } from "../lab/ledger.ts";
+import { FixedLocator } from "../lab/locator.ts";
+import { Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { describeResult, succeeded } from "../mysql/process.ts";
-import { pause } from "../mysql/time_left.ts";
+import { describeResult, succeeded } from "../lib/process.ts";
+import { pause } from "../lib/time_left.ts";
 
 const wholeMs = 60_000;
 /** New sessions and caches have settled by then. */

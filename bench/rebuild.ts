@@ -5,19 +5,19 @@
  *   deno run -A bench/rebuild.ts --gigabytes 2 --runs 2
  *
  * Both count from the first thing that is done to a new server that replicates and has everything which
- * the leader had at that moment. See rebuild_by_hand.ts for what is typed there. A rebuild stops the old
+ * the leader had at that moment. See manual_rebuild.ts for what is typed there. A rebuild stops the old
  * server in this time, which by hand is thrown away running; that it removes the old data after the new
  * server was verified is in the column of all seconds only.
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/lab/find_mysqld.ts";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { Lab } from "../cmd/lab/lab.ts";
-import type { LabNode } from "../cmd/lab/lab_node.ts";
-import { Ledger } from "../cmd/lab/ledger.ts";
-import { Locator } from "../cmd/lab/locator.ts";
-import { Workload } from "../cmd/lab/workload.ts";
-import { describeResult, type ProcessResult, succeeded } from "../mysql/process.ts";
+import { Lab } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { Ledger } from "../lab/ledger.ts";
+import { Locator } from "../lab/locator.ts";
+import { Workload } from "../lab/workload.ts";
+import { describeResult, type ProcessResult, succeeded } from "../lib/process.ts";
 import {
   copiedIn,
   CopyBench,
@@ -27,8 +27,8 @@ import {
   type Timed,
   timeline,
 } from "./copy_bench.ts";
-import { executedOver } from "./follow_by_hand.ts";
-import { byHand } from "./rebuild_by_hand.ts";
+import { executedOver } from "./manual_replica.ts";
+import { byHand } from "./manual_rebuild.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const patienceMs = 300_000;

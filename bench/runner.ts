@@ -1,18 +1,18 @@
 /** Runs one fault on a healthy cluster with writers, watches it, and heals what it left behind. */
-import { Lab } from "../cmd/lab/lab.ts";
-import { poll } from "../cmd/lab/lab.ts";
-import type { LabNode } from "../cmd/lab/lab_node.ts";
-import { Ledger, longestGap } from "../cmd/lab/ledger.ts";
-import { Locator } from "../cmd/lab/locator.ts";
-import type { Timing } from "../cmd/lab/node_config.ts";
-import { type Phase, phasesOf, readLogs } from "../cmd/lab/timeline.ts";
-import { verifyWrites } from "../cmd/lab/verdict.ts";
-import { Workload } from "../cmd/lab/workload.ts";
+import { Lab } from "../lab/lab.ts";
+import { poll } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { Ledger, longestGap } from "../lab/ledger.ts";
+import { Locator } from "../lab/locator.ts";
+import type { Timing } from "../lab/node_config.ts";
+import { type Phase, phasesOf, readLogs } from "../lab/timeline.ts";
+import { verifyWrites } from "../lab/verdict.ts";
+import { Workload } from "../lab/workload.ts";
 import type { Fault } from "./fault_list.ts";
 import { HeavyLoad, papersTable } from "./heavy_load.ts";
 import { type Place, Watchers } from "./watchers.ts";
-import { messageOf } from "../mysql/message_of.ts";
-import { pause } from "../mysql/time_left.ts";
+import { messageOf } from "../lib/message_of.ts";
+import { pause } from "../lib/time_left.ts";
 
 export interface RunnerOptions {
   readonly mysqld: string;

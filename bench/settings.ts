@@ -6,8 +6,8 @@
  *     deno run -A bench/settings.ts [--writers 8] [--seconds 20] [--runs 3] [--case NAME]...
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/lab/find_mysqld.ts";
-import { median } from "../cmd/lab/ledger.ts";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { median } from "../lab/ledger.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import type { Connection } from "../mysql/client/client.ts";
 import { count, type GtidSet, parse, subtract, union } from "../mysql/gtid.ts";
@@ -19,8 +19,8 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../mysql/sandbox.ts";
-import { pause } from "../mysql/time_left.ts";
+} from "../lab/sandbox.ts";
+import { pause } from "../lib/time_left.ts";
 
 const statementMs = 60_000;
 const connectMs = 5_000;

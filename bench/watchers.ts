@@ -4,9 +4,9 @@
  */
 import { Connection, type Endpoint } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
-import { pause } from "../mysql/time_left.ts";
-import { overlapMs, runsOf } from "../cmd/lab/ledger.ts";
-import type { Account } from "../cmd/lab/workload.ts";
+import { pause } from "../lib/time_left.ts";
+import { overlapMs, runsOf } from "../lab/ledger.ts";
+import type { Account } from "../lab/workload.ts";
 
 const everyMs = 20;
 const connectMs = 200;

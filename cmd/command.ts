@@ -1,24 +1,24 @@
 /**
  * What an operator can ask for, after the words of the command line are understood. Each group of
- * commands describes its own part beside its words, in `cmd/GROUP/words.ts`.
+ * commands describes its own part beside its words, in `cmd/GROUP/command.ts`.
  */
-import type { AgentCommand } from "./agent/words.ts";
-import type { ClusterCommand } from "./cluster/words.ts";
-import type { CompletionCommand } from "./completion/words.ts";
-import type { ConfigCommand } from "./config/words.ts";
-import type { DemoCommand } from "./demo/words.ts";
-import type { DoctorCommand } from "./doctor/words.ts";
-import type { ErrantCommand } from "./errant/words.ts";
-import type { HistoryCommand } from "./history/words.ts";
-import type { JobsCommand } from "./jobs/words.ts";
-import type { InitCommand } from "./init/words.ts";
-import type { MysqlCommand } from "./mysql/words.ts";
+import type { AgentCommand } from "./agent/command.ts";
+import type { ClusterCommand } from "./cluster/command.ts";
+import type { CompletionCommand } from "./completion/command.ts";
+import type { ConfigCommand } from "./config/command.ts";
+import type { DemoCommand } from "./demo/command.ts";
+import type { DoctorCommand } from "./doctor/command.ts";
+import type { ErrantCommand } from "./errant/command.ts";
+import type { HistoryCommand } from "./history/command.ts";
+import type { JobsCommand } from "./jobs/command.ts";
+import type { InitCommand } from "./init/command.ts";
+import type { MysqlCommand } from "./mysql/command.ts";
 import type { PerfCommand } from "./perf.ts";
-import type { RaftCommand } from "./raft/words.ts";
-import type { TopCommand } from "./top/words.ts";
+import type { RaftCommand } from "./raft/command.ts";
+import type { TopCommand } from "./top/command.ts";
 import type { VersionCommand } from "./version.ts";
-import type { WebhookCommand } from "./webhook/words.ts";
-import type { WhyCommand } from "./why/words.ts";
+import type { WebhookCommand } from "./webhook/command.ts";
+import type { WhyCommand } from "./why/command.ts";
 import type { XenonCommand } from "./xenon.ts";
 
 /** `group` is the first word of the command line and says which runner the command goes to. */

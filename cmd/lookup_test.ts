@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CommandError } from "./exit.ts";
 import { findConfig, packagedConfig } from "./lookup.ts";
-import { createFakeWorld } from "./fake_world.ts";
+import { createFakeWorld } from "../tests/fakes/world.ts";
 import type { World } from "./ports.ts";
 
 interface Place {

@@ -4,7 +4,14 @@ import { printFacts } from "./output/facts.ts";
 import { findConfig } from "./lookup.ts";
 import type { Surroundings } from "./ports.ts";
 import type { CommonOptions, FactsForm } from "./options.ts";
-import { commonOf, examples, type Found, outputOption, parseExact, type Tree } from "./words.ts";
+import {
+  commonOf,
+  examples,
+  type Found,
+  outputOption,
+  parseExact,
+  type Tree,
+} from "./arguments.ts";
 
 export interface PerfCommand {
   readonly group: "perf";

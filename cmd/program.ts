@@ -1,5 +1,5 @@
 /**
- * The command tree of all groups (`words.ts` of each); the words of a command line become a Command, a help
+ * The command tree of all groups (`arguments.ts` of each); the words of a command line become a Command, a help
  * text or a usage error. Nothing runs here.
  */
 import {
@@ -9,25 +9,25 @@ import {
   type OutputConfiguration,
 } from "@commander-js/extra-typings";
 import type { Command, Parsed } from "./command.ts";
-import { addAgent } from "./agent/words.ts";
-import { addCluster } from "./cluster/words.ts";
-import { addCompletion } from "./completion/words.ts";
-import { addConfig } from "./config/words.ts";
-import { addDemo } from "./demo/words.ts";
-import { addDoctor } from "./doctor/words.ts";
-import { addErrant } from "./errant/words.ts";
-import { addHistory } from "./history/words.ts";
-import { addJobs } from "./jobs/words.ts";
-import { addInit } from "./init/words.ts";
-import { addMysql } from "./mysql/words.ts";
+import { addAgent } from "./agent/command.ts";
+import { addCluster } from "./cluster/command.ts";
+import { addCompletion } from "./completion/command.ts";
+import { addConfig } from "./config/command.ts";
+import { addDemo } from "./demo/command.ts";
+import { addDoctor } from "./doctor/command.ts";
+import { addErrant } from "./errant/command.ts";
+import { addHistory } from "./history/command.ts";
+import { addJobs } from "./jobs/command.ts";
+import { addInit } from "./init/command.ts";
+import { addMysql } from "./mysql/command.ts";
 import { addPerf } from "./perf.ts";
-import { addRaft } from "./raft/words.ts";
-import { addTop } from "./top/words.ts";
+import { addRaft } from "./raft/command.ts";
+import { addTop } from "./top/command.ts";
 import { addVersion } from "./version.ts";
-import { addWebhook } from "./webhook/words.ts";
-import { addWhy } from "./why/words.ts";
+import { addWebhook } from "./webhook/command.ts";
+import { addWhy } from "./why/command.ts";
 import { addXenon } from "./xenon.ts";
-import { examples, type Found, parseTimeout, type Tree } from "./words.ts";
+import { examples, type Found, parseTimeout, type Tree } from "./arguments.ts";
 
 const helpWidth = 80;
 

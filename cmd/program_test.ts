@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { buildTree, parseArguments } from "./program.ts";
-import { expectCommands, expectRefusals, nothing } from "./expect_words.ts";
+import { expectCommands, expectRefusals, nothing } from "../tests/fakes/expect_commands.ts";
 
 Deno.test("common options stand before or behind the command", () => {
   const agent = { group: "agent", common: { ...nothing, config: "a.toml" } } as const;

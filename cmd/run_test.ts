@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { exitCodes } from "./exit.ts";
-import { createFakeCluster, guideNodes, statusOf } from "./fake_cluster.ts";
-import { createFakePages } from "./fake_pages.ts";
-import { createFakeScreen } from "./fake_screen.ts";
-import { createFakeWorld } from "./fake_world.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../tests/fakes/cluster.ts";
+import { createFakePages } from "../tests/fakes/pages.ts";
+import { createFakeScreen } from "../tests/fakes/screen.ts";
+import { createFakeWorld } from "../tests/fakes/world.ts";
 import type { DemoOptions, Programs } from "./ports.ts";
 import { run } from "./run.ts";
 

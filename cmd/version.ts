@@ -6,7 +6,7 @@ import { tableOf, versionColumns } from "./cluster/node_tables.ts";
 import { factsDeadlineMs, openCluster } from "./calls/open.ts";
 import type { Surroundings } from "./ports.ts";
 import type { CommonOptions, FactsForm } from "./options.ts";
-import { commonOf, examples, type Found, outputOption, type Tree } from "./words.ts";
+import { commonOf, examples, type Found, outputOption, type Tree } from "./arguments.ts";
 
 export type VersionCommand =
   & { readonly group: "version" }

@@ -4,7 +4,7 @@ import { refusedBy, unreachableAgent } from "./calls/gather.ts";
 import { openCluster } from "./calls/open.ts";
 import type { Surroundings } from "./ports.ts";
 import type { CommonOptions } from "./options.ts";
-import { commonOf, examples, type Found, type Tree } from "./words.ts";
+import { commonOf, examples, type Found, type Tree } from "./arguments.ts";
 
 export interface XenonCommand {
   readonly group: "xenon";

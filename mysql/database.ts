@@ -4,15 +4,15 @@
  * Decisions are the plans' (`plan*.ts`). Here they meet connections, deadlines and one another: all
  * changes go through one queue, a fence ends whatever is in it, and nothing given up is forgotten.
  */
-import { Administration } from "./administration.ts";
-import { AdoptingPrimary } from "./adopting_primary.ts";
-import { AdoptingReplica } from "./adopting_replica.ts";
-import { changeWaitCount, type WaitCountChange } from "./arranging.ts";
-import { Channel } from "./channel.ts";
-import { CloneDonor, type CloneDonorParts } from "./cloning.ts";
-import { demote, DemoteRequest } from "./closing.ts";
-import { explainPollFailure, isLoggingIn } from "./client/blind_look.ts";
-import { BinaryLogEnd } from "./binary_log/binary_log_end.ts";
+import { Administration } from "./accounts/administration.ts";
+import { AdoptingPrimary } from "./operations/adopt_primary.ts";
+import { AdoptingReplica } from "./operations/adopt_replica.ts";
+import { changeWaitCount, type WaitCountChange } from "./operations/wait_count.ts";
+import { Channel } from "./replication/channel.ts";
+import { CloneDonor, type CloneDonorParts } from "./operations/clone_donor.ts";
+import { demote, DemoteRequest } from "./operations/demote.ts";
+import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
+import { BinaryLogEnd } from "./binary_log/end.ts";
 import type {
   DatabaseSettings,
   FenceResult,
@@ -23,29 +23,33 @@ import type {
   PromoteRequest,
   Round,
 } from "./database_types.ts";
-import type { ServerFacts } from "./facts.ts";
-import { runFence } from "./fence_runner.ts";
-import { freezeOnce, type FreezeResult } from "./freezing.ts";
-import { semiSync } from "./leader_settings.ts";
+import type { ServerFacts } from "./facts/facts.ts";
+import { runFence } from "./operations/fence.ts";
+import { freezeOnce, type FreezeResult } from "./operations/freeze.ts";
+import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/logins.ts";
-import { killOrphanedSessions, killOtherAgents } from "./other_sessions.ts";
-import { throttleCommits } from "./plans/plan_brake.ts";
+import { killOrphanedSessions, killOtherAgents } from "./client/orphaned_sessions.ts";
+import { throttleCommits } from "./plans/plan_throttle.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
-import { runPreparation } from "./preparing.ts";
-import { missingPrivileges } from "./privileges.ts";
-import { EventScheduler } from "./event_keeper.ts";
-import { runPromotion } from "./promotion.ts";
-import { ReplicaAccounts } from "./replica_accounts.ts";
+import { runPreparation } from "./operations/prepare.ts";
+import { missingPrivileges } from "./accounts/privileges.ts";
+import { EventScheduler } from "./operations/event_scheduler.ts";
+import { runPromotion } from "./operations/promote.ts";
+import { ReplicaAccounts } from "./accounts/replica_accounts.ts";
 import { Sessions } from "./client/sessions.ts";
-import { isReconciled, reconcile } from "./settling.ts";
+import { isReconciled, reconcile } from "./operations/reconcile.ts";
 import { replicasCanLogIn } from "./client/slow_logins.ts";
-import { type CommitTimeout, type RunnerOptions, StatementRunner } from "./statement_runner.ts";
-import { sqlOf } from "./sysvars.ts";
-import { isReadOnlyForClients, latePoll, pollServer } from "./take_look.ts";
-import { endOf, within } from "./time_left.ts";
-import { TemporaryAccounts, type TemporaryAccountsParts } from "./trial_accounts.ts";
-import { commitNoop, raiseConnections } from "./unblocking.ts";
-import { busy, settledRound, WorkQueue } from "./work_queue.ts";
+import {
+  type CommitTimeout,
+  type RunnerOptions,
+  StatementRunner,
+} from "./operations/statement_runner.ts";
+import { sqlOf } from "./sql/sysvars.ts";
+import { isReadOnlyForClients, latePoll, pollServer } from "./facts/read_facts.ts";
+import { endOf, within } from "../lib/time_left.ts";
+import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/temporary_accounts.ts";
+import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
+import { busy, settledRound, WorkQueue } from "./operations/work_queue.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
 /** A marker of upkeep that is not acknowledged by then goes on waiting without the queue. */

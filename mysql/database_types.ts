@@ -2,12 +2,12 @@
 
 import type { Endpoint } from "./client/client.ts";
 import type { DatabaseErrorKind } from "./client/client_error.ts";
-import type { ServerFacts } from "./facts.ts";
+import type { ServerFacts } from "./facts/facts.ts";
 import type { Waiting } from "./plans/plan_fence.ts";
-import type { ReplicaName } from "./replication_account.ts";
-import type { ReplicationThreads } from "./replication_threads.ts";
-import type { SourceTransport } from "./source_tls.ts";
-import type { Sysvars } from "./sysvars.ts";
+import type { ReplicaName } from "./accounts/replication_account.ts";
+import type { ReplicationThreads } from "./replication/threads.ts";
+import type { SourceTransport } from "./replication/source_tls.ts";
+import type { Sysvars } from "./sql/sysvars.ts";
 
 /** Read each where it is used: the limits and the variables may change while the agent runs. */
 export interface DatabaseSettings {

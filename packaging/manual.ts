@@ -6,7 +6,7 @@
  */
 import manifest from "../deno.json" with { type: "json" };
 import { buildTree, parseArguments } from "../cmd/program.ts";
-import type { Tree } from "../cmd/words.ts";
+import type { Tree } from "../cmd/arguments.ts";
 
 const [folder = "", date = ""] = Deno.args;
 const tree = buildTree(() => {});

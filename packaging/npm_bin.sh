@@ -44,7 +44,7 @@ if [ ! -e "$place/main.ts" ]; then
     die "Cannot create \"$place\": set XENON_HOME to a folder that may be written"
   ln -sfn "$libraries" "$place/node_modules"
   # The last one says that all are there.
-  for one in agent backup cmd mysql raft deno.json package.json main.ts; do
+  for one in agent backup cmd lab lib mysql raft deno.json package.json main.ts; do
     ln -sfn "$sources/$one" "$place/$one"
   done
 fi

@@ -10,7 +10,7 @@ import { commonOf, persisting, type Step } from "./common.ts";
 import { beginning, heartbeats } from "./leader.ts";
 import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { checkedBy } from "./stray.ts";
+import { checkedBy } from "./diverged.ts";
 
 /** The term that an adopted primary leads, and the number of the marker that it commits beforehand. */
 export const ADOPTED_TERM = 1;

@@ -5,11 +5,11 @@ import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, Position } from "./types.ts";
 import { type Policy, policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
-import { reportedIneligibility } from "./reason_words.ts";
+import { reportedIneligibility } from "./reason_messages.ts";
 import { failureOf, refuseVote, type Step, withWhy } from "./common.ts";
 import { checkAgainstLeader } from "./heartbeat.ts";
 import { binding } from "./held.ts";
-import { ineligibleReason } from "./may_lead.ts";
+import { ineligibleReason } from "./eligibility.ts";
 import { isFrozen } from "./restart.ts";
 import { decideVote } from "./voting.ts";
 

@@ -17,7 +17,7 @@ import {
   withTerm,
 } from "./common.ts";
 import { committedLacking, hasRestarted, recordsAwaited, withRecordOf } from "./committed.ts";
-import { campaignRefusal } from "./may_lead.ts";
+import { campaignRefusal } from "./eligibility.ts";
 import { becomeLeader } from "./leader.ts";
 import { pauseField, pauseRefusal } from "./pause.ts";
 import { policyField } from "./priority.ts";

@@ -3,13 +3,13 @@
  * were acknowledged before: growing raises k, proves it with a commit, then gives the vote; shrinking
  * stops the acknowledgements, proves it with a commit of those who stay, takes the vote, lowers k last.
  * What comes next is read from the member list, so any later leader finishes what one began: also the shutting
- * out of those that were left behind with a lost majority (`override.ts`).
+ * out of those that were left behind with a lost majority (`forced_quorum.ts`).
  */
 import type { Effect } from "./effect.ts";
 import type { MemberChange, OperationDone } from "./event.ts";
 import type { Leader, LeaderChange } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId, Override, Replica } from "./types.ts";
-import { connected, hasStored, isCaughtUp } from "./answers.ts";
+import { connected, hasStored, isCaughtUp } from "./peer_status.ts";
 import {
   changeRefusal,
   outdated,
@@ -29,7 +29,7 @@ import {
   voters,
   wasEvicted,
 } from "./quorum.ts";
-import { reasonMessage } from "./reason_words.ts";
+import { reasonMessage } from "./reason_messages.ts";
 import { isWitnessToBe, replacedWitness } from "./witness.ts";
 
 /** An operator adds or removes a member; answered when enough voters stored the first new list. */

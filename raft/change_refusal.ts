@@ -4,7 +4,7 @@
 import type { MemberChange } from "./event.ts";
 import type { Leader } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId } from "./types.ts";
-import { connected, hasAnswered, isCaughtUp, isNeverPrimary } from "./answers.ts";
+import { connected, hasAnswered, isCaughtUp, isNeverPrimary } from "./peer_status.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import { ackers, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";

@@ -8,7 +8,7 @@ import { EMPTY_POSITION } from "./types.ts";
 import { isSpare } from "./held.ts";
 import { ackers, memberOf, quorum, quorumOf, replicaOf } from "./quorum.ts";
 import type { Cause, Reason } from "./reason.ts";
-import { reportedRefusal } from "./reason_words.ts";
+import { reportedRefusal } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";
 
 /** The next state and what must be done, in order. */

@@ -4,12 +4,12 @@ import type { Event } from "./event.ts";
 import type { Message } from "./message.ts";
 import type { Leader, State, Unfollowable } from "./state.ts";
 import type { Config, NodeId, Replica } from "./types.ts";
-import { replicates, unreplicableSet } from "./answers.ts";
+import { replicates, unreplicableSet } from "./peer_status.ts";
 import { isManaged } from "./managed.ts";
-import { ineligibleReason } from "./may_lead.ts";
+import { ineligibleReason } from "./eligibility.ts";
 import { readOnlyBy } from "./errant.ts";
 import type { Reason } from "./reason.ts";
-import { reasonMessage } from "./reason_words.ts";
+import { reasonMessage } from "./reason_messages.ts";
 import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 
 /** The cycle's sentence: who I am, what I do, why not more. */

@@ -2,7 +2,7 @@
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
-import { hasAnswered, unreplicableSet } from "./answers.ts";
+import { hasAnswered, unreplicableSet } from "./peer_status.ts";
 import { ackers, quorum } from "./quorum.ts";
 
 /** A replica that could not follow a possible primary. */

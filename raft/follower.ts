@@ -5,10 +5,10 @@ import type { Config, Millis, NodeId } from "./types.ts";
 import { campaign } from "./candidate.ts";
 import { silence, startBallot, type Step, verdict } from "./common.ts";
 import { binding } from "./held.ts";
-import { ineligibleReason } from "./may_lead.ts";
+import { ineligibleReason } from "./eligibility.ts";
 import { policyField } from "./priority.ts";
 import type { Reason } from "./reason.ts";
-import { reportedIneligibility } from "./reason_words.ts";
+import { reportedIneligibility } from "./reason_messages.ts";
 import { retryTimer, successionMaxMs } from "./timing.ts";
 
 /** The timer ran out, or the leader's process is gone: stand, or say why not. */

@@ -16,13 +16,13 @@ import {
 import { isHeld } from "./held.ts";
 import { invariant } from "./invariant.ts";
 import { lostOwn, markInvalid } from "./lost.ts";
-import { ineligibleReason } from "./may_lead.ts";
+import { ineligibleReason } from "./eligibility.ts";
 import { pauseField } from "./pause.ts";
 import { policyField } from "./priority.ts";
 import { memberOf, wasEvicted } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { reportedIneligibility, reportedRefusal } from "./reason_words.ts";
-import { checkedBy } from "./stray.ts";
+import { reportedIneligibility, reportedRefusal } from "./reason_messages.ts";
+import { checkedBy } from "./diverged.ts";
 import { electionTimer } from "./timing.ts";
 import { isNewer, isSame } from "./list_version.ts";
 import { errantField, skipField, withErrant } from "./errant.ts";

@@ -6,7 +6,7 @@
 import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import type { Leader, State } from "./state.ts";
 import type { Config, Millis, NodeId, Position, ServerView } from "./types.ts";
-import { acknowledges, hasAnswered } from "./answers.ts";
+import { acknowledges, hasAnswered } from "./peer_status.ts";
 import { isNeverWritable } from "./priority.ts";
 import { ackers, quorum } from "./quorum.ts";
 

@@ -7,13 +7,13 @@ import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { finishRequest, type Step } from "./common.ts";
-import { beginTransfer, bySuitability, successorsOf, transferRefusal } from "./handover.ts";
+import { beginTransfer, bySuitability, successorsOf, transferRefusal } from "./transfer.ts";
 import { heartbeats, resign } from "./leader.ts";
-import { hasAnswered, isNeverPrimary } from "./answers.ts";
+import { hasAnswered, isNeverPrimary } from "./peer_status.ts";
 import { divergedBy, readOnlyBy, withErrant } from "./errant.ts";
 import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { reasonMessage } from "./reason_words.ts";
+import { reasonMessage } from "./reason_messages.ts";
 
 /** The others hold the marker, and with it everything that this server has; it stays closed. */
 export function interim(

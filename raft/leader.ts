@@ -5,7 +5,7 @@ import type { Heartbeat, HeartbeatReply } from "./message.ts";
 import type { Candidate, Fencing, Leader, State } from "./state.ts";
 import type { Config, Durable, Membership, Millis, NodeId, ServerView } from "./types.ts";
 import { EMPTY_POSITION, LOG_END_MS } from "./types.ts";
-import { firstWord, hasAnswered, loadedBy } from "./answers.ts";
+import { firstWord, hasAnswered, loadedBy } from "./peer_status.ts";
 import {
   commonOf,
   failureOf,
@@ -17,20 +17,20 @@ import {
 } from "./common.ts";
 import { changeProgress, changeWaitCountSet } from "./change.ts";
 import { withCommitted } from "./committed.ts";
-import { transferDemoted, transferOnView, transferTick } from "./handover.ts";
+import { transferDemoted, transferOnView, transferTick } from "./transfer.ts";
 import { heldField } from "./held.ts";
 import { interim, transferFromInterim } from "./interim.ts";
 import { invariant } from "./invariant.ts";
 import { pauseField, sincePause } from "./pause.ts";
 import { memberOf, otherVoters, quorum } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
-import { reasonMessage } from "./reason_words.ts";
+import { reasonMessage } from "./reason_messages.ts";
 import { looseSeen } from "./restart.ts";
 import { acceptsWrites, hasMarker } from "./stage.ts";
-import { checkedBy } from "./stray.ts";
+import { checkedBy } from "./diverged.ts";
 import { leaseEnd, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
-import { checkReplicasConnected } from "./deaf.ts";
+import { checkReplicasConnected } from "./no_replicas.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
 
 /** Elected: the others hear it at once, and the promotion begins. */

@@ -5,12 +5,12 @@ import type { Config } from "./types.ts";
 import { campaign, yieldToRival } from "./candidate.ts";
 import { changeMember } from "./change.ts";
 import { finishRequest, persisting, pointAt, type Step, toAll } from "./common.ts";
-import { beginTransfer, leaveDemoted, transferCandidate } from "./handover.ts";
+import { beginTransfer, leaveDemoted, transferCandidate } from "./transfer.ts";
 import { onPauseRequest } from "./pause.ts";
 import { divergedBy } from "./errant.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
-import { keepsLeading } from "./returning.ts";
+import { keepsLeading } from "./resume.ts";
 
 /** Takes up a wish. Each is answered exactly once, now or when it came true or did not. */
 export function onOperatorRequest(config: Config, state: State, event: OperatorRequest): Step {

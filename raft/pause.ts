@@ -9,7 +9,7 @@ import type { Common, State } from "./state.ts";
 import type { Config, Durable, Millis } from "./types.ts";
 import { persisting, type Step } from "./common.ts";
 import type { Reason } from "./reason.ts";
-import { formatDuration } from "./reason_words.ts";
+import { formatDuration } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";
 
 /** Called before every event: a pause ends by itself, whoever is awake. */

@@ -76,7 +76,7 @@ export const fixedMessages = {
   member_leads: "the leader cannot be removed: switch over first",
 } as const;
 
-/** The facts of all others; their sentences are in reason_words.ts. */
+/** The facts of all others; their sentences are in reason_messages.ts. */
 export interface Facts {
   // The agent and its server.
   agent_started: { readonly witness: boolean };

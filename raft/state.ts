@@ -176,7 +176,7 @@ export interface LeaderChange {
 export interface Fencing extends Common {
   readonly role: "fencing";
   readonly fenceOp: number;
-  /** Nothing is closed before: a look at the server may show that it still leads, see returning.ts. Else null. */
+  /** Nothing is closed before: a look at the server may show that it still leads, see resume.ts. Else null. */
   readonly lookBy: Millis | null;
   /** The virtual address is off this host. */
   readonly released: boolean;

@@ -90,7 +90,7 @@ export interface Membership {
   readonly ownAccounts?: true;
 }
 
-/** The last time that a cluster went on without a majority of its voters, see `override.ts`. */
+/** The last time that a cluster went on without a majority of its voters, see `forced_quorum.ts`. */
 export interface Override {
   /** Of the list that left them out. What servers have of earlier leaders may have been promised to clients. */
   readonly term: number;
@@ -233,7 +233,7 @@ export interface Durable {
   readonly committed?: Position;
   /** The leader that the receiver was last pointed at for its term; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
-  /** The last leaders that were seen to lack nothing of this server, the newest last; see `stray.ts`. */
+  /** The last leaders that were seen to lack nothing of this server, the newest last; see `diverged.ts`. */
   readonly checked: readonly Leadership[];
   /** The last term in which this node led and gave up for good. */
   readonly resigned: number;

@@ -16,7 +16,7 @@ import {
 import { binding } from "./held.ts";
 import { pauseUnknown } from "./pause.ts";
 import type { Reason } from "./reason.ts";
-import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./stray.ts";
+import { asVoter, divergedRefusal, isDiverged, isUnchecked } from "./diverged.ts";
 import { electionTimer } from "./timing.ts";
 import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./list_version.ts";

@@ -4,7 +4,7 @@
  */
 import type { Leader } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId } from "./types.ts";
-import { hasAnswered } from "./answers.ts";
+import { hasAnswered } from "./peer_status.ts";
 
 /** Is this a witness that waits for its vote? It has nothing to catch up with, and need only answer. */
 export function isWitnessToBe(

@@ -1,6 +1,6 @@
 /** The program as a black box: a child process that talks to agents over real sockets. */
 import assert from "node:assert/strict";
-import { secretText, withAgents, writeSecret, xenon } from "./fake_agents.ts";
+import { secretText, withAgents, writeSecret, xenon } from "./fakes/agents.ts";
 
 Deno.test("xenon cluster status prints the table of three agents and ends with 0", async () => {
   await withAgents(async ({ members, config }) => {

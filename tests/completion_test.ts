@@ -2,8 +2,8 @@
 /** Completion as people meet it: real shells at a terminal, a TAB, and agents that answer. */
 import assert from "node:assert/strict";
 import { completionScripts, type Shell } from "../cmd/completion/scripts.ts";
-import { type Agents, main, withAgents } from "./fake_agents.ts";
-import { pause } from "../mysql/time_left.ts";
+import { type Agents, main, withAgents } from "./fakes/agents.ts";
+import { pause } from "../lib/time_left.ts";
 import { skippable, whyMissing } from "./programs.ts";
 
 /** A start from source on a busy machine for each TAB. */

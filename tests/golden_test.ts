@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { stripVTControlCharacters } from "node:util";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../cmd/fake_cluster.ts";
-import { createFakePages } from "../cmd/fake_pages.ts";
-import { createFakeScreen } from "../cmd/fake_screen.ts";
-import { createFakeWorld } from "../cmd/fake_world.ts";
+import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "./fakes/cluster.ts";
+import { createFakePages } from "./fakes/pages.ts";
+import { createFakeScreen } from "./fakes/screen.ts";
+import { createFakeWorld } from "./fakes/world.ts";
 import { outputForms } from "../cmd/options.ts";
 import { buildTree } from "../cmd/program.ts";
 import type { World } from "../cmd/ports.ts";

@@ -1,6 +1,6 @@
 /** What callers of an agent may do with HTTP that agents themselves never do: programs of others, and curl. */
 import assert from "node:assert/strict";
-import { serveHttp } from "../agent/real/http.ts";
+import { serveHttp } from "../agent/http/server.ts";
 import type { Handler } from "../agent/rpc/call_handler.ts";
 
 /** Answers with what came in; a request for /unread leaves its body alone. */

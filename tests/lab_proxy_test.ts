@@ -1,15 +1,15 @@
 /** `xenon demo` asks its own agents on loopback, whatever proxy the shell names. */
 import assert from "node:assert/strict";
-import { run } from "../mysql/process.ts";
+import { run } from "../lib/process.ts";
 
-const lab = new URL("../cmd/lab/", import.meta.url).href;
+const lab = new URL("../lab/", import.meta.url).href;
 
 Deno.test("the demo reaches its agents when http_proxy is set", async () => {
   const local = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
   await using agent = Deno.serve(local, () => Response.json({}));
   await using proxy = Deno.serve(local, () => new Response("", { status: 502 }));
-  const script = `import { AskedAgent } from "${lab}asked_agent.ts";
-    const agent = new AskedAgent("127.0.0.1:${agent.addr.port}");
+  const script = `import { AgentClient } from "${lab}agent_client.ts";
+    const agent = new AgentClient("127.0.0.1:${agent.addr.port}");
     let healthy = false;
     for (let tries = 0; tries < 20 && !healthy; tries++) healthy = await agent.healthy();
     console.log(String(healthy));`;

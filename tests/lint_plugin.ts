@@ -20,7 +20,7 @@ const worldMembers = new Set(["Date.now", "Math.random", "AbortSignal.timeout"])
 const sentenceNames = new Set(["because", "why", "sentence", "sentences", "unfit", "refused"]);
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
 /** They read sentences as people do: one finds the phases of a failover in logs, one says nothing twice. */
-const sentenceReaders = ["cmd/lab/timeline.ts", "cmd/calls/ask.ts"];
+const sentenceReaders = ["lab/timeline.ts", "cmd/calls/ask.ts"];
 
 type FunctionNode =
   | Deno.lint.FunctionDeclaration

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CallError, type Client, createClient, gtid } from "../mod.ts";
-import { secretText, withAgents } from "./fake_agents.ts";
+import { secretText, withAgents } from "./fakes/agents.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 
@@ -14,7 +14,7 @@ async function deno(args: readonly string[], env: Readonly<Record<string, string
 
 Deno.test("the examples of the library run as they stand, against agents", async () => {
   await withAgents(async ({ members: [agent = ""] }) => {
-    const files = ["mod.ts", "agent/real/client.ts"];
+    const files = ["mod.ts", "agent/rpc/client.ts"];
     const env = { XENON_AGENT: agent, XENON_SECRET: secretText };
     const { success, text } = await deno(["test", "--doc", "-A", ...files], env);
     assert.equal(success, true, text);

@@ -1,7 +1,7 @@
 /** When a lost majority may be given up, and by which list the others go on. */
 import assert from "node:assert/strict";
 import type { SurveyReply } from "../raft/message.ts";
-import { assess, listWithout } from "../raft/override.ts";
+import { assess, listWithout } from "../raft/forced_quorum.ts";
 import { quorum, votesNeeded } from "../raft/quorum.ts";
 import type { Member, MemberKind, Membership, NodeId, Position } from "../raft/types.ts";
 import { configOf } from "./node_config.ts";

@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-control-regex
 /** Commands that show the same again and again, on a real terminal and without one. */
 import assert from "node:assert/strict";
-import { type Agents, main, withAgents } from "./fake_agents.ts";
+import { type Agents, main, withAgents } from "./fakes/agents.ts";
 import { skippable, whyMissing } from "./programs.ts";
 
 /** A start from source on a busy machine. */

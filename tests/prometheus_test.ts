@@ -1,6 +1,6 @@
 /** Metrics, their page of the manual, and the alerts that come with the program belong together. */
 import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../mysql/process.ts";
+import { describeResult, run, succeeded } from "../lib/process.ts";
 import { skippable, whyMissing } from "./programs.ts";
 import { listFiles } from "./tidy_lists.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { reasonOf } from "../raft/describe.ts";
 import { chain, fixedMessages, type Reason } from "../raft/reason.ts";
-import { reasonMessage } from "../raft/reason_words.ts";
+import { reasonMessage } from "../raft/reason_messages.ts";
 import type { State } from "../raft/state.ts";
 import type { Config, NodeId, Position } from "../raft/types.ts";
 

@@ -1,11 +1,11 @@
 /** Server and client over real loopback sockets: what only a socket can show. */
 import assert from "node:assert/strict";
-import { type Listener, serveHttp } from "../agent/real/http.ts";
-import { createPeers, type Peers } from "../agent/real/peers.ts";
+import { type Listener, serveHttp } from "../agent/http/server.ts";
+import { createPeers, type Peers } from "../agent/rpc/peers.ts";
 import { Secret } from "../agent/config/secret.ts";
 import { createHandler } from "../agent/rpc/handler.ts";
-import { endpointsOf } from "../agent/status/pages.ts";
-import { statusOf } from "../cmd/fake_cluster.ts";
+import { endpointsOf } from "../agent/status/endpoints.ts";
+import { statusOf } from "./fakes/cluster.ts";
 
 const secret = new Secret("the same on every node");
 

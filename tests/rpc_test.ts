@@ -1,7 +1,7 @@
 /** Server and client meet in memory: no socket, a clock that the test moves. */
 import assert from "node:assert/strict";
-import { createPeers, type Peers, type PeersOptions } from "../agent/real/peers.ts";
-import type { Transport, TransportInit } from "../agent/real/transport.ts";
+import { createPeers, type Peers, type PeersOptions } from "../agent/rpc/peers.ts";
+import type { Transport, TransportInit } from "../agent/http/transport.ts";
 import { Secret } from "../agent/config/secret.ts";
 import type { Handler } from "../agent/rpc/call_handler.ts";
 import { createHandler, type HandlerOptions } from "../agent/rpc/handler.ts";

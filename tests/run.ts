@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { messageOf } from "../mysql/message_of.ts";
+import { messageOf } from "../lib/message_of.ts";
 import { thorough } from "./live/thorough.ts";
 import { execute } from "./run/execute.ts";
 import { exclusive, type Job, onlyComputes, select } from "./run/suite.ts";

@@ -5,7 +5,7 @@
  *
  *     deno run -A tests/start_bench.ts [PROGRAM]    dist/xenon unless given
  */
-import { withAgents } from "./fake_agents.ts";
+import { withAgents } from "./fakes/agents.ts";
 
 const runs = 30;
 const program = Deno.realPathSync(Deno.args[0] ?? new URL("../dist/xenon", import.meta.url));

@@ -1,120 +1,146 @@
 /**
- * What the tidy test, the lint plugin and the test runner know about the tree: which folder may
- * import which, and which files may touch the world. A file that is not named here is pure.
+ * The layout rules that the tidy test, the lint plugin and the test runner share: which directory may
+ * import which, and which files may do I/O.
  */
 
-/** Which folder may import which. Anything not named here is a broken build. */
-export const importArrows: Readonly<Record<string, readonly string[]>> = {
+/** The directories that each top-level directory may import. Tests may also import `tests/fakes/`. */
+export const allowedImports: Readonly<Record<string, readonly string[]>> = {
+  lib: [],
   raft: [],
-  mysql: [],
-  backup: ["mysql"],
-  agent: ["raft", "mysql", "backup"],
-  // The commands see values of the protocol only through the agent; the agent command builds all of it.
-  cmd: ["agent", "mysql", "backup", "raft"],
-  bench: ["cmd", "agent", "mysql", "backup", "raft"],
+  mysql: ["lib"],
+  backup: ["mysql", "lib"],
+  ui: ["lib"],
+  agent: ["ui", "raft", "backup", "mysql", "lib"],
+  lab: ["agent", "raft", "backup", "mysql", "lib"],
+  cmd: ["lab", "agent", "raft", "backup", "mysql", "lib"],
+  bench: ["cmd", "lab", "agent", "raft", "backup", "mysql", "lib"],
 };
 
 /**
- * Files that may use the clock, the dice, timers, the disk, the network or processes. An entry that
- * ends in a slash names a whole folder.
+ * Files that may use the clock, random numbers, timers, the disk, the network or processes. An entry
+ * that ends in a slash is a whole directory. Every other file is pure.
  */
 export const impureFiles: readonly string[] = [
-  "main.ts",
-  "mod.ts",
+  "agent/credentials/",
+  "agent/hooks/",
+  "agent/host/",
+  "agent/http/",
+  "agent/jobs/forwarder.ts",
+  "agent/jobs/rebuild_tools.ts",
+  "agent/jobs/scratch_keyring.ts",
+  "agent/log/logger.ts",
   "agent/process/",
-  "agent/real/",
-  "backup/checksums.ts",
-  "backup/clone.ts",
-  "backup/copy_files.ts",
-  "backup/old_sends.ts",
-  "backup/real_folders.ts",
-  "backup/saved.ts",
-  "backup/scratch_server.ts",
-  "backup/scratch_template.ts",
-  "backup/folder.ts",
-  "backup/left_processes.ts",
-  "backup/receiving.ts",
-  "backup/sending.ts",
-  "backup/restore.ts",
-  "backup/fake_restore.ts",
+  "agent/rewind/forced_shutdown.ts",
+  "agent/rewind/offline_binlog.ts",
+  "agent/rpc/client.ts",
+  "agent/rpc/peers.ts",
+  "agent/rpc/web_hashes.ts",
+  "agent/state/lock.ts",
+  "agent/vip/announcer.ts",
+  "agent/vip/client_reset.ts",
+  "agent/vip/conflict_probe.ts",
+  "agent/vip/ip_batch.ts",
+  "agent/vip/kernel_address.ts",
+  "agent/vip/lease.ts",
+  "agent/vip/watchdog.ts",
+  "agent/webhooks/post.ts",
+  "backup/clone/clone.ts",
+  "backup/clone/scratch_server.ts",
+  "backup/clone/scratch_template.ts",
+  "backup/files/checksums.ts",
+  "backup/files/copy_files.ts",
+  "backup/files/directory.ts",
+  "backup/files/real_directories.ts",
+  "backup/local/restore.ts",
+  "backup/local/take_backup.ts",
+  "backup/orphan_processes.ts",
+  "backup/rebuild/saved_transactions.ts",
   "backup/start_once.ts",
-  "backup/stream.ts",
-  "backup/take_backup.ts",
+  "backup/xtrabackup/cleanup.ts",
+  "backup/xtrabackup/receiving.ts",
+  "backup/xtrabackup/sending.ts",
+  "backup/xtrabackup/stream.ts",
+  "bench/",
   "cmd/agent/run.ts",
   "cmd/demo/live_view.ts",
   "cmd/demo/run.ts",
-  "cmd/lab/",
   "cmd/real/",
-  "bench/",
-  "mysql/binary_log/binary_log_end.ts",
-  "mysql/binary_log/binary_log_files.ts",
-  "mysql/administration.ts",
-  "mysql/adopting_primary.ts",
-  "mysql/adopting_replica.ts",
-  "mysql/arranging.ts",
+  "lab/",
+  "lib/process.ts",
+  "lib/time_left.ts",
+  "lib/timers.ts",
+  "main.ts",
+  "mod.ts",
+  "mysql/accounts/administration.ts",
+  "mysql/accounts/replica_accounts.ts",
+  "mysql/accounts/revoke_replica.ts",
+  "mysql/accounts/temporary_accounts.ts",
+  "mysql/binary_log/end.ts",
+  "mysql/binary_log/files.ts",
   "mysql/client/client.ts",
   "mysql/client/client_wire.ts",
   "mysql/client/driver.ts",
-  "mysql/cloning.ts",
-  "mysql/closing.ts",
-  "mysql/cut_off.ts",
-  "mysql/server/data_folder.ts",
-  "mysql/server/death_notice.ts",
+  "mysql/client/login_probe.ts",
+  "mysql/client/logins.ts",
+  "mysql/client/orphaned_sessions.ts",
+  "mysql/client/sessions.ts",
   "mysql/database.ts",
   "mysql/errant/errant_server.ts",
   "mysql/errant/table_checksums.ts",
-  "mysql/fence_runner.ts",
-  "mysql/freezing.ts",
-  "mysql/half_applied.ts",
-  "mysql/held_up.ts",
-  "mysql/client/logins.ts",
-  "mysql/other_sessions.ts",
-  "mysql/process.ts",
-  "mysql/server/running_servers.ts",
-  "mysql/sandbox.ts",
-  "mysql/preparing.ts",
-  "mysql/promotion.ts",
+  "mysql/facts/read_facts.ts",
+  "mysql/facts/survey.ts",
+  "mysql/operations/adopt_primary.ts",
+  "mysql/operations/adopt_replica.ts",
+  "mysql/operations/blocking_sessions.ts",
+  "mysql/operations/clone_donor.ts",
+  "mysql/operations/demote.ts",
+  "mysql/operations/fence.ts",
+  "mysql/operations/freeze.ts",
+  "mysql/operations/prepare.ts",
+  "mysql/operations/promote.ts",
+  "mysql/operations/statement_runner.ts",
+  "mysql/operations/unblock_commits.ts",
+  "mysql/operations/wait_count.ts",
+  "mysql/replication/partial_transaction.ts",
+  "mysql/server/data_directory.ts",
+  "mysql/server/death_notice.ts",
   "mysql/server/reach.ts",
-  "mysql/replica_accounts.ts",
+  "mysql/server/running_servers.ts",
   "mysql/server/server.ts",
-  "mysql/server/server_answer.ts",
+  "mysql/server/server_directories.ts",
   "mysql/server/server_finder.ts",
-  "mysql/server/server_folders.ts",
+  "mysql/server/server_identity.ts",
+  "mysql/server/server_location.ts",
   "mysql/server/server_log.ts",
-  "mysql/server/server_place.ts",
   "mysql/server/server_process.ts",
   "mysql/server/server_service.ts",
   "mysql/server/server_settings.ts",
-  "mysql/client/sessions.ts",
-  "mysql/statement_runner.ts",
-  "mysql/survey.ts",
-  "mysql/take_look.ts",
-  "mysql/time_left.ts",
-  "mysql/timers.ts",
-  "mysql/trial_accounts.ts",
-  "mysql/unblocking.ts",
-  "mysql/client/visit.ts",
   "packaging/",
   "tests/",
 ];
 
-/** True for a file of ours that must run without any permission; tests count with their file. */
+const impureFakes = ["agents", "kernel", "restore", "vip_host"].map((name) =>
+  `tests/fakes/${name}.ts`
+);
+
+/** True for a file that must run without any permission. A test counts as the file that it tests. */
 export function isPure(path: string): boolean {
   const subject = path.replace(/_test\.ts$/, ".ts");
+  if (path.startsWith("tests/fakes/")) return !impureFakes.includes(path);
   return path.endsWith(".ts") &&
     !impureFiles.some((entry) => entry.endsWith("/") ? path.startsWith(entry) : subject === entry);
 }
 
-/** Folders that hold nothing written by us. */
-const foreignFolders = new Set(["node_modules", "dist", ".cache", ".git"]);
+/** Directories of generated and downloaded files. */
+const ignoredDirectories = new Set(["node_modules", "dist", ".cache", ".git"]);
 
-/** Every file of ours, as paths from the repository's root, sorted. */
-export function listFiles(root: string, folder = ""): readonly string[] {
+/** Every file of the project, as paths from the repository's root, sorted. */
+export function listFiles(root: string, directory = ""): readonly string[] {
   const paths: string[] = [];
-  for (const entry of Deno.readDirSync(`${root}/${folder}`)) {
-    const path = `${folder}${entry.name}`;
+  for (const entry of Deno.readDirSync(`${root}/${directory}`)) {
+    const path = `${directory}${entry.name}`;
     if (entry.isDirectory) {
-      if (!foreignFolders.has(entry.name)) paths.push(...listFiles(root, `${path}/`));
+      if (!ignoredDirectories.has(entry.name)) paths.push(...listFiles(root, `${path}/`));
     } else if (entry.isFile && !entry.name.endsWith(".log")) {
       paths.push(path);
     }

@@ -1,14 +1,14 @@
-/** The house rules as a failing build: arrows, sizes, purity, leftovers, host names. */
+/** Enforces the project rules: import direction, sizes, purity, unfinished work, host names. */
 import assert from "node:assert/strict";
 import plugin from "./lint_plugin.ts";
-import { importArrows, impureFiles, isPure, listFiles } from "./tidy_lists.ts";
+import { allowedImports, impureFiles, isPure, listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const fileLinesMax = 500;
 /** What deno fmt cannot break: comments and texts. */
 const lineWidthMax = 120;
 
-/** Libraries a pure file may import: they compute, and never touch the world. */
+/** Libraries a pure file may import: they do no I/O. */
 const pureLibraries = new Set([
   "valibot",
   "smol-toml",
@@ -19,13 +19,13 @@ const pureLibraries = new Set([
   "node:buffer",
   "fast-check",
 ]);
-/** What a pure file may take from node:crypto: hashes and ciphers, and never the dice. */
+/** What a pure file may take from node:crypto: hashes and ciphers, and never random numbers. */
 const pureCrypto =
   /^\s*import\s*\{\s*((createHash|createHmac|createCipheriv|createDecipheriv|hkdfSync|timingSafeEqual),?\s*)+\}\s*from "node:crypto"/m;
 /** Hosts that text in this repository may link to. */
 const knownHosts =
   /^(localhost|node|agent|127\.0\.0\.1|[a-z0-9.-]*\.?example(\.(com|net|org))?|dev\.mysql\.com|mysql\.com|www\.apache\.org|github\.com|www\.jsonrpc\.org|opencollective\.com|raft\.github\.io|datatracker\.ietf\.org)$/;
-// Written in two halves so that this file does not accuse itself.
+// Written in halves so that this file does not match.
 const leftovers = new RegExp(
   [
     "\\bTO" + "DO\\b",
@@ -45,10 +45,10 @@ const files = listFiles(root);
 const sources = files.filter((path) => path.endsWith(".ts"));
 const texts = new Map(files.filter(isText).map((path) => [path, read(path)]));
 
-Deno.test("every import follows the arrows between the folders", () => {
+Deno.test("every import points to a lower layer", () => {
   refuseAny(
     sources.flatMap((path) =>
-      importsOf(path).map((target) => wrongArrow(path, target)).filter((reason) => reason !== "")
+      importsOf(path).map((target) => importProblem(path, target)).filter((reason) => reason !== "")
     ),
   );
 });
@@ -62,16 +62,16 @@ Deno.test("a pure file imports only pure files and libraries that compute", () =
   );
 });
 
-Deno.test("what is fake serves tests only", () => {
+Deno.test("only tests import test code", () => {
   refuseAny(
-    sources.filter((path) => !/^tests\/|_test\.ts$|\/fake_\w+\.ts$/.test(path)).flatMap((path) =>
-      importsOf(path).filter((target) => /\/fake_\w+\.ts$/.test(target))
+    sources.filter((path) => !/^tests\/|_test\.ts$/.test(path)).flatMap((path) =>
+      importsOf(path).filter((target) => target.startsWith("tests/"))
         .map((target) => `${path} imports ${target}, which only tests may`)
     ),
   );
 });
 
-Deno.test("every name on the list of impure files is a folder or a file in use", () => {
+Deno.test("every name on the list of impure files is a directory or file that exists", () => {
   const present = (entry: string) => sources.some((path) => path.startsWith(entry));
   const gone = impureFiles.filter((entry) => !present(entry));
   refuseAny(gone.map((entry) => `${entry} is listed as impure but does not exist`));
@@ -108,7 +108,7 @@ Deno.test("functions are short, exports are named, no value is any, pure files s
   }));
 });
 
-Deno.test("code that decides by a sentence is found", () => {
+Deno.test("code that branches on a message text is found", () => {
   const steering = [
     "why === DEAF",
     'why !== "no quorum"',
@@ -125,9 +125,9 @@ Deno.test("nothing unfinished and no switched-off test is left behind", () => {
   refuseAny(findings(leftovers));
 });
 
-Deno.test("what depends on MySQL's release is asked of the table in mysql/since.ts", () => {
+Deno.test("what depends on MySQL's release comes from the table in mysql/capabilities.ts", () => {
   const asking = [...texts].filter(([path, text]) =>
-    !/^mysql\/(since|version(_test)?)\.ts$/.test(path) && /\batLeast\(/.test(text)
+    !/^mysql\/(capabilities|version(_test)?)\.ts$/.test(path) && /\batLeast\(/.test(text)
   );
   refuseAny(asking.map(([path]) => `${path} compares versions itself`));
 });
@@ -141,20 +141,21 @@ Deno.test("no file names an unknown host", () => {
   refuseAny(hosts);
 });
 
-/** The reason why one import breaks the arrows, or nothing. */
-function wrongArrow(path: string, target: string): string {
-  const from = folderOf(path);
+/** Why an import is not allowed; empty if it is. */
+function importProblem(path: string, target: string): string {
+  const from = directoryOf(path);
   if (from === "tests" || from === "packaging") return "";
   if (path === "mod.ts") return "";
   if (!target.endsWith(".ts")) {
     const foreign = from === "raft" && !path.endsWith("_test.ts");
     return foreign ? `${path} imports ${target}, raft imports nothing` : "";
   }
-  const to = folderOf(target);
-  const wrong = `${path} imports ${target} against the arrows`;
+  if (path.endsWith("_test.ts") && target.startsWith("tests/fakes/")) return "";
+  const to = directoryOf(target);
+  const wrong = `${path} imports ${target}, which is not a lower layer`;
   if (path === "main.ts") return to === "cmd" ? "" : wrong;
   if (target.endsWith("/mod.ts")) return `${path} imports the folder ${target}, import the file`;
-  if (to !== from && !(importArrows[from] ?? []).includes(to)) return wrong;
+  if (to !== from && !(allowedImports[from] ?? []).includes(to)) return wrong;
   const reaching = from === "cmd" && isPure(path) && to !== "cmd" && !isPure(target);
   return reaching ? `${path} imports ${target}, cmd takes only pure files from there` : "";
 }
@@ -179,7 +180,7 @@ function withoutComments(text: string): string {
   return text.replace(/\/\*[\s\S]*?\*\//g, "").replace(/^\s*\/\/.*$/gm, "");
 }
 
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   return path.includes("/") ? path.slice(0, path.indexOf("/")) : "";
 }
 
@@ -201,7 +202,7 @@ function isAddress(host: string): boolean {
   return /^\d+\.\d+\.\d+\.\d+$/.test(host);
 }
 
-/** Files that people wrote; lock files and the license are other people's words. */
+/** Files written for this project; not lock files or the license. */
 function isText(path: string): boolean {
   return /\.(ts|sh|md|toml|json|txt|service)$|^\.ci\/run$|^Makefile$/.test(path);
 }

@@ -11,8 +11,8 @@ import {
   type Position,
 } from "../raft/types.ts";
 import type { Reason, ReasonName } from "../raft/reason.ts";
-import { reasonMessage } from "../raft/reason_words.ts";
-import { checkedBy, divergedRefusal } from "../raft/stray.ts";
+import { reasonMessage } from "../raft/reason_messages.ts";
+import { checkedBy, divergedRefusal } from "../raft/diverged.ts";
 import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/vote.ts";
 
 const cluster = "cluster";

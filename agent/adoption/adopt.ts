@@ -3,11 +3,11 @@
  * only observe and the semi-sync timeout is finite, so a failure leaves working asynchronous replication.
  */
 import * as v from "valibot";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
-import { type BootstrapConflict, storeList } from "../members/founding_steps.ts";
-import type { FormationOptions, Formed, NodeInfo } from "../members/introduction.ts";
+import { type BootstrapConflict, storeList } from "../members/bootstrap_steps.ts";
+import type { FormationOptions, Formed, NodeInfo } from "../members/node_info.ts";
 import { extraTransactions } from "./choose_primary.ts";
 import { NotCaughtUp, readTopology, runStep, untilCaughtUp, verifyTables } from "./node_calls.ts";
 import type { StartPlan } from "./start_plan.ts";

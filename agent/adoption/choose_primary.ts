@@ -1,9 +1,9 @@
 /** Which server a new cluster starts from. The current primary stays the primary, and nothing is guessed. */
 import type { Position } from "../../raft/types.ts";
-import type { NodeInfo } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/node_info.ts";
 import { gtidPositions, position } from "../positions.ts";
 import type { Topology, TopologyServer } from "./topology.ts";
-import { formatAddress } from "../../mysql/address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 const { contains, ofOrigin, subtract, union } = gtidPositions;
 

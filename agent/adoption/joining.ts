@@ -1,6 +1,6 @@
 /** Prepares servers that join a running cluster: replicas that were set up by hand, and empty hosts. */
 import type { Position } from "../../raft/types.ts";
-import type { FormationOptions, NodeInfo } from "../members/introduction.ts";
+import type { FormationOptions, NodeInfo } from "../members/node_info.ts";
 import { gtidPositions } from "../positions.ts";
 import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import { readTopology, runStep } from "./node_calls.ts";

@@ -1,9 +1,9 @@
 /** The changes and warnings of a plan for `cluster add`, as lines for a terminal. */
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { adoptionTimeoutMs } from "../../mysql/plans/plan_adopt.ts";
-import type { NodeInfo } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/node_info.ts";
 import type { PlannedReplica, StartPlan } from "./start_plan.ts";
-import { formatAddress } from "../../mysql/address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 /** Every change, in the order in which it is made. */
 export function changeLines(plan: StartPlan): readonly string[] {

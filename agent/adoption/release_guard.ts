@@ -3,7 +3,7 @@ import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
 import { decodeEnvelope } from "../rpc/wire_raft.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { ShownNode } from "../status/pages.ts";
+import type { ShownNode } from "../status/endpoints.ts";
 import type { ReleasePlan, ReleaseRecord } from "./wire_release.ts";
 
 const unfinished = 'A release is not finished: repeat "xenon cluster release"';

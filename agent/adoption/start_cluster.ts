@@ -1,7 +1,7 @@
 /** Starts a cluster from nodes that are in none: adopts their running primary, or elects the first one. */
-import { messageOf } from "../../mysql/message_of.ts";
-import { bootstrapCluster, type BootstrapConflict } from "../members/founding_steps.ts";
-import type { FormationOptions, Formed, NodeInfo } from "../members/introduction.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { bootstrapCluster, type BootstrapConflict } from "../members/bootstrap_steps.ts";
+import type { FormationOptions, Formed, NodeInfo } from "../members/node_info.ts";
 import { adopt } from "./adopt.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { changeLines, warningLines } from "./plan_text.ts";

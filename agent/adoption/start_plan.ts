@@ -1,9 +1,9 @@
 /** What `cluster add` will do to start a cluster from the existing servers, or what prevents it. */
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { formatLine, fromInterval, lastOf, parse } from "../../mysql/gtid.ts";
 import { quorumOf } from "../../raft/quorum.ts";
 import type { Position } from "../../raft/types.ts";
-import type { NodeInfo } from "../members/introduction.ts";
+import type { NodeInfo } from "../members/node_info.ts";
 import { gtidPositions, position } from "../positions.ts";
 import { choosePrimary, descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts";
 import type { Topology, TopologyServer } from "./topology.ts";

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
-import type { ReplicationState } from "../../mysql/replication_state.ts";
-import type { NodeInfo } from "../members/introduction.ts";
-import { fakeChannel as from, fakeReplication as node, uuidOf } from "./fake_replication.ts";
+import type { ReplicationState } from "../../mysql/replication/state.ts";
+import type { NodeInfo } from "../members/node_info.ts";
+import {
+  fakeChannel as from,
+  fakeReplication as node,
+  uuidOf,
+} from "../../tests/fakes/replication.ts";
 import { planStart, type StartOptions } from "./start_plan.ts";
 import { topologyOf } from "./topology.ts";
 import type { NodeReplication } from "./wire_replication.ts";

@@ -1,10 +1,10 @@
 /** One node's part of `cluster add`, while it is in no cluster. `adopt.ts` decides the order of the steps. */
-import type { AdoptingPrimary } from "../../mysql/adopting_primary.ts";
-import type { AdoptingReplica } from "../../mysql/adopting_replica.ts";
+import type { AdoptingPrimary } from "../../mysql/operations/adopt_primary.ts";
+import type { AdoptingReplica } from "../../mysql/operations/adopt_replica.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { withStoppedHeld } from "../../mysql/replication_threads.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { withStoppedHeld } from "../../mysql/replication/threads.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { semiSyncSettingsOf } from "../../mysql/plans/plan_adopt.ts";
 import { ADOPTED_TERM } from "../../raft/adoption.ts";
 import { isManaged } from "../../raft/managed.ts";
@@ -14,7 +14,7 @@ import type { Clock, Database, Log } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import { wait } from "../waiting.ts";
 import type { Watch } from "../watch/watch.ts";

@@ -5,7 +5,7 @@ import type {
   BinlogReader,
   ChannelState,
   ReplicationState,
-} from "../../mysql/replication_state.ts";
+} from "../../mysql/replication/state.ts";
 import type { NodeReplication } from "./wire_replication.ts";
 
 export interface Topology {

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { fakeChannel as from, fakeReplication as node, uuidOf } from "./fake_replication.ts";
+import {
+  fakeChannel as from,
+  fakeReplication as node,
+  uuidOf,
+} from "../../tests/fakes/replication.ts";
 import { collectTopology, topologyOf } from "./topology.ts";
 import { topologyLines } from "./topology_text.ts";
 

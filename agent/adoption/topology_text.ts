@@ -1,14 +1,14 @@
 /** A topology as lines for a terminal: each replica is indented under its source. */
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import type {
   BinlogReader,
   ChannelState,
   ReplicationState,
-} from "../../mysql/replication_state.ts";
+} from "../../mysql/replication/state.ts";
 import type { Source, Topology, TopologyServer } from "./topology.ts";
 import type { NodeReplication } from "./wire_replication.ts";
-import { formatAddress } from "../../mysql/address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 const indent = "    ";
 const setCharactersMax = 200;

@@ -1,6 +1,6 @@
 /** The answer to `node.replication`: the replication that a node's server takes part in. */
 import * as v from "valibot";
-import type { ReplicationState } from "../../mysql/replication_state.ts";
+import type { ReplicationState } from "../../mysql/replication/state.ts";
 import type { OtherManager } from "./other_managers.ts";
 
 export const replicationMethod = "node.replication";

@@ -7,9 +7,9 @@ import { keys } from "./config_schema.ts";
 import type { Config, Values } from "./config_shape.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
-import { parseSysvars } from "../../mysql/sysvars.ts";
+import { parseSysvars } from "../../mysql/sql/sysvars.ts";
 import { isIpv6, isLoopback } from "./endpoint.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 export interface RuleFinding {
   readonly severity: "problem" | "warning";

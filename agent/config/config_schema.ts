@@ -3,7 +3,7 @@
  * shape is wrong. Names are the original's, spelling included. Numbers with a time are milliseconds.
  */
 import * as v from "valibot";
-import { hasControl } from "../../mysql/text.ts";
+import { hasControl } from "../../mysql/sql/quote.ts";
 import { sslModes } from "../../mysql/client/transport.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
 

@@ -1,7 +1,7 @@
 /** What a configuration is to the program: names without abbreviations, units last, one record. */
 import { type Endpoint, parseEndpoint, withPort } from "./endpoint.ts";
-import { parseSysvars, type Sysvars } from "../../mysql/sysvars.ts";
-import type { SourceTransport } from "../../mysql/source_tls.ts";
+import { parseSysvars, type Sysvars } from "../../mysql/sql/sysvars.ts";
+import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
 import { sslModes } from "../../mysql/client/transport.ts";
 import type { LogLevel } from "../log/log_line.ts";
 import { Secret } from "./secret.ts";

@@ -1,5 +1,5 @@
 /** `host:port` texts: the name of a node, and where it listens. IPv6 hosts stand in brackets. */
-import { formatAddress } from "../../mysql/address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 export interface Endpoint {
   /** Without brackets, as a socket wants it. */

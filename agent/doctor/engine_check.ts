@@ -1,5 +1,5 @@
 /** The check for storage engines that are unsafe in replication. Pure. */
-import { describeTable, type EngineTable, toInnodb } from "../../mysql/engines.ts";
+import { describeTable, type EngineTable, toInnodb } from "../../mysql/facts/engines.ts";
 import type { Finding } from "./finding.ts";
 
 /** One warning for these tables outside InnoDB; nothing if there are none. */

@@ -1,13 +1,13 @@
 /** What is checked of a host beside its configuration: facts in, findings out. Pure. */
-import { toolVersionProblem } from "../../backup/xtrabackup.ts";
-import { fenceCosts } from "../../mysql/privileges.ts";
-import { has } from "../../mysql/since.ts";
+import { toolVersionProblem } from "../../backup/xtrabackup/commands.ts";
+import { fenceCosts } from "../../mysql/accounts/privileges.ts";
+import { has } from "../../mysql/capabilities.ts";
 import type { Config, VipConfig } from "../config/config_shape.ts";
 import { formatEndpoint, isIpv6 } from "../config/endpoint.ts";
 import { isOn, type ListedAddress, networkOf, sameAddress } from "../vip/vip_commands.ts";
 import { engineFindings } from "./engine_check.ts";
 import { type Finding, good } from "./finding.ts";
-import { type OptionPlace, remedyFor, type SettingFix } from "./mending.ts";
+import { type OptionPlace, remedyFor, type SettingFix } from "./setting_fixes.ts";
 import { type RewindCheck, rewindFindings } from "./rewind_findings.ts";
 import { otherMismatches, requiredSettings, type ServerSettingFacts } from "./server_settings.ts";
 import { type StopHookFacts, stopHookFindings } from "./stop_hook.ts";

@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
-import { configOf, hostWith, loginWith, placeWith, serverWith } from "./fake_sight.ts";
+import {
+  configOf,
+  hostWith,
+  loginWith,
+  placeWith,
+  serverWith,
+} from "../../tests/fakes/host_facts.ts";
 import { checkHost, type HostFacts } from "./host_checks.ts";
 
 /** What is not good, as "severity name". */

@@ -2,13 +2,17 @@
  * The variables of a server that is to be a member: what they are, what they should be, and why. The order is
  * that of the block in docs/install.md. Pure.
  */
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
-import { verbosityMin } from "../../mysql/leader_settings.ts";
-import { has } from "../../mysql/since.ts";
-import type { Survey } from "../../mysql/survey.ts";
-import { type SettingLine, type SettingMismatch, settingMismatches } from "../../mysql/unfit.ts";
-import { listensLocally } from "../members/unreached.ts";
+import { verbosityMin } from "../../mysql/plans/primary_settings.ts";
+import { has } from "../../mysql/capabilities.ts";
+import type { Survey } from "../../mysql/facts/survey.ts";
+import {
+  type SettingLine,
+  type SettingMismatch,
+  settingMismatches,
+} from "../../mysql/eligibility.ts";
+import { listensLocally } from "../members/connectivity.ts";
 import type { Severity } from "./finding.ts";
 
 /** What is known of a server that lets the agent in. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { followerWith } from "../../mysql/fake_server.ts";
-import { serverWith } from "./fake_sight.ts";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
+import { serverWith } from "../../tests/fakes/host_facts.ts";
 import { isSame, requiredSettings, type ServerSettingFacts } from "./server_settings.ts";
 
 const { durability } = followerWith({});

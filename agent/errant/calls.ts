@@ -2,9 +2,9 @@
 import { errantClasses } from "../../mysql/errant/classify.ts";
 import type { ErrantServer } from "../../mysql/errant/errant_server.ts";
 import type { Checksum } from "../../mysql/errant/table_checksums.ts";
-import { missingAcknowledgers } from "../../mysql/acknowledgers.ts";
+import { missingAcknowledgers } from "../../mysql/replication/acknowledgers.ts";
 import { emptySet, formatLine, fromInterval, parse, union } from "../../mysql/gtid.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { hasMarker } from "../../raft/stage.ts";
 import type { Clock } from "../ports.ts";
 import { decodeParams } from "../rpc/params.ts";

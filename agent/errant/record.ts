@@ -4,7 +4,7 @@
  */
 import * as v from "valibot";
 import { errantClasses, scopes, wider } from "../../mysql/errant/classify.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { formatLine, intersect, ofSource, parse } from "../../mysql/gtid.ts";
 import type { Errants } from "../../raft/errant.ts";
 import type { Position } from "../../raft/types.ts";

@@ -1,15 +1,15 @@
 /** Keeps the durable record of errant transactions up to date, and tells the protocol and the status. */
 import type { LogPosition } from "../../mysql/errant/log_search.ts";
-import { applierHasFailed, type ServerFacts } from "../../mysql/facts.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { applierHasFailed, type ServerFacts } from "../../mysql/facts/facts.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, ServerView } from "../../raft/types.ts";
 import type { Log } from "../ports.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import type { Trouble } from "../troubles/trouble.ts";
 import * as record from "./record.ts";
-import { errantWarnings } from "./troubles.ts";
+import { errantWarnings } from "./warnings.ts";
 
 export interface TrackerOptions {
   readonly config: Config;

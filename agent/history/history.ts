@@ -3,7 +3,7 @@
  * depends on it, so a damaged one is set aside and a new one begun.
  */
 import { isRecord, parseJson } from "../rpc/json.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { Clock, Files, Log } from "../ports.ts";
 import { joinParts, type Part, readParts } from "./part.ts";
 

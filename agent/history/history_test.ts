@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeClock } from "../fake_clock.ts";
+import { FakeClock } from "../../tests/fakes/clock.ts";
 import { changesOf } from "./changes.ts";
 import { History } from "./history.ts";
 import type { Part } from "./part.ts";

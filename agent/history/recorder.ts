@@ -3,7 +3,7 @@
  * made it stand and how it opened, or why it stopped to lead and how long writes were away.
  */
 import { chain, type Reason } from "../../raft/reason.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 import type { Candidate, Leader, State } from "../../raft/state.ts";
 import type { Config, Millis, Position } from "../../raft/types.ts";
 import {

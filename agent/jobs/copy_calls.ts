@@ -11,7 +11,7 @@ import {
   offerQueries,
   readOffer,
   sizeQuery,
-} from "../../backup/clone_offer.ts";
+} from "../../backup/clone/offer.ts";
 import {
   decodeFixed,
   fixedQuery,
@@ -20,12 +20,12 @@ import {
 } from "../../backup/fixed_settings.ts";
 import { decodeInventory, type Inventory, readInventory } from "../../backup/inventory.ts";
 import * as v from "valibot";
-import { ownedOf } from "../../mysql/facts.ts";
+import { ownedOf } from "../../mysql/facts/facts.ts";
 import { formatLine, parse, union } from "../../mysql/gtid.ts";
-import { messageOf } from "../../mysql/message_of.ts";
-import { text } from "../../mysql/rows.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { text } from "../../mysql/sql/rows.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import { noLeaderError } from "../nobody_leads.ts";
+import { noLeaderError } from "../operations/no_leader.ts";
 import type { Peers } from "../ports.ts";
 import type { Secret } from "../config/secret.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import type { Jobs } from "./jobs.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 const kindLengthMax = 32;
 const number = v.pipe(v.number(), v.safeInteger(), v.minValue(1));

@@ -3,8 +3,8 @@
  * each step, so that an agent that was killed knows what it had begun.
  */
 import * as v from "valibot";
-import { decodeState, encodeState } from "../durable.ts";
-import type { Json } from "../envelope.ts";
+import { decodeState, encodeState } from "../state/codec.ts";
+import type { Json } from "../state/envelope.ts";
 import type { Files } from "../ports.ts";
 import { jobLinesMax, jobStates } from "../rpc/wire_jobs.ts";
 

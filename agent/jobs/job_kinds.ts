@@ -1,13 +1,13 @@
 /** The kinds of jobs: each decodes what was asked for and runs it over the ports of this node. */
 import * as v from "valibot";
 import { copyChoices } from "../../backup/copy_method.ts";
-import { rebuild, type RebuildOptions } from "../../backup/rebuild.ts";
-import type { RebuildRequest } from "../../backup/rebuild_checks.ts";
-import type { Json } from "../envelope.ts";
+import { rebuild, type RebuildOptions } from "../../backup/rebuild/rebuild.ts";
+import type { RebuildRequest } from "../../backup/rebuild/checks.ts";
+import type { Json } from "../state/envelope.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
 import type { JobKind } from "./jobs.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
-import { decodeBackupRequest, decodeRestoreRequest } from "../../backup/backup_plan.ts";
+import { decodeBackupRequest, decodeRestoreRequest } from "../../backup/local/request.ts";
 
 const wishSchema = v.object({
   from: v.nullable(

@@ -6,7 +6,7 @@
  * remembered last. It then goes on or puts things back, and says which.
  */
 import type { CopyProgress } from "../../backup/copy_method.ts";
-import type { Json } from "../envelope.ts";
+import type { Json } from "../state/envelope.ts";
 import type { JobJournal, JobRecord } from "./job_journal.ts";
 import { advance, type Meter, shown } from "./job_meter.ts";
 import type { Clock, JobView, Log } from "../ports.ts";
@@ -17,7 +17,7 @@ import {
   jobsKeptMax,
   type JobSummary,
 } from "../rpc/wire_jobs.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 /** Why the signal of a running job was aborted; it tells a cancel from the end of the agent. */
 class JobInterrupt extends Error {

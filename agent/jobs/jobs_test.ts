@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Json } from "../envelope.ts";
+import type { Json } from "../state/envelope.ts";
 import { type JobFiles, JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs, type JobTask } from "./jobs.ts";
 import { decodeJobPage, jobLinesMax } from "../rpc/wire_jobs.ts";

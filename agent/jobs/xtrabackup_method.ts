@@ -10,8 +10,8 @@ import type {
   CopyRequest,
 } from "../../backup/copy_method.ts";
 import { EarlyCopy, untilReady } from "../../backup/early_copy.ts";
-import { sshTargetProblem } from "../../backup/ssh.ts";
-import { toolVersionProblem } from "../../backup/xtrabackup.ts";
+import { sshTargetProblem } from "../../backup/xtrabackup/ssh.ts";
+import { toolVersionProblem } from "../../backup/xtrabackup/commands.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { formatEndpoint } from "../config/endpoint.ts";
 import type { Clock, PeerAnswer, Peers } from "../ports.ts";

@@ -10,17 +10,17 @@ import {
   committedLost,
   listWithout,
   type SurveyResult,
-} from "../../raft/override.ts";
+} from "../../raft/forced_quorum.ts";
 import { quorum } from "../../raft/quorum.ts";
 import { chain, type Reason } from "../../raft/reason.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 import type { Config, Durable, Membership, NodeId } from "../../raft/types.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { Log, Peers } from "../ports.ts";
 import type { Exchanges } from "../rpc/exchanges.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import { askMember, type MemberReply } from "./ask_member.ts";
 import type { FailoverSurvey } from "./wire_failover.ts";
 

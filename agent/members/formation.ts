@@ -12,7 +12,7 @@ import {
   bootstrapCluster,
   type BootstrapConflict,
   finishBootstrap,
-} from "./founding_steps.ts";
+} from "./bootstrap_steps.ts";
 import {
   fetchNodeInfos,
   type FormationOptions,
@@ -21,7 +21,7 @@ import {
   type NodeInfo,
   type NodeUnreachable,
   ofLeader,
-} from "./introduction.ts";
+} from "./node_info.ts";
 import { gtidPositions } from "../positions.ts";
 import { wait } from "../waiting.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { NodeId } from "../../raft/types.ts";
 import { addMembers, joinIdle } from "./formation.ts";
-import type { FormationOptions, NodeInfo } from "./introduction.ts";
+import type { FormationOptions, NodeInfo } from "./node_info.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 

@@ -9,26 +9,21 @@ import { type Joiner, prepareJoiner } from "../adoption/joining.ts";
 import { NotCaughtUp, verifyTables } from "../adoption/node_calls.ts";
 import { errantWarning } from "../adoption/plan_text.ts";
 import type { Clock } from "../ports.ts";
-import { noLeaderError } from "../nobody_leads.ts";
-import type { KnownChange } from "./list_words.ts";
+import { noLeaderError } from "../operations/no_leader.ts";
+import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
 import { addMembers, joinIdle } from "./formation.ts";
-import {
-  fetchNodeInfos,
-  type FormationOptions,
-  type Formed,
-  type NodeInfo,
-} from "./introduction.ts";
+import { fetchNodeInfos, type FormationOptions, type Formed, type NodeInfo } from "./node_info.ts";
 import { decodeParams } from "../rpc/params.ts";
 import {
   examine,
   type PreflightNodes,
   type PreflightResult,
   runPreflight as proveAll,
-} from "./proof.ts";
-import { PreflightCalls, type PreflightCallsOptions } from "./proof_calls.ts";
+} from "./preflight.ts";
+import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { wait } from "../waiting.ts";
 
 export interface MembershipOptions

@@ -1,6 +1,6 @@
 /** Gives members new addresses in the state of one stopped agent. Terms, votes and promises stay. Pure. */
 import type { Member, Membership } from "../../raft/types.ts";
-import type { Stored } from "../store.ts";
+import type { Stored } from "../state/store.ts";
 
 /** New `host:port` by old `host:port`. */
 export type Addresses = ReadonlyMap<string, string>;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { freshDurable, type NodeId } from "../../raft/types.ts";
-import { freshMemory, type Stored } from "../store.ts";
+import { freshMemory, type Stored } from "../state/store.ts";
 import { applyAddresses, whyNotReaddressed } from "./readdress.ts";
 
 const [a, b, z] = ["a:1", "b:1", "z:1"] as [NodeId, NodeId, NodeId];

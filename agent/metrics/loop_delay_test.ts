@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeClock } from "../fake_clock.ts";
+import { FakeClock } from "../../tests/fakes/clock.ts";
 import { expose } from "./exposition.ts";
 import { LoopDelay } from "./loop_delay.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { State } from "../../raft/state.ts";
-import { fakeStatus } from "../status/fake_status.ts";
+import { fakeStatus } from "../../tests/fakes/status.ts";
 import { decodeNodeStatus, type NodeStatus } from "../status/wire_status.ts";
 import { expose } from "./exposition.ts";
 import { nodeMetrics } from "./node_metrics.ts";

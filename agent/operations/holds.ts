@@ -1,19 +1,19 @@
 /** "xenon mysql hold" and "xenon mysql release" on the agent of a replica. */
 import * as v from "valibot";
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { messageOf } from "../../mysql/message_of.ts";
-import { describeDelay, describeHolds } from "../../mysql/operator_holds.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { describeDelay, describeHolds } from "../../mysql/replication/operator_holds.ts";
 import type { Statement } from "../../mysql/plans/plan.ts";
 import { clearDelay, resumeApplier, stopApplier } from "../../mysql/plans/plan_hold.ts";
-import type { ThreadMemory } from "../../mysql/replication_threads.ts";
+import type { ThreadMemory } from "../../mysql/replication/threads.ts";
 import { memberOf } from "../../raft/quorum.ts";
-import { formatDuration } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { Administration, Database, Log } from "../ports.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import type { Watch } from "../watch/watch.ts";
 
 const holdMsMax = 7 * 86_400_000;

@@ -2,7 +2,7 @@
  * Everything an operator may ask of one node's server, put together: the commands about its process and
  * its settings, its accounts, the durable switches, and the removal of binary logs.
  */
-import { successorsOf, transferCandidate } from "../../raft/handover.ts";
+import { successorsOf, transferCandidate } from "../../raft/transfer.ts";
 import { isManaged } from "../../raft/managed.ts";
 import { memberOf, voters } from "../../raft/quorum.ts";
 import { chain } from "../../raft/reason.ts";
@@ -14,15 +14,15 @@ import { holdMethods } from "./holds.ts";
 import { BinlogPurger } from "./purge.ts";
 import { ServerCommands } from "./server_commands.ts";
 import { leaderOf } from "../status/snapshot.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import { switchMethods } from "./switches.ts";
-import { SwitchoverScheduler } from "./timed_switchover.ts";
+import { SwitchoverScheduler } from "./scheduled_switchover.ts";
 import { UnitStop } from "./unit_stop.ts";
 import { UserCalls } from "./user_calls.ts";
 import type { Watch } from "../watch/watch.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { SuccessorsAnswer } from "./wire_successors.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 
 /** What the configuration says about binary logs. */
 export interface PurgeSettings {

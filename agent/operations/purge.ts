@@ -8,7 +8,7 @@
  *
  * Files within the minimum retention stay for readers outside the cluster, unless the disk is short of space.
  */
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { planRetention, type Retention } from "../../mysql/plans/plan_retention.ts";
 import {
   type BinaryLog,
@@ -16,8 +16,8 @@ import {
   planPurge,
   type PurgePlan,
 } from "../../mysql/plans/plan_purge.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { Membership } from "../../raft/types.ts";
 import type { Administration, Clock, Log, Peers } from "../ports.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { fakeStatus } from "../status/fake_status.ts";
-import { followerWith } from "../../mysql/fake_server.ts";
+import { fakeStatus } from "../../tests/fakes/status.ts";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
 import type { BinaryLog } from "../../mysql/plans/plan_purge.ts";
 import type { Membership } from "../../raft/types.ts";
-import { FakeClock } from "../fake_clock.ts";
+import { FakeClock } from "../../tests/fakes/clock.ts";
 import type { Administration, PeerAnswer } from "../ports.ts";
 import { BinlogPurger } from "./purge.ts";
 

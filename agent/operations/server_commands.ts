@@ -6,7 +6,7 @@
  * remembered, so that neither the monitor nor the next agent starts the server again.
  */
 import * as v from "valibot";
-import { planSetGlobal } from "../../mysql/set_global.ts";
+import { planSetGlobal } from "../../mysql/sql/set_global.ts";
 import { decodeParams } from "../rpc/params.ts";
 import type {
   Administration,
@@ -18,9 +18,9 @@ import type {
   ServerIdentity,
 } from "../ports.ts";
 import { ServerWork } from "./server_work.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import { wait } from "../waiting.ts";
 

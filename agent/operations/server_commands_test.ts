@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeClock, settle } from "../fake_clock.ts";
+import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import type { Administration, Database, PeerAnswer, Peers, Server } from "../ports.ts";
 import {
   type Leadership,
@@ -10,7 +10,7 @@ import {
 import type { WorkPage } from "./server_work.ts";
 import { switchMethods } from "./switches.ts";
 import { UnitStop } from "./unit_stop.ts";
-import { Store } from "../store.ts";
+import { Store } from "../state/store.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };

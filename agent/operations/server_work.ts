@@ -4,7 +4,7 @@
  */
 import type { Log } from "../ports.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 /** What a command reads about the newest work. */
 export interface WorkPage {

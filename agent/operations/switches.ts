@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { decodeParams } from "../rpc/params.ts";
 import type { Log } from "../ports.ts";
-import type { NodeMemory, Store } from "../store.ts";
+import type { NodeMemory, Store } from "../state/store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 
 export interface SwitchesOptions {

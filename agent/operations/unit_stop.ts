@@ -2,9 +2,9 @@
  * Remembers that systemd stopped the server, so that the agent neither restarts it during a package upgrade
  * nor lets it be elected while it stops. Unlike `mysql shutdown`, this ends with the next start or boot.
  */
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { Clock, Log, Server, ServerIdentity } from "../ports.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 
 export interface UnitStopOptions {
   readonly clock: Pick<Clock, "after">;

@@ -3,10 +3,10 @@
  * are carried out and replicated from. Passwords travel sealed and are never part of a sentence.
  */
 import * as v from "valibot";
-import { shownAccount } from "../../mysql/accounts.ts";
-import type { AccountRequest } from "../../mysql/accounts.ts";
-import { messageOf } from "../../mysql/message_of.ts";
-import { noLeaderError } from "../nobody_leads.ts";
+import { shownAccount } from "../../mysql/accounts/users.ts";
+import type { AccountRequest } from "../../mysql/accounts/users.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { noLeaderError } from "./no_leader.ts";
 import type { Administration, Log, Peers } from "../ports.ts";
 import { type RpcContext, RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 

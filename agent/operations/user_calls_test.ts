@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { AccountRequest } from "../../mysql/accounts.ts";
+import type { AccountRequest } from "../../mysql/accounts/users.ts";
 import type { Administration, PeerAnswer, Peers } from "../ports.ts";
 import { UserCalls } from "./user_calls.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";

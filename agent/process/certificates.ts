@@ -1,6 +1,6 @@
 /** Reads when the TLS certificates that this node depends on expire. */
 import type { Config } from "../config/config_shape.ts";
-import { caExpiry } from "../real/ca_file.ts";
+import { caExpiry } from "../credentials/ca_file.ts";
 import type { Certificate, Certificates } from "../troubles/certificate_troubles.ts";
 
 export function openCertificates(

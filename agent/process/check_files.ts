@@ -1,23 +1,23 @@
 /** Reads the files that a configuration names, as an agent does when it starts. */
 import { type FileFindings, type FoundConfig, parseConfig } from "../config/config.ts";
-import { checkCommandSyntax } from "../real/command_syntax.ts";
-import { localAddressOf, loopbackOnlyWarning } from "../real/own_address.ts";
-import { secretWarnings } from "../real/secret_doubts.ts";
+import { checkCommandSyntax } from "../hooks/command_syntax.ts";
+import { localAddressOf, loopbackOnlyWarning } from "../host/own_address.ts";
+import { secretWarnings } from "../credentials/secret_warnings.ts";
 import {
   checkConfigMode,
   type LoadedSecrets,
   loadSecrets,
   readSecretFile,
-} from "../real/secrets.ts";
+} from "../credentials/secrets.ts";
 import type { Config } from "../config/config_shape.ts";
 import { ownStart, readServerPlace } from "./server.ts";
-import { whyNoPassword } from "../../mysql/replication_account.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { nearestName } from "../config/config_names.ts";
 import type { Secret } from "../config/secret.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import type { Sysvars } from "../../mysql/sysvars.ts";
+import type { Sysvars } from "../../mysql/sql/sysvars.ts";
 import { keyOf } from "../webhooks/signature.ts";
 import { placeOf, transportOf } from "./database.ts";
 

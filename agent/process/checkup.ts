@@ -4,7 +4,7 @@ import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { gtidModeMethods } from "./gtid_mode.ts";
-import { readHostFacts } from "./host_sight.ts";
+import { readHostFacts } from "./host_facts.ts";
 import { readNodeReplication } from "./replication.ts";
 
 /** Whoever asks while the host is being looked over gets the same answer: each look is a login. */

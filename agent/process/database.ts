@@ -1,13 +1,13 @@
 /** What a real agent's database port is made from: the ways into its server, and the accounts. */
 import type { Config } from "../config/config_shape.ts";
-import type { Node } from "../node.ts";
+import type { Node } from "../node/node.ts";
 import type { PurgeSettings } from "../operations/operations.ts";
 import type { Clock, Log } from "../ports.ts";
-import { followCaFile } from "../real/ca_file.ts";
-import type { LoadedSecrets } from "../real/secrets.ts";
+import { followCaFile } from "../credentials/ca_file.ts";
+import type { LoadedSecrets } from "../credentials/secrets.ts";
 import { threadMemory } from "../operations/holds.ts";
-import type { Store } from "../store.ts";
-import { ReplicationThreads } from "../../mysql/replication_threads.ts";
+import type { Store } from "../state/store.ts";
+import { ReplicationThreads } from "../../mysql/replication/threads.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Endpoint } from "../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../mysql/database.ts";

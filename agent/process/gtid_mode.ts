@@ -5,9 +5,9 @@ import {
   violationsInLog,
   violationsInRows,
   violationsQuery,
-} from "../../mysql/gtid_violations.ts";
+} from "../../mysql/facts/gtid_violations.ts";
 import { gtidStep } from "../../mysql/plans/plan_gtid_mode.ts";
-import { integer, text } from "../../mysql/rows.ts";
+import { integer, text } from "../../mysql/sql/rows.ts";
 import { gtidMethods, gtidStepSchema } from "../adoption/wire_gtid.ts";
 import type { Config } from "../config/config_shape.ts";
 import { decodeParams } from "../rpc/params.ts";

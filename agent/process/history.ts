@@ -1,14 +1,14 @@
 /** Puts together what this agent remembers of changes of leadership: what is written down, and who hears of it. */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { type Change, changesOf } from "../history/changes.ts";
-import { guardHistory } from "../history/harmless.ts";
+import { guardHistory } from "../history/guard.ts";
 import { History } from "../history/history.ts";
-import { HistorySync, writableLeader } from "../history/history_rounds.ts";
+import { HistorySync, writableLeader } from "../history/history_sync.ts";
 import type { Part } from "../history/part.ts";
 import { Recorder } from "../history/recorder.ts";
 import type { Clock, HistoryRecorder, Log, Peers } from "../ports.ts";
 import { gtidPositions } from "../positions.ts";
-import { read, writeDurably } from "../real/files.ts";
+import { read, writeDurably } from "../host/files.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { openWebhooks } from "./webhooks.ts";

@@ -1,8 +1,8 @@
 /** Opens the log of an agent, and what it remembers of the last run. */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { linesOf, LogRing } from "../log/log_ring.ts";
-import type { Node } from "../node.ts";
-import { createLogger, type Logger, openLogFile, openStderr, readLogEnd } from "../real/log.ts";
+import type { Node } from "../node/node.ts";
+import { createLogger, type Logger, openLogFile, openStderr, readLogEnd } from "../log/logger.ts";
 
 /** What the log file still holds of the last run belongs to the story too. */
 export async function openRing(config: FileConfig): Promise<LogRing> {

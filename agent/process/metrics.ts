@@ -6,7 +6,7 @@ import { counter, expose, gauge, type Metric } from "../metrics/exposition.ts";
 import { jobMetrics } from "../metrics/job_metrics.ts";
 import { LoopDelay } from "../metrics/loop_delay.ts";
 import { nodeMetrics } from "../metrics/node_metrics.ts";
-import type { Node } from "../node.ts";
+import type { Node } from "../node/node.ts";
 import type { SteadyClock } from "../ports.ts";
 import type { Certificates } from "../troubles/certificate_troubles.ts";
 import type { VirtualIp } from "../vip/vip.ts";

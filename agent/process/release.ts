@@ -1,6 +1,6 @@
 /** The agent's part of `xenon cluster release`: it leaves the cluster without a fence, and remembers that. */
 import * as v from "valibot";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
 import { isManaged } from "../../raft/managed.ts";
 import { freshDurable } from "../../raft/types.ts";
@@ -22,14 +22,14 @@ import {
   type StepParams,
   stepParamsSchema,
 } from "../adoption/wire_release.ts";
-import type { Node } from "../node.ts";
-import type { NodeOptions } from "../node_options.ts";
-import { read, writeDurably } from "../real/files.ts";
+import type { Node } from "../node/node.ts";
+import type { NodeOptions } from "../node/options.ts";
+import { read, writeDurably } from "../host/files.ts";
 import { parseJson } from "../rpc/json.ts";
 import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { ShownNode } from "../status/pages.ts";
-import { freshMemory } from "../store.ts";
+import type { ShownNode } from "../status/endpoints.ts";
+import { freshMemory } from "../state/store.ts";
 import { probeServer, runStep, type StepParts } from "./release_steps.ts";
 
 export interface ReleaseParts extends StepParts {

@@ -12,14 +12,14 @@ import {
   accountsQuery,
   allAccountsQuery,
   isReplicationAccount,
-} from "../../mysql/replication_account.ts";
-import { readReplicationState, type ReplicationState } from "../../mysql/replication_state.ts";
+} from "../../mysql/accounts/replication_account.ts";
+import { readReplicationState, type ReplicationState } from "../../mysql/replication/state.ts";
 import { readUnit } from "../../mysql/server/server_service.ts";
-import { pause, TimeLeft } from "../../mysql/time_left.ts";
+import { pause, TimeLeft } from "../../lib/time_left.ts";
 import { channelSummary } from "../adoption/topology_text.ts";
 import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../adoption/wire_release.ts";
 import type { Config } from "../config/config_shape.ts";
-import type { LoadedSecrets } from "../real/secrets.ts";
+import type { LoadedSecrets } from "../credentials/secrets.ts";
 import { copyAccount } from "./jobs.ts";
 import { readServerPlace } from "./server.ts";
 import { ServerSession } from "./server_changes.ts";

@@ -16,11 +16,11 @@ import {
 import type { Config } from "../config/config_shape.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import type { RunningConfig } from "../config/running_config.ts";
-import { type Logger, openLogFile } from "../real/log.ts";
-import { type LoadedSecrets, loadSecrets } from "../real/secrets.ts";
+import { type Logger, openLogFile } from "../log/logger.ts";
+import { type LoadedSecrets, loadSecrets } from "../credentials/secrets.ts";
 import type { Reloaded } from "../rpc/wire_reload.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { checkFiles } from "./check_files.ts";
 
 export interface ReloadParts {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readConfigText } from "../config/config.ts";
 import { RunningConfig } from "../config/running_config.ts";
-import { createLogger, openLogFile } from "../real/log.ts";
-import { loadSecrets } from "../real/secrets.ts";
+import { createLogger, openLogFile } from "../log/logger.ts";
+import { loadSecrets } from "../credentials/secrets.ts";
 import { decodeReloaded } from "../rpc/wire_reload.ts";
 import { Reload } from "./reload.ts";
 

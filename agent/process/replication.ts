@@ -1,13 +1,13 @@
 /** Answers `node.replication`. It changes nothing on the server or the host. */
-import { messageOf } from "../../mysql/message_of.ts";
-import { readReplicationState, type ReplicationState } from "../../mysql/replication_state.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { readReplicationState, type ReplicationState } from "../../mysql/replication/state.ts";
 import { argumentsOf, homeOf } from "../../mysql/server/server_process.ts";
 import { findManagers, type RunningProcess } from "../adoption/other_managers.ts";
 import { type NodeReplication, type VipState } from "../adoption/wire_replication.ts";
 import type { Config } from "../config/config_shape.ts";
 import { formatEndpoint } from "../config/endpoint.ts";
-import { hostAddresses } from "../real/addresses.ts";
-import { connectAsAgent } from "./server_sight.ts";
+import { hostAddresses } from "../host/addresses.ts";
+import { connectAsAgent } from "./server_facts.ts";
 
 const queryMs = 5_000;
 

@@ -1,11 +1,11 @@
 /** Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing. */
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { directoriesOf, type ServerDirectories } from "../../mysql/server/server_variables.ts";
-import { has } from "../../mysql/since.ts";
+import { has } from "../../mysql/capabilities.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { RewindCheck } from "../doctor/rewind_findings.ts";
 import type { ServerSettingFacts } from "../doctor/server_settings.ts";
-import { checkLogAccess } from "../real/dead_log.ts";
+import { checkLogAccess } from "../rewind/offline_binlog.ts";
 import { openServer, rewindFiles, type ServerPlace, whyNoRewind } from "./server.ts";
 
 /** Null if rewinds are switched off. */

@@ -4,46 +4,46 @@ import { describeConfigMessage, type DetailedConfig, type FoundConfig } from "..
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import { logMethods, type LogRing } from "../log/log_ring.ts";
-import { Node } from "../node.ts";
-import type { NodeOptions } from "../node_options.ts";
+import { Node } from "../node/node.ts";
+import type { NodeOptions } from "../node/options.ts";
 import { gtidPositions } from "../positions.ts";
-import { VipLease } from "../real/address.ts";
-import { VipWatchdog } from "../real/last_will.ts";
-import { IpBatch } from "../real/standing_ip.ts";
-import { createClock, type RealClock } from "../real/clock.ts";
-import { read, writeDurably } from "../real/files.ts";
-import { checkCommandSyntax } from "../real/command_syntax.ts";
-import { createHooks } from "../real/hooks.ts";
-import { type Listener, serveHttp } from "../real/http.ts";
-import { lockDirectory } from "../real/lock.ts";
-import type { Logger } from "../real/log.ts";
-import { PasswordCache } from "../real/kept_password.ts";
-import { createPeers } from "../real/peers.ts";
-import { raisePriority } from "../real/priority.ts";
-import { secretWarnings } from "../real/secret_doubts.ts";
+import { VipLease } from "../vip/lease.ts";
+import { VipWatchdog } from "../vip/watchdog.ts";
+import { IpBatch } from "../vip/ip_batch.ts";
+import { createClock, type RealClock } from "../host/clock.ts";
+import { read, writeDurably } from "../host/files.ts";
+import { checkCommandSyntax } from "../hooks/command_syntax.ts";
+import { createHooks } from "../hooks/runner.ts";
+import { type Listener, serveHttp } from "../http/server.ts";
+import { lockDirectory } from "../state/lock.ts";
+import type { Logger } from "../log/logger.ts";
+import { PasswordCache } from "../credentials/password_cache.ts";
+import { createPeers } from "../rpc/peers.ts";
+import { raisePriority } from "../host/priority.ts";
+import { secretWarnings } from "../credentials/secret_warnings.ts";
 import {
   findServiceManager,
   isHostStopping,
   type ServiceManager,
-} from "../real/service_manager.ts";
-import { checkConfigMode, type LoadedSecrets, loadSecrets } from "../real/secrets.ts";
+} from "../host/service_manager.ts";
+import { checkConfigMode, type LoadedSecrets, loadSecrets } from "../credentials/secrets.ts";
 import { copyCallMethods, createCopyCalls } from "../jobs/copy_calls.ts";
 import { jobMethods } from "../jobs/job_calls.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { createHandler } from "../rpc/handler.ts";
 import { nodeHashes } from "../rpc/hashes.ts";
-import { type Endpoints, endpointsOf } from "../status/pages.ts";
+import { type Endpoints, endpointsOf } from "../status/endpoints.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { shownSettings } from "../config/config_effective.ts";
-import { Store } from "../store.ts";
+import { Store } from "../state/store.ts";
 import { settingsForget } from "../watch/view.ts";
 import { noVirtualIp, type VirtualIp } from "../vip/vip.ts";
 import { createDatabase } from "../../mysql/database.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { isManaged } from "../../raft/managed.ts";
-import { keepsLeading, mayResume } from "../../raft/returning.ts";
+import { keepsLeading, mayResume } from "../../raft/resume.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import {
   offlineBinlog,
@@ -55,7 +55,7 @@ import {
 } from "./server.ts";
 import { openCertificates } from "./certificates.ts";
 import { checkupMethods } from "./checkup.ts";
-import { createSender } from "./copies.ts";
+import { createSender } from "./backups.ts";
 import { databaseSettings, purgeSettings } from "./database.ts";
 import { readTraits } from "./traits.ts";
 import { type OpenHistory, openHistory } from "./history.ts";
@@ -65,7 +65,7 @@ import { openMetrics } from "./metrics.ts";
 import { Release } from "./release.ts";
 import { Reload } from "./reload.ts";
 import { settingMethods } from "./set_setting.ts";
-import { reportTo } from "./reports.ts";
+import { reportTo } from "./systemd_notify.ts";
 
 /** A hand-over that is not ready by then is given up. */
 const handoverMs = 5_000;

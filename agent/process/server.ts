@@ -18,14 +18,14 @@ import {
   readBootId,
   readPidFile,
 } from "../../mysql/server/server_process.ts";
-import { type AnswerParts, askServer } from "../../mysql/server/server_answer.ts";
-import { readPaths } from "../../mysql/server/server_place.ts";
+import { type AnswerParts, askServer } from "../../mysql/server/server_identity.ts";
+import { readPaths } from "../../mysql/server/server_location.ts";
 import { readJournal, readUnit, startsByItself } from "../../mysql/server/server_service.ts";
-import type { NodeOptions } from "../node_options.ts";
-import { laterStart, listRewound, openOfflineBinlog } from "../real/dead_log.ts";
-import { checkForcedShutdown, loggedRecovery } from "../real/forced_shutdown.ts";
+import type { NodeOptions } from "../node/options.ts";
+import { laterStart, listRewound, openOfflineBinlog } from "../rewind/offline_binlog.ts";
+import { checkForcedShutdown, loggedRecovery } from "../rewind/forced_shutdown.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import { firstScarce, holdsNoData, isFull } from "../../mysql/server/data_folder.ts";
+import { firstScarce, holdsNoData, isFull } from "../../mysql/server/data_directory.ts";
 import {
   directoriesOf,
   type ServerDirectories,

@@ -1,19 +1,19 @@
 /** Reads what decides a server's next start, and applies the changes of a plan over one connection. */
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { ServerChange, StartupFacts, WrittenOption } from "../../mysql/plans/plan_startup.ts";
-import { readReplicationState, type ReplicationState } from "../../mysql/replication_state.ts";
-import { flag, text } from "../../mysql/rows.ts";
+import { readReplicationState, type ReplicationState } from "../../mysql/replication/state.ts";
+import { flag, text } from "../../mysql/sql/rows.ts";
 import { type OptionFiles, readOptionFiles } from "../../mysql/server/option_files.ts";
-import { has } from "../../mysql/since.ts";
+import { has } from "../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
 import type { ChangeReport } from "../adoption/wire_release.ts";
 import type { Config } from "../config/config_shape.ts";
-import { ownFileText, readOwnLines } from "../doctor/mending.ts";
+import { ownFileText, readOwnLines } from "../doctor/setting_fixes.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 import { chooseRunning, readServerPlace } from "./server.ts";
-import { connectAsAgent } from "./server_sight.ts";
+import { connectAsAgent } from "./server_facts.ts";
 
 const statementMs = 20_000;
 /** The file that `xenon doctor --fix` writes. */

@@ -7,12 +7,12 @@ import { type FileFindings, type FoundConfig, readConfigText } from "../config/c
 import { editSetting, readWanted } from "../config/config_edit.ts";
 import { effects } from "../config/config_effects.ts";
 import { countProblems, findingsOf } from "../config/config_findings.ts";
-import type { Logger } from "../real/log.ts";
-import { replaceInPlace } from "../real/replace_in_place.ts";
+import type { Logger } from "../log/logger.ts";
+import { replaceInPlace } from "../host/replace_in_place.ts";
 import { decodeParams } from "../rpc/params.ts";
 import type { SettingAnswer } from "../rpc/wire_set.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { checkFiles } from "./check_files.ts";
 
 export interface SetSettingParts {

@@ -1,10 +1,10 @@
 /** What an agent says of its configuration, for the other nodes to compare with theirs. */
-import type { ConfigTraits } from "../members/alike.ts";
+import type { ConfigTraits } from "../members/compatibility.ts";
 import type { FoundConfig } from "../config/config.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import type { RunningConfig } from "../config/running_config.ts";
 import type { Log } from "../ports.ts";
-import { localAddressOf, loopbackOnlyWarning } from "../real/own_address.ts";
+import { localAddressOf, loopbackOnlyWarning } from "../host/own_address.ts";
 
 /** Also warns where nobody else could reach this agent. */
 export async function readTraits(

@@ -2,8 +2,8 @@
 import type { Config } from "../config/config_shape.ts";
 import type { Part } from "../history/part.ts";
 import type { Clock, Log } from "../ports.ts";
-import { read, writeDurably } from "../real/files.ts";
-import { createWebhookPost } from "../real/webhook_post.ts";
+import { read, writeDurably } from "../host/files.ts";
+import { createWebhookPost } from "../webhooks/post.ts";
 import { Webhooks } from "../webhooks/webhooks.ts";
 
 export interface WebhookParts {

@@ -1,6 +1,6 @@
 /** Reads the body of a request or an answer with a limit on its size. Time limits come as a signal. */
-import { messageOf } from "../../mysql/message_of.ts";
-import type { HeaderLines } from "./http_head.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import type { HeaderLines } from "../http/head.ts";
 
 /** What is read of a message; the web's `Request` and `Response` fit too. */
 export interface Message {

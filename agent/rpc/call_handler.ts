@@ -33,7 +33,7 @@ import {
   type RpcErrorName,
   type RpcMethods,
 } from "./wire_rpc.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 /** A body comes in one or two packets; a slower one is a stuck or hostile caller. */
 const BODY_MS_MAX = 5_000;

@@ -12,7 +12,7 @@ import {
   pathOf,
   type RpcOptions,
 } from "./call_handler.ts";
-import type { EndpointReply, Endpoints } from "../status/pages.ts";
+import type { EndpointReply, Endpoints } from "../status/endpoints.ts";
 
 export interface HandlerOptions extends RpcOptions {
   readonly pages: Endpoints;

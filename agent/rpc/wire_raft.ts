@@ -1,7 +1,7 @@
 /** The protocol's messages and durable state on the wire and on disk: `unknown` in, typed values out. */
 import * as v from "valibot";
 import type { Envelope } from "../../raft/message.ts";
-import { STATE_CHARACTERS_MAX } from "../envelope.ts";
+import { STATE_CHARACTERS_MAX } from "../state/envelope.ts";
 import { count, id, idMax, membershipSchema, membersMax } from "./wire_membership.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./wire_rpc.ts";
 

@@ -1,5 +1,5 @@
 /** What an operator switched off or stopped, said with every status: nothing of it may be forgotten. */
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isHeld } from "../../raft/held.ts";
 import { isManaged } from "../../raft/managed.ts";
 import {
@@ -7,12 +7,12 @@ import {
   describeHolds,
   isApplierHeld,
   isReceiverHeld,
-} from "../../mysql/operator_holds.ts";
+} from "../../mysql/replication/operator_holds.ts";
 import { quorum } from "../../raft/quorum.ts";
 import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
-import { wordsOf } from "../operations/timed_switchover.ts";
-import type { NodeMemory } from "../store.ts";
+import { wordsOf } from "../operations/scheduled_switchover.ts";
+import type { NodeMemory } from "../state/store.ts";
 
 export interface NotesContext {
   readonly memory: NodeMemory;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { followerFacts } from "../../mysql/fake_server.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { State } from "../../raft/state.ts";
 import { looseSemiSync, notesOf } from "./notes.ts";
-import { freshMemory } from "../store.ts";
+import { freshMemory } from "../state/store.ts";
 
 const members = ["a", "b", "c"].map((id) => ({ id, member: id, kind: "voter" }));
 const durable = { membership: { cluster: "c", epoch: 1, members }, founding: null };

@@ -1,6 +1,6 @@
 /** Replicas and other readers of this server's binary log that are not members of the cluster. Pure. */
 import * as v from "valibot";
-import type { ConnectedReader } from "../../mysql/administration.ts";
+import type { ConnectedReader } from "../../mysql/accounts/administration.ts";
 
 export const readerSchema = v.object({
   user: v.string(),

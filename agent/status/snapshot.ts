@@ -1,20 +1,20 @@
 /** The latest facts and the protocol's state as the record that operators and other agents read. */
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { describe, reasonOf } from "../../raft/describe.ts";
 import { pauseRefusal } from "../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters } from "../../raft/quorum.ts";
 import { certainAfterRestart } from "../../raft/restart.ts";
 import type { State } from "../../raft/state.ts";
 import { chain } from "../../raft/reason.ts";
-import { campaignRefusal, ineligibleReason } from "../../raft/may_lead.ts";
-import { peerReasonMessage, reasonMessage } from "../../raft/reason_words.ts";
+import { campaignRefusal, ineligibleReason } from "../../raft/eligibility.ts";
+import { peerReasonMessage, reasonMessage } from "../../raft/reason_messages.ts";
 import { voterRefusal } from "../../raft/vote.ts";
 import type { Config, NodeId, Source } from "../../raft/types.ts";
-import type { PredictedDowntime } from "./away.ts";
-import { failureTolerance } from "./margin.ts";
+import type { PredictedDowntime } from "./downtime.ts";
+import { failureTolerance } from "./tolerance.ts";
 import type { JobView } from "../ports.ts";
-import { shownOrder } from "../operations/timed_switchover.ts";
-import type { NodeMemory } from "../store.ts";
+import { shownOrder } from "../operations/scheduled_switchover.ts";
+import type { NodeMemory } from "../state/store.ts";
 import type { Trouble } from "../troubles/trouble.ts";
 import type { Cooldown } from "../watch/cooldown.ts";
 import type { NodeStatus, Role } from "./wire_status.ts";

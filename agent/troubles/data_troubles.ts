@@ -2,8 +2,8 @@
  * Data that replication never brings to the others: a dump that was loaded with SET GTID_PURGED and without
  * the binary log, or binary logs that were removed too early. Pure.
  */
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { unreplicableSet } from "../../raft/answers.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { unreplicableSet } from "../../raft/peer_status.ts";
 import { acknowledgedPart } from "../../raft/committed.ts";
 import { answering } from "../../raft/describe.ts";
 import { gapToOthers } from "../../raft/followable.ts";

@@ -1,6 +1,6 @@
 /** The troubles of one node, from whoever finds them: what every status says, and each one's first warning. */
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { isApplierHeld, isReceiverHeld } from "../../mysql/operator_holds.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { isApplierHeld, isReceiverHeld } from "../../mysql/replication/operator_holds.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { dataTroubles } from "./data_troubles.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
-import { FakeClock } from "../fake_clock.ts";
+import { FakeClock } from "../../tests/fakes/clock.ts";
 import type { Log } from "../ports.ts";
 import { Health } from "./health.ts";
 

@@ -2,7 +2,7 @@
  * A follower whose binary logs were reset (RESET BINARY LOGS AND GTIDS, on some versions also "mysqladmin
  * refresh") has all rows and no longer knows which transactions they came with: it can never lead. Pure.
  */
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { EMPTY_POSITION, type Millis, type Position } from "../../raft/types.ts";
 import { gtidPositions, position } from "../positions.ts";
 import type { Trouble } from "./trouble.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { followerFacts } from "../../mysql/fake_server.ts";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { watchHistory, wholeHistory } from "./history.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";

@@ -2,8 +2,8 @@
  * New logins all the time, one after the other: as the agent at its own server, and as a replica at every
  * member that may lead. A failover needs them, and sessions of long ago prove nothing about them.
  */
-import type { ServerFacts } from "../../mysql/facts.ts";
-import type { LoginProbeResult } from "../../mysql/client/visit.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
 import { memberOf, replicaOf } from "../../raft/quorum.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";

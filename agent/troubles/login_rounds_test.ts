@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { followerFacts } from "../../mysql/fake_server.ts";
-import type { LoginProbeResult } from "../../mysql/client/visit.ts";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
+import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
-import { FakeClock, settle } from "../fake_clock.ts";
-import { fakeStatus } from "../status/fake_status.ts";
+import { FakeClock, settle } from "../../tests/fakes/clock.ts";
+import { fakeStatus } from "../../tests/fakes/status.ts";
 import { LoginRounds } from "./login_rounds.ts";
 import type { Peers } from "../ports.ts";
 

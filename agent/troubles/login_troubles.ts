@@ -1,6 +1,6 @@
 /** What the outcomes of new logins mean for the next failover. Pure. */
-import { loginAdvice } from "../../mysql/client/login_cure.ts";
-import type { LoginProbeResult } from "../../mysql/client/visit.ts";
+import { loginAdvice } from "../../mysql/client/login_advice.ts";
+import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
 import type { Trouble } from "./trouble.ts";
 
 /** Whose login, and where. */

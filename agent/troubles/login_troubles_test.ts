@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { LoginProbeResult } from "../../mysql/client/visit.ts";
+import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
 import { type Door, isOpen, loginTroubles, noted, type Outcome } from "./login_troubles.ts";
 
 const scene = { leader: "a", initConnect: "" };

@@ -3,7 +3,7 @@ import { memberOf, quorum } from "../../raft/quorum.ts";
 import type { State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type NodeId } from "../../raft/types.ts";
 import { outOfReachSentence } from "./data_troubles.ts";
-import { fetchNodeInfo, type NodeInfo } from "../members/introduction.ts";
+import { fetchNodeInfo, type NodeInfo } from "../members/node_info.ts";
 import { noOutsiders, outsiderTroubles } from "./outsider_troubles.ts";
 import { noSince, releaseTroubles, unlikeTroubles } from "./member_troubles.ts";
 import type { Administration, Clock, Peers } from "../ports.ts";
@@ -11,7 +11,7 @@ import { position } from "../positions.ts";
 import { Rounds } from "./rounds.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { ReaderTracker } from "../status/readers.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state/store.ts";
 import type { Trouble } from "./trouble.ts";
 
 export interface MemberRoundsOptions {

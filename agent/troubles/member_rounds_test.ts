@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
-import { FakeClock, settle } from "../fake_clock.ts";
-import type { NodeInfo } from "../members/introduction.ts";
-import type { Store } from "../store.ts";
+import { FakeClock, settle } from "../../tests/fakes/clock.ts";
+import type { NodeInfo } from "../members/node_info.ts";
+import type { Store } from "../state/store.ts";
 import { MemberRounds } from "./member_rounds.ts";
 import type { Peers } from "../ports.ts";
 import { gtidPositions } from "../positions.ts";

@@ -1,5 +1,5 @@
 /** What a node learns by comparing itself with the other members. Pure. */
-import { type Difference, differences, type Traits } from "../members/alike.ts";
+import { type Difference, differences, type Traits } from "../members/compatibility.ts";
 import { isLaterSeries } from "../members/series.ts";
 import type { Trouble } from "./trouble.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Traits } from "../members/alike.ts";
+import type { Traits } from "../members/compatibility.ts";
 import { noSince, releaseTroubles, unlikeTroubles } from "./member_troubles.ts";
 
 const config = {

@@ -2,7 +2,7 @@
  * Servers outside of the cluster whose acknowledgements count all the same: MySQL takes one from everybody who
  * asks for semi-sync. A client is told "committed" then, and no member that could lead has its write. Pure.
  */
-import type { Acknowledger } from "../../mysql/acknowledgers.ts";
+import type { Acknowledger } from "../../mysql/replication/acknowledgers.ts";
 import type { Trouble } from "./trouble.ts";
 
 /** Since when each session has been seen, by its id. */

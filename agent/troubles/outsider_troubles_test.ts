@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Acknowledger } from "../../mysql/acknowledgers.ts";
+import type { Acknowledger } from "../../mysql/replication/acknowledgers.ts";
 import { noOutsiders, outsiderTroubles } from "./outsider_troubles.ts";
 
 const member = {

@@ -6,9 +6,9 @@ import {
   dialectOfFacts,
   type ReplicationFacts,
   type ServerFacts,
-} from "../../mysql/facts.ts";
-import { fenceCosts } from "../../mysql/privileges.ts";
-import { whyIneligible } from "../../mysql/unfit.ts";
+} from "../../mysql/facts/facts.ts";
+import { fenceCosts } from "../../mysql/accounts/privileges.ts";
+import { whyIneligible } from "../../mysql/eligibility.ts";
 import type { Trouble, TroubleName } from "./trouble.ts";
 
 /** What a follower is told to do at the moment. */

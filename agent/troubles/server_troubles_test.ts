@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { ReplicationFacts, ServerFacts } from "../../mysql/facts.ts";
-import { followerFacts, followerWith } from "../../mysql/fake_server.ts";
+import type { ReplicationFacts, ServerFacts } from "../../mysql/facts/facts.ts";
+import { followerFacts, followerWith } from "../../tests/fakes/mysql_server.ts";
 import { noReceiverMemory, serverTroubles } from "./server_troubles.ts";
 
 const replication = followerFacts.replication!;

@@ -3,11 +3,11 @@
  * too, and each failover leaves a colder cache. So after the second one a leader has patience for a while. Only doubt
  * is held back: what is dead, stopped or cut off is replaced as fast as ever. Pure.
  */
-import { formatDuration } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
 import type { Durable } from "../../raft/types.ts";
 import type { Part } from "../history/part.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
-import { pollTimeoutMsMax } from "./look_failed.ts";
+import { pollTimeoutMsMax } from "./poll_failure.ts";
 
 export type Cooldown = NonNullable<NodeStatus["cooldown"]>;
 

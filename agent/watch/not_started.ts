@@ -1,5 +1,5 @@
 /** Why a server is not started, in sentences for its status. */
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { Server } from "../ports.ts";
 
 export const gone = "the server process is gone";

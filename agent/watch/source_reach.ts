@@ -3,7 +3,7 @@
  * in a silent connection for replica_net_timeout, and a receiver that connects again is slow to stop,
  * which the next vote would have to wait for.
  */
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { Clock, TakesConnections } from "../ports.ts";
 import { type LeaderEnd, reaches } from "./view.ts";
 

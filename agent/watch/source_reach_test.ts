@@ -1,7 +1,7 @@
 /** When a receiver's source counts as out of reach, and how seldom it is asked. */
 import assert from "node:assert/strict";
-import { followerFacts } from "../../mysql/fake_server.ts";
-import { FakeClock, settle } from "../fake_clock.ts";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
+import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import { SourceReach } from "./source_reach.ts";
 
 const lookEveryMs = 200;

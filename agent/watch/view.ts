@@ -1,12 +1,12 @@
 /** Facts about the server, reduced to what the protocol needs. Pure: one look in, one view out. */
-import { isLaterLog } from "../../mysql/binary_log/binary_log_name.ts";
-import { applierHasFailed, type ServerFacts, unapplied } from "../../mysql/facts.ts";
+import { isLaterLog } from "../../mysql/binary_log/name.ts";
+import { applierHasFailed, type ServerFacts, unapplied } from "../../mysql/facts/facts.ts";
 import { count, type GtidSet } from "../../mysql/gtid.ts";
 import { relayLogFile, relayLogLost } from "../../mysql/binary_log/relay_log.ts";
-import type { Setting } from "../../mysql/sysvars.ts";
-import { whyIneligible } from "../../mysql/unfit.ts";
+import type { Setting } from "../../mysql/sql/sysvars.ts";
+import { whyIneligible } from "../../mysql/eligibility.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 import {
   type Incarnation,
   LOG_END_MS,
@@ -16,7 +16,7 @@ import {
 } from "../../raft/types.ts";
 import type { ServerIdentity } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
-import type { Unhealthy } from "./look_failed.ts";
+import type { Unhealthy } from "./poll_failure.ts";
 
 /** The protocol's word for one life of the server. */
 export function incarnationOf(identity: ServerIdentity | null): Incarnation | null {

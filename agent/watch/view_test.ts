@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { followerFacts, followerWith } from "../../mysql/fake_server.ts";
-import type { ReplicationFacts, ServerFacts } from "../../mysql/facts.ts";
-import { parseSysvars } from "../../mysql/sysvars.ts";
+import { followerFacts, followerWith } from "../../tests/fakes/mysql_server.ts";
+import type { ReplicationFacts, ServerFacts } from "../../mysql/facts/facts.ts";
+import { parseSysvars } from "../../mysql/sql/sysvars.ts";
 import { settingsForget, unreachableView, type ViewContext, viewOf, withSettings } from "./view.ts";
 
 const context: ViewContext = {

@@ -2,8 +2,8 @@
  * Watches the server beside the agent: glances at its process, a look inside it a few
  * times a second, and a restart when it died. Reports views; decides nothing.
  */
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import {
   noRestarts,
   noteAnswer,
@@ -13,20 +13,20 @@ import {
   usualStartMsMax,
 } from "../../mysql/server/restart.ts";
 import type { Reason } from "../../raft/reason.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 import { type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
-import { BinlogProgress } from "./log_watch.ts";
+import { BinlogProgress } from "./binlog_progress.ts";
 import {
   classifyPollFailure,
   type FailedPoll,
   pollTimeoutMsMax,
   type SuccessfulPoll,
   type Unhealthy,
-} from "./look_failed.ts";
+} from "./poll_failure.ts";
 import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
 import type { ServerIdentity } from "../ports.ts";
 import { Repeated } from "./repeated.ts";
-import { PollInterval, processCheckEveryMs, searchEveryMs } from "./rest.ts";
+import { PollInterval, processCheckEveryMs, searchEveryMs } from "./poll_interval.ts";
 import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
 import {

@@ -1,5 +1,5 @@
 /** What the watch over a server is built of, and whom it tells what it sees. */
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { ServerView } from "../../raft/types.ts";
 import type { Database, Log, Server, SteadyClock, TakesConnections } from "../ports.ts";

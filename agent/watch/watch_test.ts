@@ -1,10 +1,10 @@
 /** What the watch does about a server that dies, or whose files are gone. */
 import assert from "node:assert/strict";
-import { FakeClock } from "../fake_clock.ts";
-import { followerFacts } from "../../mysql/fake_server.ts";
+import { FakeClock } from "../../tests/fakes/clock.ts";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import type { Database, ServerSnapshot } from "../ports.ts";
 import { Watch } from "./watch.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 

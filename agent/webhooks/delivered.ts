@@ -1,6 +1,6 @@
 /** Which events each URL has got, in a file of its own. Without it nothing old is posted. */
 import * as v from "valibot";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import type { Files, Log } from "../ports.ts";
 import { parseJson } from "../rpc/json.ts";
 import type { WebhookEvent } from "./webhook_event.ts";

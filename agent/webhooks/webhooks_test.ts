@@ -1,6 +1,6 @@
 /** Posts against receivers that refuse, and an agent that is started again. */
 import assert from "node:assert/strict";
-import { FakeClock } from "../fake_clock.ts";
+import { FakeClock } from "../../tests/fakes/clock.ts";
 import type { Part } from "../history/part.ts";
 import { Webhooks } from "./webhooks.ts";
 

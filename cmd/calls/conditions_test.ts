@@ -7,7 +7,7 @@ import {
   nodesVote,
   primaryIsWritable,
 } from "./conditions.ts";
-import { guideNodes, statusOf } from "../fake_cluster.ts";
+import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import type { Gathered, NodeAnswer } from "./gather.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;

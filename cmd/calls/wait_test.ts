@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { clusterIsHealthy, primaryIsWritable } from "./conditions.ts";
 import { exitCodes } from "../exit.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { run } from "../run.ts";
 import { waitUntil } from "./wait.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { NodeAnswer } from "../calls/gather.ts";
-import { guideNodes, statusOf } from "../fake_cluster.ts";
+import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { nodeLines } from "./brief.ts";
 
 const [replica = "", , primary = ""] = guideNodes;

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { changeCluster } from "./change.ts";
 import { exitCodes } from "../exit.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const deadlineMs = 1500;

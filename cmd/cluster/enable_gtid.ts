@@ -12,15 +12,15 @@ import { channelSummary } from "../../agent/adoption/topology_text.ts";
 import { anonymousSchema, gtidMethods, violationsSchema } from "../../agent/adoption/wire_gtid.ts";
 import { type ChangeReport, changeReportSchema } from "../../agent/adoption/wire_release.ts";
 import { nodeReplicationSchema, replicationMethod } from "../../agent/adoption/wire_replication.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
-import type { LogPosition } from "../../mysql/replication_state.ts";
+import type { LogPosition } from "../../mysql/replication/state.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
 import { callTyped, reportLines } from "../calls/typed_call.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
-import { formatAddress } from "../../mysql/address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */

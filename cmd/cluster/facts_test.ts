@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { clusterGtid, clusterStatus } from "./facts.ts";
 import { exitCodes, explain, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { FactsForm } from "../options.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { clusterLog } from "./log.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const startMs = Date.UTC(2026, 6, 31, 15, 58);

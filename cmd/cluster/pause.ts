@@ -3,7 +3,7 @@
  * answers writes it down, and the others hear of it from the leader.
  */
 import { inspectionSchema, releaseMethods } from "../../agent/adoption/wire_release.ts";
-import { formatDuration } from "../../raft/reason_words.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
 import { primaryIsWritable } from "../calls/conditions.ts";
 import { gatherAnywhere, type Gathered } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";

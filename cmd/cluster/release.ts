@@ -21,7 +21,7 @@ import { changeDeadlineMs } from "../calls/open.ts";
 import { callTyped, failuresIn, reportLines, valuesIn } from "../calls/typed_call.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
-import type { ReleaseCommand } from "./release_words.ts";
+import type { ReleaseCommand } from "./release_command.ts";
 
 type Seen = Inspection & { readonly id: string };
 

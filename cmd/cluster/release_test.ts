@@ -1,8 +1,8 @@
 /** The order of a release, against agents that become unreachable at every possible call. */
 import assert from "node:assert/strict";
 import type { ReleasePlan } from "../../agent/adoption/wire_release.ts";
-import { guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Cluster, Programs, Question } from "../ports.ts";
 import { releaseCluster } from "./release.ts";
 

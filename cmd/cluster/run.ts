@@ -16,7 +16,7 @@ import { factsDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/
 import { findConfig } from "../lookup.ts";
 import type { FactsForm } from "../options.ts";
 import type { Cluster, Surroundings, World } from "../ports.ts";
-import type { ClusterCommand } from "./words.ts";
+import type { ClusterCommand } from "./command.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { resolveWhen } from "../when.ts";
 

@@ -1,6 +1,6 @@
 /**
  * `xenon cluster switchover`: a planned hand-over from any member. The leader says first what would be in the way;
- * until its point of no return every failure leaves it writable, see `raft/handover.ts`.
+ * until its point of no return every failure leaves it writable, see `raft/transfer.ts`.
  */
 import { seconds } from "../../agent/history/changes.ts";
 import { decodeSuccessors, type SuccessorsAnswer } from "../../agent/operations/wire_successors.ts";
@@ -15,8 +15,8 @@ import type { Cluster, Surroundings } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
 import { describePolicy } from "../why/next_leader.ts";
 import type { When } from "../when.ts";
-import { cancelSwitchover, scheduleSwitchover } from "./timed_switchover.ts";
-import { type SuccessorWarning, successorWarnings } from "./successor_doubts.ts";
+import { cancelSwitchover, scheduleSwitchover } from "./scheduled_switchover.ts";
+import { type SuccessorWarning, successorWarnings } from "./successor_warnings.ts";
 import { assessCluster } from "./verdict.ts";
 import { oneLine } from "./node_tables.ts";
 

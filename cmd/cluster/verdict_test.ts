@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { guideNodes, statusOf } from "../fake_cluster.ts";
+import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import type { Gathered } from "../calls/gather.ts";
 import { verdictOf } from "./verdict.ts";
 

@@ -3,7 +3,7 @@
  * The words are only compared, never run or expanded.
  */
 import type { Argument, Option } from "@commander-js/extra-typings";
-import type { Tree } from "../words.ts";
+import type { Tree } from "../arguments.ts";
 
 export interface Candidate {
   readonly value: string;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { complete } from "./complete.ts";
 import { completeArguments } from "./run.ts";
-import { createFakeCluster, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { buildTree } from "../program.ts";
 

@@ -4,7 +4,7 @@ import { type Outcome, success } from "../exit.ts";
 import { askLocal } from "../calls/gather.ts";
 import { openCluster } from "../calls/open.ts";
 import type { Surroundings } from "../ports.ts";
-import { parseTimeout, type Tree } from "../words.ts";
+import { parseTimeout, type Tree } from "../arguments.ts";
 
 /** A person waits at the keyboard, unless the line under the cursor says how long. */
 const usualDeadlineMs = 1000;

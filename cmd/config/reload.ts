@@ -13,7 +13,7 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { wrongConfig } from "../lookup.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
-import type { ConfigCommand } from "./words.ts";
+import type { ConfigCommand } from "./command.ts";
 
 interface Told {
   readonly id: string;

@@ -13,7 +13,7 @@ import { findConfig, wrongConfig } from "../lookup.ts";
 import type { FoundConfig, Programs, Surroundings, World } from "../ports.ts";
 import { reloadConfigs } from "./reload.ts";
 import { setSetting } from "./set.ts";
-import type { ConfigCommand } from "./words.ts";
+import type { ConfigCommand } from "./command.ts";
 import { withFailure } from "../calls/wait.ts";
 
 /** The runner of the group. */

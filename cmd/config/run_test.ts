@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { readConfigText } from "../../agent/config/config.ts";
 import { effectiveSettings } from "../../agent/config/config_effective.ts";
 import { exitCodes } from "../exit.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { FileFindings, Programs } from "../ports.ts";
 import { run } from "../run.ts";
 

@@ -10,7 +10,7 @@ import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, Programs, Surroundings } from "../ports.ts";
-import type { ConfigCommand } from "./words.ts";
+import type { ConfigCommand } from "./command.ts";
 
 type SetCommand = ConfigCommand & { readonly kind: "set" };
 

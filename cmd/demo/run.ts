@@ -2,18 +2,18 @@
  * `xenon demo`: three real servers and agents on this machine, writers that never stop, a killed
  * server, a killed node, and a count of every acknowledged write at the end.
  */
-import { type Failover, failOver, watchReturn } from "../lab/failover.ts";
-import { findMysqld, programOf, templateFolder } from "../lab/find_mysqld.ts";
-import { Lab } from "../lab/lab.ts";
-import type { LabNode } from "../lab/lab_node.ts";
-import { Ledger } from "../lab/ledger.ts";
+import { type Failover, failOver, watchReturn } from "../../lab/failover.ts";
+import { findMysqld, programOf, templateFolder } from "./find_mysqld.ts";
+import { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { Ledger } from "../../lab/ledger.ts";
 import { LiveView } from "./live_view.ts";
-import { Locator } from "../lab/locator.ts";
-import { type Verdict, verifyWrites } from "../lab/verdict.ts";
-import { Workload } from "../lab/workload.ts";
+import { Locator } from "../../lab/locator.ts";
+import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
+import { Workload } from "../../lab/workload.ts";
 import { exitCodes } from "../exit.ts";
 import type { DemoOptions, World } from "../ports.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 /** How long the writers write undisturbed before and after each fault. */
 const calmMs = 3_000;

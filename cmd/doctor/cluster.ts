@@ -4,7 +4,7 @@ import { type Finding, good } from "../../agent/doctor/finding.ts";
 import { type Checkup, decodeCheckup, decodeProof } from "../../agent/doctor/wire_checkup.ts";
 import { decodeChecked } from "../../agent/rpc/wire_sender.ts";
 import { lastChoices } from "../../agent/troubles/trouble.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { gatherAnywhere, type NodeAnswer } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError } from "../exit.ts";

@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
-import { hostWith, loginWith, serverWith } from "../../agent/doctor/fake_sight.ts";
+import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
 import type { HostFacts } from "../../agent/doctor/host_checks.ts";
 import { checkupOf } from "../../agent/doctor/wire_checkup.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { run } from "../run.ts";
 

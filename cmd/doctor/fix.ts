@@ -1,8 +1,8 @@
 /** What `xenon doctor --fix` writes: shown first, and only with a yes. */
 import type { HostFacts, HostFinding } from "../../agent/doctor/host_checks.ts";
-import { ownFileText, type SettingFix } from "../../agent/doctor/mending.ts";
+import { ownFileText, type SettingFix } from "../../agent/doctor/setting_fixes.ts";
 import { lacksStopHook, stopHookPath } from "../../agent/doctor/stop_hook.ts";
-import type { SettingLine } from "../../mysql/unfit.ts";
+import type { SettingLine } from "../../mysql/eligibility.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor, Surroundings } from "../ports.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { fakeReplication } from "../../agent/adoption/fake_replication.ts";
+import { fakeReplication } from "../../tests/fakes/replication.ts";
 import type { HostFinding } from "../../agent/doctor/host_checks.ts";
 import { observedFindings } from "./observed.ts";
 import { needsWork } from "./show.ts";

@@ -18,7 +18,7 @@ import { firstConfig } from "./first_config.ts";
 import { applyFixes } from "./fix.ts";
 import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts";
 import { needsWork, shownFindings } from "./show.ts";
-import type { DoctorCommand } from "./words.ts";
+import type { DoctorCommand } from "./command.ts";
 
 /** The runner of the command. */
 export async function runDoctor(command: DoctorCommand, around: Surroundings): Promise<Outcome> {

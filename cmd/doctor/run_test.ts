@@ -5,10 +5,10 @@ import {
   ownFile,
   placeWith,
   serverWith,
-} from "../../agent/doctor/fake_sight.ts";
+} from "../../tests/fakes/host_facts.ts";
 import type { HostFacts } from "../../agent/doctor/host_checks.ts";
-import { createFakeCluster } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeCluster } from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Doctor, Programs, Setup } from "../ports.ts";
 import { run } from "../run.ts";
 

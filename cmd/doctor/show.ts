@@ -1,6 +1,6 @@
 /** How findings are printed: the worst first, each with its fix. */
 import { bySeverity, type Finding, type Severity } from "../../agent/doctor/finding.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Facts } from "../output/facts.ts";
 

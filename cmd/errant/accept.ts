@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { minus } from "../../agent/errant/record.ts";
 import * as wire from "../../agent/errant/wire_errant.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import type { TableName } from "../../mysql/errant/table_checksums.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";

@@ -9,7 +9,7 @@ import type { Cluster, Surroundings } from "../ports.ts";
 import { accept } from "./accept.ts";
 import { askReport } from "./ask.ts";
 import { errantFacts, type NodeReport } from "./show.ts";
-import type { ErrantCommand } from "./words.ts";
+import type { ErrantCommand } from "./command.ts";
 import { type Collected, collectObserved } from "./observed.ts";
 
 /** The runner of the group. */

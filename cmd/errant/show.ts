@@ -1,9 +1,9 @@
 /** What `xenon errant list` and `show` print. Pure. */
 import { both, minus } from "../../agent/errant/record.ts";
 import type { Report } from "../../agent/errant/wire_errant.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { count, parse } from "../../mysql/gtid.ts";
-import { hasControl } from "../../mysql/text.ts";
+import { hasControl } from "../../mysql/sql/quote.ts";
 import type { Facts } from "../output/facts.ts";
 
 export interface NodeReport {

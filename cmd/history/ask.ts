@@ -1,6 +1,6 @@
 /** The history as all members that answer remember it together. */
 import { type Change, changesOf } from "../../agent/history/changes.ts";
-import { decodeHistory } from "../../agent/history/history_rounds.ts";
+import { decodeHistory } from "../../agent/history/history_sync.ts";
 import { joinParts, type Part } from "../../agent/history/part.ts";
 import type { Gathered, Unanswered } from "../calls/gather.ts";
 import type { Cluster } from "../ports.ts";

@@ -7,7 +7,7 @@ import type { Surroundings } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
 import { askHistory, type ClusterHistory } from "./ask.ts";
 import { changesBrief, changeSections, changesTable, describeChange } from "./show.ts";
-import type { HistoryCommand } from "./words.ts";
+import type { HistoryCommand } from "./command.ts";
 
 /** The runner of the group. */
 export async function runHistory(

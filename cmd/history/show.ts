@@ -1,7 +1,7 @@
 /** How changes of leadership are shown. */
 import { type Change, seconds } from "../../agent/history/changes.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Table } from "../output/table.ts";
 import { oneLine } from "../cluster/node_tables.ts";

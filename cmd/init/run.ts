@@ -7,8 +7,8 @@ import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { SecretSource, Setup, Surroundings, World } from "../ports.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
-import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./words.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 /** The least time in which the lease of an address ends before others elect. */
 const electionMsWithVip = 1200;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parseConfig } from "../../agent/config/config.ts";
 import { exitCodes } from "../exit.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { FoundServer, MysqlLogin, MysqlPlace, Programs, Setup, Welcome } from "../ports.ts";
 import { run } from "../run.ts";
 

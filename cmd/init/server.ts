@@ -2,7 +2,7 @@
 import { CommandError } from "../exit.ts";
 import type { FoundServer, MysqlPlace, Setup, Welcome, World } from "../ports.ts";
 import type { TomlValue } from "../config/toml_text.ts";
-import type { InitRequest } from "./words.ts";
+import type { InitRequest } from "./command.ts";
 
 /** Settings of [mysql], and what to tell about them. */
 export interface ServerPart {

@@ -12,7 +12,7 @@ import { refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { jobsTable, progressLine } from "./lines.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import type { Answer, Cluster, Surroundings } from "../ports.ts";
-import type { JobsCommand } from "./words.ts";
+import type { JobsCommand } from "./command.ts";
 
 /** Begun work is written down before the agent answers. */
 const submitMs = 10_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { JobSummary } from "../../agent/rpc/wire_jobs.ts";
 import { CommandError } from "../exit.ts";
-import { createFakeScreen } from "../fake_screen.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeScreen } from "../../tests/fakes/screen.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { progressLine } from "./lines.ts";
 import { askJobs, followJob, submitJob } from "./run.ts";
 import type { Answer, Cluster, Programs, Question } from "../ports.ts";

@@ -3,7 +3,7 @@ import type { Facts } from "../output/facts.ts";
 import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
 import type { Cluster } from "../ports.ts";
-import { decodeRewindRecords, readersWarning } from "../../agent/taken_back.ts";
+import { decodeRewindRecords, readersWarning } from "../../agent/rewind/records.ts";
 import { askAgent } from "../calls/ask.ts";
 import { CommandError } from "../exit.ts";
 

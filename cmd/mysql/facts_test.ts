@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { createFakeCluster, guideNodes, statusOf } from "../fake_cluster.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { mysqlStatus, showRewound } from "./facts.ts";
 import { printFacts } from "../output/facts.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Answer, Cluster } from "../ports.ts";
 
 const [follower = "", , leader = ""] = guideNodes;

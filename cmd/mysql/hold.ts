@@ -3,7 +3,7 @@ import { callAgent } from "../calls/ask.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import type { Outcome } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
-import type { HoldCommand } from "./hold_words.ts";
+import type { HoldCommand } from "./hold_command.ts";
 
 /** Returns when the applier has stopped, or has started. */
 export async function holdOrRelease(cluster: Cluster, command: HoldCommand): Promise<Outcome> {

@@ -1,7 +1,7 @@
 /** Runs `xenon mysql ...`. */
 import type { Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
-import { mysqlBackup, mysqlRebuild } from "./copies.ts";
+import { mysqlBackup, mysqlRebuild } from "./backup_rebuild.ts";
 import { killServer, prepareStop, setVariables, workOnServer } from "./server.ts";
 import { mysqlStatus, showRewound } from "./facts.ts";
 import { holdOrRelease } from "./hold.ts";
@@ -9,7 +9,7 @@ import { changeUser, getUsers } from "./users.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster, workDeadlineMs } from "../calls/open.ts";
 import type { Surroundings } from "../ports.ts";
 import { setSwitch } from "../calls/ask.ts";
-import type { MysqlCommand } from "./words.ts";
+import type { MysqlCommand } from "./command.ts";
 
 /** The runner of the group. */
 export async function runMysql(command: MysqlCommand, around: Surroundings): Promise<Outcome> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CommandError, exitCodes } from "../exit.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { killServer, setVariables, workOnServer } from "./server.ts";
 import type { Answer, Cluster, Question } from "../ports.ts";
 

@@ -3,7 +3,7 @@ import { askAgent, callAgent } from "../calls/ask.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster, World } from "../ports.ts";
-import type { UserChange } from "./users_words.ts";
+import type { UserChange } from "./users_command.ts";
 
 const next = "see the accounts with xenon mysql getuser, and the leader with xenon cluster status";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { printFacts } from "../output/facts.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { changeUser, getUsers } from "./users.ts";
 import type { Answer, Cluster, Question } from "../ports.ts";
 

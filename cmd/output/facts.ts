@@ -4,7 +4,7 @@ import { exitCodes, type Outcome, success } from "../exit.ts";
 import type { FactsForm } from "../options.ts";
 import type { World } from "../ports.ts";
 import { renderTable, renderTsv, type Table, type Tint } from "./table.ts";
-import { tint } from "./tone.ts";
+import { tint } from "./color.ts";
 import { renderYaml } from "./yaml.ts";
 
 export interface Facts {

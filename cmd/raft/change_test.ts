@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { exitCodes } from "../exit.ts";
-import { createFakeCluster, guideNodes, statusOf } from "../fake_cluster.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { changeRole } from "./change.ts";
 
 const [local = ""] = guideNodes;

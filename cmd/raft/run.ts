@@ -6,7 +6,7 @@ import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts
 import type { Cluster, Surroundings } from "../ports.ts";
 import { changeRole } from "./change.ts";
 import { setSwitch } from "../calls/ask.ts";
-import type { RaftCommand } from "./words.ts";
+import type { RaftCommand } from "./command.ts";
 import { askLocal } from "../calls/gather.ts";
 
 const shown = { status: raftStatus, nodes: raftNodes } as const;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { printFacts } from "../output/facts.ts";
-import { createFakeCluster, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import { raftNodes, raftStatus } from "./run.ts";
 
 const [local = ""] = guideNodes;

@@ -3,10 +3,10 @@
  * that loads parts of Node: no hashes of `node:crypto`, and no ordinary timer.
  */
 import * as v from "valibot";
-import { openEnvelope } from "../../agent/envelope.ts";
+import { openEnvelope } from "../../agent/state/envelope.ts";
 import { partsIn } from "../../agent/history/history.ts";
 import type { Part } from "../../agent/history/part.ts";
-import { webHashes } from "../../agent/real/web_hashes.ts";
+import { webHashes } from "../../agent/rpc/web_hashes.ts";
 import { membershipSchema } from "../../agent/rpc/wire_membership.ts";
 import { canVote } from "../../raft/quorum.ts";
 import type { KnownMembers } from "../ports.ts";

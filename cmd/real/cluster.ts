@@ -5,8 +5,8 @@ import {
   readConfigText,
 } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
-import { createPeers, type Peers } from "../../agent/real/peers.ts";
-import { readSecretFile } from "../../agent/real/secrets.ts";
+import { createPeers, type Peers } from "../../agent/rpc/peers.ts";
+import { readSecretFile } from "../../agent/credentials/secrets.ts";
 import { readHistory, readMembers } from "./agent_files.ts";
 import type { Secret } from "../../agent/config/secret.ts";
 import { CommandError } from "../exit.ts";

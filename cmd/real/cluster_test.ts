@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { CallFailure, CallResult, Peers } from "../../agent/real/peers.ts";
+import type { CallFailure, CallResult, Peers } from "../../agent/rpc/peers.ts";
 import { exitCodes, explain } from "../exit.ts";
 import { createCluster, openCluster, readConfig } from "./cluster.ts";
 

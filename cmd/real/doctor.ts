@@ -1,10 +1,10 @@
 /** What `xenon doctor` looks at and writes on this host. */
 import type { Config } from "../../agent/config/config_shape.ts";
-import { readHostFacts } from "../../agent/process/host_sight.ts";
+import { readHostFacts } from "../../agent/process/host_facts.ts";
 import { readNodeReplication } from "../../agent/process/replication.ts";
-import { connectAsAgent } from "../../agent/process/server_sight.ts";
+import { connectAsAgent } from "../../agent/process/server_facts.ts";
 import { stopHookPath, stopHookText } from "../../agent/doctor/stop_hook.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
 

@@ -13,7 +13,7 @@ export async function runHere(words: readonly string[], version: string): Promis
       runAgent: async (found, world) =>
         await (await import("../agent/run.ts")).runAgent(found, world),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
-      openIdleState: async (found) => await (await import("./left_state.ts")).openIdleState(found),
+      openIdleState: async (found) => await (await import("./idle_state.ts")).openIdleState(found),
       checkFiles: async (found) => (await import("./doctor.ts")).checkFiles(found),
       writePrivate: async (path, text, how) =>
         await (await import("./private_file.ts")).writePrivate(path, text, how),

@@ -1,8 +1,8 @@
 /** Reads a password where it leaves no trace: a file, standard input, or a prompt without echo. */
-import { readSecretFile } from "../../agent/real/secrets.ts";
+import { readSecretFile } from "../../agent/credentials/secrets.ts";
 import { CommandError } from "../exit.ts";
 import type { SecretSource } from "../ports.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { writeOut } from "./terminal.ts";
 
 /** Longer than any password that a server takes. */

@@ -1,15 +1,15 @@
 /** What `xenon init` needs of this host: somebody to ask, its addresses, and chance. */
-import { changeOfLocal } from "../../agent/members/unreached.ts";
-import { hostAddresses } from "../../agent/real/addresses.ts";
+import { changeOfLocal } from "../../agent/members/connectivity.ts";
+import { hostAddresses } from "../../agent/host/addresses.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
-import { readListenAddress } from "../../mysql/client/door.ts";
-import { messageOf } from "../../mysql/message_of.ts";
-import { rowsOf, text } from "../../mysql/rows.ts";
+import { readListenAddress } from "../../mysql/client/listen_address.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { rowsOf, text } from "../../mysql/sql/rows.ts";
 import { findUnit } from "../../mysql/server/running_servers.ts";
-import { firstPoll } from "../../mysql/take_look.ts";
-import { whyIneligible } from "../../mysql/unfit.ts";
+import { firstPoll } from "../../mysql/facts/read_facts.ts";
+import { whyIneligible } from "../../mysql/eligibility.ts";
 import { parseVersion, type VersionRead } from "../../mysql/version.ts";
-import { probeLogin } from "../../mysql/client/visit.ts";
+import { probeLogin } from "../../mysql/client/login_probe.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundServer, MysqlLogin, MysqlPlace, Setup, Welcome } from "../ports.ts";
 import { chooseRunning } from "../../agent/process/server.ts";

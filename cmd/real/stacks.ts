@@ -1,5 +1,5 @@
 /** Takes the stacks of the server of this host with whatever program is installed. */
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig } from "../ports.ts";
 import { type StackProgram, stackPrograms, type Stacks } from "../mysql/stacks.ts";

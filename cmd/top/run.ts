@@ -7,7 +7,7 @@ import { askHistory } from "../history/ask.ts";
 import { watch } from "../output/watch.ts";
 import type { Surroundings } from "../ports.ts";
 import { TopView } from "./view.ts";
-import type { TopCommand } from "./words.ts";
+import type { TopCommand } from "./command.ts";
 
 const everyMs = 1_000;
 /** The history is longer than a status, and changes seldom. */

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakePages } from "../fake_pages.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakePages } from "../../tests/fakes/pages.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { runTop } from "./run.ts";
 

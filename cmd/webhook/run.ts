@@ -6,7 +6,7 @@ import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
-import type { WebhookCommand } from "./words.ts";
+import type { WebhookCommand } from "./command.ts";
 
 interface Told {
   readonly id: string;

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { exitCodes } from "../exit.ts";
-import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../fake_cluster.ts";
-import { createFakeWorld } from "../fake_world.ts";
+import {
+  createFakeCluster,
+  type FakeNode,
+  guideNodes,
+  statusOf,
+} from "../../tests/fakes/cluster.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Programs } from "../ports.ts";
 import { run } from "../run.ts";
 

@@ -4,7 +4,7 @@ import { assessCluster, pauseOf, type Verdict } from "../cluster/verdict.ts";
 import { sentenceOf } from "../cluster/node_json.ts";
 import { oneLine } from "../cluster/node_tables.ts";
 import type { Change } from "../../agent/history/changes.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import { describeChange, timeOf } from "../history/show.ts";
 import { type Advice, adviceFor } from "./advice.ts";
 import { type CandidateOutlook, describePolicy, nextLeader, type Outlook } from "./next_leader.ts";

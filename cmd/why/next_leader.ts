@@ -5,7 +5,7 @@
 import { gtidPositions, position } from "../../agent/positions.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { count, parse } from "../../mysql/gtid.ts";
-import { plural } from "../../mysql/counted.ts";
+import { plural } from "../../lib/plural.ts";
 import type { Position } from "../../raft/types.ts";
 import { comparePreference, type Preference, PRIORITY_MAX } from "../../raft/priority.ts";
 import { dataRefusal } from "../../raft/vote.ts";

@@ -10,7 +10,7 @@ import { explainCluster } from "./cluster.ts";
 import { explainNode } from "./node.ts";
 import { explainObserved } from "./observed.ts";
 import { renderSections } from "./sections.ts";
-import type { WhyCommand } from "./words.ts";
+import type { WhyCommand } from "./command.ts";
 
 /** The runner of the command. */
 export async function runWhy(command: WhyCommand, around: Surroundings): Promise<Outcome> {

@@ -1,5 +1,5 @@
 /** The relay log of a server: where it stands, and whether what was received can still be read from it. */
-import { applierHasFailed, type ReplicationFacts, type ServerFacts } from "../facts.ts";
+import { applierHasFailed, type ReplicationFacts, type ServerFacts } from "../facts/facts.ts";
 import { contains, parse } from "../gtid.ts";
 
 /**

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { followerWith } from "../fake_server.ts";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
 import { relayLogEmptied } from "./relay_log.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";

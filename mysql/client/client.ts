@@ -10,8 +10,8 @@ import type { Socket } from "node:net";
 import type { Connection as WireConnection, QueryError } from "mysql2";
 import { DatabaseError, detailsOf, shownMessage, shownSql } from "./client_error.ts";
 import { type ConnectOptions, openWire, type Wire } from "./client_wire.ts";
-import { pause } from "../time_left.ts";
-import { timers } from "../timers.ts";
+import { pause } from "../../lib/time_left.ts";
+import { timers } from "../../lib/timers.ts";
 
 export type { ConnectOptions, Endpoint } from "./client_wire.ts";
 

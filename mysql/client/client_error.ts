@@ -2,7 +2,7 @@
  * What went wrong with a connection or a statement, told apart by what a caller can do about it,
  * and told without secrets: statements that set a password are cut and their quoted parts hidden.
  */
-import { messageOf } from "../message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 
 export type DatabaseErrorKind =
   /** Nobody listens there: the server is down, or about to be. The statement was not sent. */

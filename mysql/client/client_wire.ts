@@ -13,7 +13,7 @@ import {
   preferTls,
   type Transport,
 } from "./transport.ts";
-import { formatAddress } from "../address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 export interface Endpoint {
   readonly user: string;

@@ -5,12 +5,12 @@
 
 import type { Endpoint } from "./client.ts";
 import { DatabaseError } from "./client_error.ts";
-import { messageOf } from "../message_of.ts";
-import { type ReplicaName, replicationAccount } from "../replication_account.ts";
-import { rowsOf, text } from "../rows.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { type ReplicaName, replicationAccount } from "../accounts/replication_account.ts";
+import { rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "./sessions.ts";
-import { quoteString } from "../text.ts";
-import { type LoginProbeResult, probeLogin } from "./visit.ts";
+import { quoteString } from "../sql/quote.ts";
+import { type LoginProbeResult, probeLogin } from "./login_probe.ts";
 
 export interface LoginsParts {
   readonly sessions: Sessions;

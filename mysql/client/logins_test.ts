@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Logins, type LoginsParts } from "./logins.ts";
-import type { LoginProbeResult } from "./visit.ts";
+import type { LoginProbeResult } from "./login_probe.ts";
 
 const login = { source: null, replica: { id: "a", since: 0 }, user: null };
 

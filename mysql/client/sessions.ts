@@ -8,11 +8,11 @@
 import { Connection, type ConnectOptions, type Endpoint } from "./client.ts";
 import { DatabaseError } from "./client_error.ts";
 import { Login } from "./login.ts";
-import { KilledAppliers } from "../ended_appliers.ts";
-import type { ReplicationThreads } from "../replication_threads.ts";
+import { KilledAppliers } from "../replication/killed_appliers.ts";
+import type { ReplicationThreads } from "../replication/threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
-import { within } from "../time_left.ts";
+import { within } from "../../lib/time_left.ts";
 
 /**
  * "look" reads facts, "log" the one that waits for writes to the binary log. "work" runs the one queue of

@@ -4,9 +4,9 @@
  */
 
 import type { Connection } from "./client.ts";
-import { dialectOfFacts, type ServerFacts } from "../facts.ts";
+import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { type Plan, run, statement } from "../plans/plan.ts";
-import { integer } from "../rows.ts";
+import { integer } from "../sql/rows.ts";
 
 /** A name server is asked twice for 5 s, and there may be three of them. */
 export const lookupMsMax = 30_000;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { followerWith } from "../fake_server.ts";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
 import { isLonger, waitLonger } from "./slow_logins.ts";
 
 const receiverError = "Error connecting to source 'repl@db1:3306'. Message: Lost connection to " +

@@ -1,12 +1,12 @@
 /** What an agent asks of its server about errant transactions. All of it runs beside the queue of changes. */
-import { magic } from "../binary_log/binary_log_events.ts";
+import { magic } from "../binary_log/events.ts";
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { emptyTransaction } from "../empty_transaction.ts";
+import { emptyTransaction } from "../sql/empty_transaction.ts";
 import type { GtidSet } from "../gtid.ts";
-import { rowsOf, text } from "../rows.ts";
-import { StatementRunner } from "../statement_runner.ts";
+import { rowsOf, text } from "../sql/rows.ts";
+import { StatementRunner } from "../operations/statement_runner.ts";
 import {
   type FoundTransaction,
   type LogPosition,
@@ -14,7 +14,7 @@ import {
   searchLog,
 } from "./log_search.ts";
 import { TableChecksums } from "./table_checksums.ts";
-import { ownedOf } from "../facts.ts";
+import { ownedOf } from "../facts/facts.ts";
 
 export interface ErrantServerParts {
   readonly sessions: Sessions;

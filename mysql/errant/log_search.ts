@@ -2,11 +2,11 @@
  * Finds transactions in the binary log of a running server. It reads through SHOW BINLOG EVENTS, which also works
  * for encrypted and compressed logs and needs no access to the data directory.
  */
-import { magic } from "../binary_log/binary_log_events.ts";
-import type { Row } from "../rows.ts";
+import { magic } from "../binary_log/events.ts";
+import type { Row } from "../sql/rows.ts";
 import { contains, type GtidSet, intersect, isEmpty, parse, subtract } from "../gtid.ts";
-import { integer, text } from "../rows.ts";
-import { quoteString } from "../text.ts";
+import { integer, text } from "../sql/rows.ts";
+import { quoteString } from "../sql/quote.ts";
 import { type Classified, TransactionSummary } from "./classify.ts";
 
 /** A position in the binary log. */

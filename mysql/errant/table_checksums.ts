@@ -2,9 +2,9 @@
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { rowsOf, text } from "../rows.ts";
-import { quoteIdentifier, quoteString } from "../text.ts";
-import { timers } from "../timers.ts";
+import { rowsOf, text } from "../sql/rows.ts";
+import { quoteIdentifier, quoteString } from "../sql/quote.ts";
+import { timers } from "../../lib/timers.ts";
 
 export interface TableName {
   readonly schema: string;

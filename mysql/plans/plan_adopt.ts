@@ -2,8 +2,8 @@
  * Turns semi-sync on for a primary that is serving clients. Until the replicas are proven to acknowledge, a commit
  * waits for a short timeout at most, and the server then falls back to asynchronous replication.
  */
-import { dialectOfFacts, type SemiSyncSourceFacts, type ServerFacts } from "../facts.ts";
-import { durable, installSource, sourceOff } from "../leader_settings.ts";
+import { dialectOfFacts, type SemiSyncSourceFacts, type ServerFacts } from "../facts/facts.ts";
+import { durable, installSource, sourceOff } from "./primary_settings.ts";
 import { type Plan, run, type Statement, statement } from "./plan.ts";
 import { applyReceived, stopReceiver } from "./plan_apply.ts";
 

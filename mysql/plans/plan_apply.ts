@@ -6,10 +6,10 @@ import {
   type ReplicationFacts,
   type ServerFacts,
   unapplied,
-} from "../facts.ts";
+} from "../facts/facts.ts";
 import { count, format, isEmpty } from "../gtid.ts";
 import { type Plan, refuse, run, statement, waitSliceSeconds } from "./plan.ts";
-import { waitForExecuted } from "../dialect.ts";
+import { waitForExecuted } from "../sql/dialect.ts";
 
 /** Asking a server without a source to stop its receiver is no mistake. */
 const notConfigured = [1200, 3084];

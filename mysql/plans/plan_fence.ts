@@ -6,7 +6,7 @@
  * Only then semi-sync goes off, which lets the waiting commits end and the request complete. The other way
  * round, unreplicated commits would be acknowledged.
  */
-import { plural } from "../counted.ts";
+import { plural } from "../../lib/plural.ts";
 
 /** One row of SHOW PROCESSLIST. That statement shows kills, performance_schema does not. */
 export interface Session {

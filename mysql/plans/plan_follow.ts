@@ -8,7 +8,7 @@
  * A thread that an operator holds is never started, and the delay of a delayed replica is kept.
  */
 
-import { addressProblem, changeSource, type SourceAddress } from "../dialect.ts";
+import { addressProblem, changeSource, type SourceAddress } from "../sql/dialect.ts";
 import {
   applierHasFailed,
   applierMayResume,
@@ -16,16 +16,16 @@ import {
   type ReplicationFacts,
   type ServerFacts,
   unapplied,
-} from "../facts.ts";
+} from "../facts/facts.ts";
 import { isEmpty } from "../gtid.ts";
-import { crashSafeSettings, sourceOff } from "../leader_settings.ts";
+import { crashSafeSettings, sourceOff } from "./primary_settings.ts";
 import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
 import { applierFailed, applyReceived, startApplier, stopReceiver } from "./plan_apply.ts";
 import { setDelay } from "./plan_hold.ts";
-import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../operator_holds.ts";
+import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
-import { quoteString } from "../text.ts";
-import { formatAddress } from "../address_text.ts";
+import { quoteString } from "../sql/quote.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 /** An idle source says that it is alive so often; well below the receiver's patience (plan_prepare.ts). */
 const heartbeatSeconds = 1;
@@ -44,7 +44,7 @@ export interface FollowGoal {
   readonly mayForget?: boolean;
   /** True when an applier that stopped for want of space, memory or a lock is to try again. */
   readonly mayResume?: boolean;
-  /** Set when the source can send the unapplied relay log again; see `agent/held_replica.ts`. */
+  /** Set when the source can send the unapplied relay log again; see `agent/node/held_replica.ts`. */
   readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 

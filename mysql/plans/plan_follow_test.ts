@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ServerFacts } from "../facts.ts";
+import type { ServerFacts } from "../facts/facts.ts";
 import {
   execute,
   followerFacts,
@@ -8,7 +8,7 @@ import {
   modelServer,
   sourceUuid,
   statementsOf,
-} from "../fake_server.ts";
+} from "../../tests/fakes/mysql_server.ts";
 import { follow, type FollowGoal } from "./plan_follow.ts";
 import { freeze } from "./plan_freeze.ts";
 

@@ -3,7 +3,7 @@
  * position. The answer "done" means that the facts it was given are such a position.
  */
 
-import type { ServerFacts } from "../facts.ts";
+import type { ServerFacts } from "../facts/facts.ts";
 import { done, type Plan, refuse } from "./plan.ts";
 import { stopReceiver } from "./plan_apply.ts";
 

@@ -1,5 +1,5 @@
 /** One step of MySQL's procedure "Enabling GTID Transactions Online", on one server. */
-import type { ReplicationState } from "../replication_state.ts";
+import type { ReplicationState } from "../replication/state.ts";
 import {
   keepAfterRestart,
   type ServerChange,

@@ -1,8 +1,8 @@
 /** The statements behind "xenon mysql hold" and "release", and those that keep a replica's delay. */
-import { changeOption } from "../dialect.ts";
-import { dialectOfFacts, type ServerFacts, unapplied } from "../facts.ts";
+import { changeOption } from "../sql/dialect.ts";
+import { dialectOfFacts, type ServerFacts, unapplied } from "../facts/facts.ts";
 import { isEmpty } from "../gtid.ts";
-import { delaySecondsOf } from "../operator_holds.ts";
+import { delaySecondsOf } from "../replication/operator_holds.ts";
 import { type Statement, statement } from "./plan.ts";
 import { startApplier } from "./plan_apply.ts";
 

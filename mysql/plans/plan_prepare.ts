@@ -1,9 +1,9 @@
 /** What a server needs before it can be a voter, and that needs nobody's leave: once for each of its runs. */
 
-import { dialectOfFacts, type ServerFacts } from "../facts.ts";
+import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
-import { has } from "../since.ts";
-import { quoteString } from "../text.ts";
+import { has } from "../capabilities.ts";
+import { quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
 
 /**

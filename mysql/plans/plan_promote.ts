@@ -7,23 +7,23 @@
  * of semi-sync is left as it is: without a receiver it does nothing, and the next follow plan sets it.
  */
 
-import { dialectOfFacts, type ServerFacts, unapplied } from "../facts.ts";
+import { dialectOfFacts, type ServerFacts, unapplied } from "../facts/facts.ts";
 import { contains, count, fromInterval, type GtidSet, isEmpty, parse, subtract } from "../gtid.ts";
-import { emptyTransaction } from "../empty_transaction.ts";
+import { emptyTransaction } from "../sql/empty_transaction.ts";
 import {
   durable,
   installSource,
   semiSync,
   semiSyncTimeoutMs,
   sourceOff,
-} from "../leader_settings.ts";
+} from "./primary_settings.ts";
 import { type Plan, refuse, run, type Statement, statement, waitSliceSeconds } from "./plan.ts";
 import { applyReceived, stopReceiver } from "./plan_apply.ts";
-import { waitForExecuted } from "../dialect.ts";
-import type { Sysvars } from "../sysvars.ts";
-import { createAccounts, givePassword } from "../replication_account.ts";
-import { whyIneligible } from "../unfit.ts";
-import { plural } from "../counted.ts";
+import { waitForExecuted } from "../sql/dialect.ts";
+import type { Sysvars } from "../sql/sysvars.ts";
+import { createAccounts, givePassword } from "../accounts/replication_account.ts";
+import { whyIneligible } from "../eligibility.ts";
+import { plural } from "../../lib/plural.ts";
 
 /** An account with which one replica reads from this server. All have one password. */
 export interface ReplicationAccount {

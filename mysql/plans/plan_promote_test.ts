@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ServerFacts } from "../facts.ts";
+import type { ServerFacts } from "../facts/facts.ts";
 import {
   clusterUuid,
   execute,
@@ -11,11 +11,11 @@ import {
   ownUuid,
   sourceUuid,
   statementsOf,
-} from "../fake_server.ts";
+} from "../../tests/fakes/mysql_server.ts";
 import { afterRun, promote, type PromoteGoal, reconcilePlan } from "./plan_promote.ts";
 import type { Plan, Statement } from "./plan.ts";
-import { noopCommit } from "../empty_transaction.ts";
-import { parseSysvars } from "../sysvars.ts";
+import { noopCommit } from "../sql/empty_transaction.ts";
+import { parseSysvars } from "../sql/sysvars.ts";
 
 const goal: PromoteGoal = {
   clusterUuid,

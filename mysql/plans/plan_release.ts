@@ -2,12 +2,12 @@
  * Turns the servers of a former cluster into plain replication. Every plan starts from what the server shows,
  * so it can be repeated. No statement ends a session or makes the primary read-only.
  */
-import { changeSource, type Dialect, dialectOf } from "../dialect.ts";
-import { semiSyncTimeoutMs } from "../leader_settings.ts";
-import { type AccountRow, createAccounts, isUsable } from "../replication_account.ts";
-import type { ReplicationState, SemiSyncReplicaState } from "../replication_state.ts";
-import { flagOf } from "../rows.ts";
-import { quoteAccount } from "../text.ts";
+import { changeSource, type Dialect, dialectOf } from "../sql/dialect.ts";
+import { semiSyncTimeoutMs } from "./primary_settings.ts";
+import { type AccountRow, createAccounts, isUsable } from "../accounts/replication_account.ts";
+import type { ReplicationState, SemiSyncReplicaState } from "../replication/state.ts";
+import { flagOf } from "../sql/rows.ts";
+import { quoteAccount } from "../sql/quote.ts";
 import {
   keepAfterRestart,
   type ServerChange,
@@ -16,7 +16,7 @@ import {
   startupValue,
   unpersist,
 } from "./plan_startup.ts";
-import { formatAddress } from "../address_text.ts";
+import { formatAddress } from "../../lib/format_address.ts";
 
 export interface ReleaseFacts {
   readonly state: ReplicationState;

@@ -2,7 +2,7 @@
  * Makes a setting survive a restart of the server: by SET PERSIST, else by a line in xenon's own option file.
  * An operator's option files are never edited; the line to change is named instead.
  */
-import { flagOf } from "../rows.ts";
+import { flagOf } from "../sql/rows.ts";
 import type { Version } from "../version.ts";
 
 /** What decides the settings of the next start. Names have underscores. */

@@ -5,7 +5,7 @@
  * its threads does that, and all others end at once: so two threads are watched. See PIDFD_THREAD in pidfd_open(2),
  * which came with Linux 6.9.
  */
-import { pause } from "../time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 /** The same number on all processors; older C libraries have no function for it. */
 const pidfdOpen = 434n;

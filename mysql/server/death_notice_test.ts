@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { pause, within } from "../time_left.ts";
+import { pause, within } from "../../lib/time_left.ts";
 import { DeathNotice } from "./death_notice.ts";
 import { livingProcess } from "./server_process.ts";
 

@@ -1,7 +1,7 @@
 /** The servers that run on this host, with what their processes tell of how they were started. */
 
 import { isEnding } from "./process_stat.ts";
-import { findStart, type ServerStart } from "./server_place.ts";
+import { findStart, type ServerStart } from "./server_location.ts";
 import { argumentsOf, homeOf, isBelow, readStat } from "./server_process.ts";
 import { readUnit, type UnitState } from "./server_service.ts";
 import { serverArguments } from "./which_process.ts";

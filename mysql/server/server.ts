@@ -8,12 +8,12 @@
  */
 
 import { isEnding, isReleased, type Liveness, livenessOf } from "./process_stat.ts";
-import { describeResult, run, startDetached, succeeded } from "../process.ts";
+import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
 import { ServerFinder } from "./server_finder.ts";
-import { makeDirectories } from "./server_folders.ts";
+import { makeDirectories } from "./server_directories.ts";
 import { explainEnd, logSize } from "./server_log.ts";
 import type { ServerPaths } from "./server_paths.ts";
-import { namedLibraries, readVariables, readWritten, usualSocket } from "./server_place.ts";
+import { namedLibraries, readVariables, readWritten, usualSocket } from "./server_location.ts";
 import { type ServerVariables, writtenDirectories } from "./server_variables.ts";
 import { readOnlyStartOptions } from "./start_options.ts";
 import {
@@ -33,7 +33,7 @@ import {
   writtenPaths,
 } from "./server_settings.ts";
 import { parseVersion, type Version } from "../version.ts";
-import { pause } from "../time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 export type ShutdownResult =
   | { readonly kind: "notRunning" }

@@ -2,7 +2,7 @@
  * Finds the server of this node among everything that runs here. Whoever answers at our address says where
  * its files are, and the process that works there is it. While nobody answers, the option files say it.
  */
-import type { Answer, ReportedIdentity } from "./server_answer.ts";
+import type { Answer, ReportedIdentity } from "./server_identity.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Answer } from "./server_answer.ts";
+import type { Answer } from "./server_identity.ts";
 import { ServerFinder } from "./server_finder.ts";
 
 const paths = {

@@ -1,8 +1,8 @@
 /** The process of a server, as /proc shows it: found by the folder that it works in. */
 
 import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
-import { findStart } from "./server_place.ts";
-import { pause } from "../time_left.ts";
+import { findStart } from "./server_location.ts";
+import { pause } from "../../lib/time_left.ts";
 import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
 
 /** One life of a server: another start is another incarnation, also with the same process id. */

@@ -1,6 +1,6 @@
 /** A server that systemd starts and stops, asked through systemctl. */
 
-import { describeResult, type ProcessResult, run, succeeded } from "../process.ts";
+import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
 
 export interface Unit {
   readonly service: string;

@@ -1,7 +1,7 @@
 /** What is known of a server before anybody has seen it, and where its files are by that. */
-import type { Answer } from "./server_answer.ts";
+import type { Answer } from "./server_identity.ts";
 import type { ServerPaths } from "./server_paths.ts";
-import { readPaths, type StartedBy } from "./server_place.ts";
+import { readPaths, type StartedBy } from "./server_location.ts";
 import { readUnit, type Unit } from "./server_service.ts";
 import { serverArguments } from "./which_process.ts";
 

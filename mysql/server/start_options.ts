@@ -3,8 +3,8 @@
  * semi-sync loaded but off. A server opens only through an elected term, never by being started.
  */
 
-import { dialectOf, type SemiSyncHalf, type SemiSyncNames } from "../dialect.ts";
-import { has } from "../since.ts";
+import { dialectOf, type SemiSyncHalf, type SemiSyncNames } from "../sql/dialect.ts";
+import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 
 /** Milliseconds after which a source would give up waiting for a replica: 49 days, which is never. */

@@ -5,10 +5,10 @@
  *
  * With "mute" it has no last will. It says "taken", and "given up" when its leadership was over because it was frozen.
  */
-import { createClock } from "../../agent/real/clock.ts";
-import { VipLease } from "../../agent/real/address.ts";
-import { VipWatchdog } from "../../agent/real/last_will.ts";
-import { IpBatch } from "../../agent/real/standing_ip.ts";
+import { createClock } from "../../agent/host/clock.ts";
+import { VipLease } from "../../agent/vip/lease.ts";
+import { VipWatchdog } from "../../agent/vip/watchdog.ts";
+import { IpBatch } from "../../agent/vip/ip_batch.ts";
 
 export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
 /** A quorum that always answers is asked so often. */

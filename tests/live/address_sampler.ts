@@ -2,9 +2,9 @@
  * Which hosts have the virtual address, looked at many times a second without starting a program:
  * the kernel lists the addresses of a namespace in the /proc folder of everything that runs there.
  */
-import { overlapMs, runsOf } from "../../cmd/lab/ledger.ts";
-import { startDetached } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { overlapMs, runsOf } from "../../lab/ledger.ts";
+import { startDetached } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import type { Host } from "./hosts.ts";
 import { signalOne } from "./hosts_sweep.ts";
 

@@ -1,15 +1,19 @@
 /** The virtual address in the kernels of real hosts, seen by their neighbours. */
 import assert from "node:assert/strict";
-import { VipLease } from "../../agent/real/address.ts";
-import { createClock } from "../../agent/real/clock.ts";
-import { connectedCommand, refusalMs, resetCommand } from "../../agent/vip/moved_clients.ts";
+import { VipLease } from "../../agent/vip/lease.ts";
+import { createClock } from "../../agent/host/clock.ts";
+import {
+  connectedCommand,
+  refusalMs,
+  resetCommand,
+} from "../../agent/vip/client_reset_commands.ts";
 import type { Claim } from "../../agent/vip/vip.ts";
-import { run, startDetached, succeeded } from "../../mysql/process.ts";
+import { run, startDetached, succeeded } from "../../lib/process.ts";
 import { noWill } from "./address_holder.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
 import { must } from "./hosts_sweep.ts";
 import { TemporaryFolder } from "./lab.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 import { whyNotRealRoot } from "../programs.ts";
 
 /** The agents run beside this test on a busy machine, and must renew within it. */

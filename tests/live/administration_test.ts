@@ -1,13 +1,13 @@
 /** Accounts, settings and binary logs on a real server: with hostile names, and without secrets in errors. */
 
 import assert from "node:assert/strict";
-import type { AccountRequest } from "../../mysql/accounts.ts";
-import { normalPrivileges } from "../../mysql/accounts.ts";
+import type { AccountRequest } from "../../mysql/accounts/users.ts";
+import { normalPrivileges } from "../../mysql/accounts/users.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { planPurge } from "../../mysql/plans/plan_purge.ts";
-import { planSetGlobal } from "../../mysql/set_global.ts";
+import { planSetGlobal } from "../../mysql/sql/set_global.ts";
 import { DatabaseNode } from "./database_node.ts";
-import { replicationAccount } from "../../mysql/replication_account.ts";
+import { replicationAccount } from "../../mysql/accounts/replication_account.ts";
 import { LabServer } from "./lab.ts";
 import { loadPasswordPolicy } from "./password_policy.ts";
 

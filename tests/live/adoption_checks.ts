@@ -1,8 +1,8 @@
 /** What the live tests of an adoption share: the command under load, and what must hold afterwards. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { type ExistingTopology, replicationOf, sql, type Writer } from "./existing_topology.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 

@@ -1,6 +1,6 @@
 /** Replication that was set up by hand is observed, then adopted under writes. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import {
   add,
   assertAdopted,

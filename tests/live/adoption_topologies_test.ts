@@ -1,6 +1,6 @@
 /** Existing topologies other than one primary with two direct replicas, and adoptions that fail halfway. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import {
   add,
   assertAdopted,

@@ -1,8 +1,8 @@
 /** One RPC call to an agent of a test cluster. */
-import { createPeers } from "../../agent/real/peers.ts";
-import { readSecretFile } from "../../agent/real/secrets.ts";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import { createPeers } from "../../agent/rpc/peers.ts";
+import { readSecretFile } from "../../agent/credentials/secrets.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 
 const callMs = 10_000;
 

@@ -1,7 +1,7 @@
 /** A whole cluster of real servers and agents on this machine, for the tests of what they do together. */
-import { Lab, type LabOptions } from "../../cmd/lab/lab.ts";
-import type { Ledger } from "../../cmd/lab/ledger.ts";
-import { verifyWrites } from "../../cmd/lab/verdict.ts";
+import { Lab, type LabOptions } from "../../lab/lab.ts";
+import type { Ledger } from "../../lab/ledger.ts";
+import { verifyWrites } from "../../lab/verdict.ts";
 import { cacheFolder, findMysqld, program } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 import { setupError, SetupTimeout } from "./setup_timeout.ts";

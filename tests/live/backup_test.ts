@@ -4,25 +4,25 @@
  * tests/fixtures/xtrabackup.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { Workload } from "../../cmd/lab/workload.ts";
-import { decodeManifest, type Manifest } from "../../backup/manifest.ts";
+import { poll } from "../../lab/lab.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { Workload } from "../../lab/workload.ts";
+import { decodeManifest, type Manifest } from "../../backup/local/manifest.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { commandLineOf, sampleCommandLines } from "./command_lines.ts";
 import { cancelHeld, holds } from "./copy_cancels.ts";
 import { fillNewHost, fillUnderData } from "./copy_disks.ts";
 import { testWithHosts } from "./hosts.ts";
 import { CopyLab, whyNoCopies } from "./hosts_copies.ts";
 import { parted } from "./hosts_faults.ts";
-import { FixedLocator } from "../../cmd/lab/locator.ts";
+import { FixedLocator } from "../../lab/locator.ts";
 import { mysqlPort } from "./hosts_member.ts";
 import type { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { assertSafe } from "./safety.ts";
 import { copyWriteEveryMs, thorough } from "./thorough.ts";
-import { assertNothingTold } from "./told_secrets.ts";
+import { assertNothingTold } from "./secret_scan.ts";
 
 const patienceMs = 60_000;
 const jobMs = 180_000;

@@ -3,9 +3,9 @@
  * server or as a witness without one, and any line of its config or its my.cnf changed.
  */
 import { decodeNodeStatus, type NodeStatus } from "../../agent/status/wire_status.ts";
-import { AgentProcess } from "../../cmd/lab/agent_process.ts";
-import { nodeConfigText } from "../../cmd/lab/node_config.ts";
-import { type ProcessResult, run } from "../../mysql/process.ts";
+import { AgentProcess } from "../../lab/agent_process.ts";
+import { nodeConfigText } from "../../lab/node_config.ts";
+import { type ProcessResult, run } from "../../lib/process.ts";
 import {
   connectAsRoot,
   createSandbox,
@@ -14,7 +14,7 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../../mysql/sandbox.ts";
+} from "../../lab/sandbox.ts";
 import { cacheFolder, findMysqld, program } from "./lab.ts";
 
 const startMs = 60_000;

@@ -1,6 +1,6 @@
 /** What an operator can get wrong: each gives a clear error, changes nothing and loses nothing. */
 import assert from "node:assert/strict";
-import { describeResult, type ProcessResult } from "../../mysql/process.ts";
+import { describeResult, type ProcessResult } from "../../lib/process.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 
 /** A command answers within the agents' own deadline of 5 s; the rest is for a busy machine. */

@@ -1,8 +1,8 @@
 /** A cluster that verifies certificates: the warning before an expiry, the cause after it, and a new CA. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { openAgents } from "./agents_lab.ts";
 import { TemporaryFolder } from "./lab.ts";
 

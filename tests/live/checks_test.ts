@@ -1,6 +1,6 @@
 /** The operator's commands that may say no, on real servers: who asks them, and what a no means. */
 import assert from "node:assert/strict";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 
 Deno.test("a no keeps the leader, lets others lead, and never stops the cluster unsaid", async (t) => {

@@ -1,13 +1,13 @@
 /** The connection discipline against a real server: every answer has a deadline. */
 
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
 import { Connection, killAndVerify } from "../../mysql/client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../mysql/client/client_error.ts";
-import { connectAsRoot, findFreePorts, openForWrites } from "../../mysql/sandbox.ts";
+import { connectAsRoot, findFreePorts, openForWrites } from "../../lab/sandbox.ts";
 import { LabServer } from "./lab.ts";
-import { pause } from "../../mysql/time_left.ts";
-import { probeLogin } from "../../mysql/client/visit.ts";
+import { pause } from "../../lib/time_left.ts";
+import { probeLogin } from "../../mysql/client/login_probe.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 30_000;

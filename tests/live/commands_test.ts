@@ -1,11 +1,11 @@
 /** dist/xenon in an operator's hands: every command of his against three real nodes, well and ill. */
 import assert from "node:assert/strict";
-import { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { stackPrograms } from "../../cmd/mysql/stacks.ts";
-import { type ProcessResult, run as runProgram } from "../../mysql/process.ts";
+import { type ProcessResult, run as runProgram } from "../../lib/process.ts";
 import { cacheFolder, findMysqld } from "./lab.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 const program = new URL("../../dist/xenon", import.meta.url).pathname;
 const waitMs = 60_000;

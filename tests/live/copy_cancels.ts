@@ -4,8 +4,8 @@
  * there, so that the cancel strikes there and nowhere else.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { commandLineOf } from "./command_lines.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 

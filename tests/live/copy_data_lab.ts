@@ -1,11 +1,11 @@
 /** Helpers for the tests of what rebuilds, backups and restores do to unusual data and directory layouts. */
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import { LabNode } from "../../cmd/lab/lab_node.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import { LabNode } from "../../lab/lab_node.ts";
 import type { Connection } from "../../mysql/client/client.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
-import { findFreePorts } from "../../mysql/sandbox.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
+import { findFreePorts } from "../../lab/sandbox.ts";
 import { cacheFolder, program } from "./lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 

@@ -1,10 +1,10 @@
 /** No rebuild, backup or restore by clone loses rows of another storage engine, or files of the host. */
 import assert from "node:assert/strict";
-import { contentsOf } from "../../backup/checksums.ts";
-import { decodeManifest, encodeManifest } from "../../backup/manifest.ts";
+import { contentsOf } from "../../backup/files/checksums.ts";
+import { decodeManifest, encodeManifest } from "../../backup/local/manifest.ts";
 import { startOnce } from "../../backup/start_once.ts";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { openAgents } from "./agents_lab.ts";
 import { emptyHost, jobLimit, namesIn, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";

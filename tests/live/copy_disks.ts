@@ -1,7 +1,7 @@
 /** Disks that fill up while a copy comes over ssh: of a host that has nothing yet, and of one with data. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, run } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, run } from "../../lib/process.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { must, unmount } from "./hosts_sweep.ts";
 

@@ -1,7 +1,7 @@
 /** Encrypted tables with component_keyring_file: rebuilds keep them readable, and backups refuse them. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { argumentsOf } from "../../mysql/server/server_process.ts";
 import { openAgents } from "./agents_lab.ts";
 import { beforeFirstStart, jobLimit, namesIn, ok, refusal, sql } from "./copy_data_lab.ts";

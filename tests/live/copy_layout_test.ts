@@ -1,7 +1,7 @@
 /** Rebuilds, backups and restores with logs and tablespaces outside the data directory, and with symbolic links. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { openAgents } from "./agents_lab.ts";
 import {
   beforeFirstStart,

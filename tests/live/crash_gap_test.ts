@@ -3,8 +3,8 @@
  * that of a fast replica: what its binary log has, its tables have too.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { poll } from "../../lab/lab.ts";
+import { tableName } from "../../lab/workload.ts";
 import { testWithHosts } from "./hosts.ts";
 import { whyNoBreaking } from "./hosts_disk.ts";
 import { HostsLab } from "./hosts_lab.ts";

@@ -2,10 +2,10 @@
 
 import { Connection } from "../../mysql/client/client.ts";
 import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
-import type { ReplicaName } from "../../mysql/replication_account.ts";
-import { parseSysvars } from "../../mysql/sysvars.ts";
-import { pause } from "../../mysql/time_left.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import type { ReplicaName } from "../../mysql/accounts/replication_account.ts";
+import { parseSysvars } from "../../mysql/sql/sysvars.ts";
+import { pause } from "../../lib/time_left.ts";
 import type { LabServer } from "./lab.ts";
 
 const replication = { user: "repl", password: "geheim'1" };

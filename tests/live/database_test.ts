@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { Connection } from "../../mysql/client/client.ts";
 import { programName } from "../../mysql/client/sessions.ts";
-import { dialectOf } from "../../mysql/dialect.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
-import { has } from "../../mysql/since.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { pause } from "../../lib/time_left.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

@@ -1,7 +1,7 @@
 /** A delayed replica as a member: it keeps its delay, and a failover works beside it. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import {
   acknowledges,

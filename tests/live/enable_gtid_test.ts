@@ -1,7 +1,7 @@
 /** `xenon cluster add --enable-gtid` on replication with file positions, under writes. */
 import assert from "node:assert/strict";
-import { succeeded } from "../../mysql/process.ts";
-import { has } from "../../mysql/since.ts";
+import { succeeded } from "../../lib/process.ts";
+import { has } from "../../mysql/capabilities.ts";
 import { ExistingTopology, replicationOf, sql } from "./existing_topology.ts";
 import { testWithSeries } from "./series.ts";
 

@@ -1,8 +1,8 @@
 /** Errant transactions that are older than the cluster: listed before the adoption, resolved after it. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { succeeded } from "../../lib/process.ts";
 import { sentencesOf } from "./agents_lab.ts";
 import { ExistingTopology, replicationOf, sql } from "./existing_topology.ts";
 import { assertSameData } from "./safety.ts";

@@ -1,9 +1,9 @@
 /** Errant transactions in a running cluster of three. The steps share the cluster, and each leaves it healthy. */
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { succeeded } from "../../mysql/process.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { succeeded } from "../../lib/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 

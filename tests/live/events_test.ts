@@ -1,6 +1,6 @@
 /** Events of the scheduler on real servers: they run where the leader is, and nowhere else. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";

@@ -4,16 +4,16 @@
  * replication account is `repl`, with another password than the one in the agents' configuration.
  */
 import assert from "node:assert/strict";
-import { Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import { Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { Connection, type Row } from "../../mysql/client/client.ts";
-import { changeSource, dialectOf } from "../../mysql/dialect.ts";
-import { messageOf } from "../../mysql/message_of.ts";
-import { type ProcessResult, startDetached } from "../../mysql/process.ts";
-import { readReplicationState, type ReplicationState } from "../../mysql/replication_state.ts";
-import { startSandbox } from "../../mysql/sandbox.ts";
-import { has } from "../../mysql/since.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { changeSource, dialectOf } from "../../mysql/sql/dialect.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { type ProcessResult, startDetached } from "../../lib/process.ts";
+import { readReplicationState, type ReplicationState } from "../../mysql/replication/state.ts";
+import { startSandbox } from "../../lab/sandbox.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { pause } from "../../lib/time_left.ts";
 import { cacheFolder, findMysqld, program } from "./lab.ts";
 
 export interface TopologyOptions {

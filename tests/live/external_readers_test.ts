@@ -1,9 +1,9 @@
 /** Replicas and readers outside the cluster: their binary logs stay, they are listed, and a rewind names them. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
 import { assertSameData } from "./safety.ts";

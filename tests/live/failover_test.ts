@@ -1,15 +1,15 @@
 /** Real servers and agents: the leader fails, another leads, and nothing acknowledged is lost. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { firstWrite } from "../../cmd/lab/failover.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { Locator } from "../../cmd/lab/locator.ts";
-import { tableName, Workload } from "../../cmd/lab/workload.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { firstWrite } from "../../lab/failover.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { Locator } from "../../lab/locator.ts";
+import { tableName, Workload } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 /** A busy machine is slow; how fast a failover is, is the bench's business. */
 const patienceMs = 60_000;

@@ -1,8 +1,8 @@
 /** Real servers that forget what they acknowledged: nobody is elected by such a vote, and they heal. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { xenon } from "./holds_lab.ts";

@@ -3,10 +3,10 @@
  * third time in a row.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { poll } from "../../lab/lab.ts";
+import { tableName } from "../../lab/workload.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import { testWithHosts } from "./hosts.ts";
 import { whyNoBreaking } from "./hosts_disk.ts";
 import { HostsLab } from "./hosts_lab.ts";

@@ -1,10 +1,10 @@
 /** Members come and go by the commands, and the leader stays open for writes meanwhile. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 const statementMs = 10_000;
 const patienceMs = 30_000;

@@ -12,8 +12,8 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
-import { has } from "../../mysql/since.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
+import { has } from "../../mysql/capabilities.ts";
 import { LabServer } from "./lab.ts";
 
 const uuids = [

@@ -1,12 +1,12 @@
 /** A real HAProxy with the lines of docs/clients.md in front of a cluster: writers know its address only. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { FixedLocator } from "../../cmd/lab/locator.ts";
-import { Workload } from "../../cmd/lab/workload.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { FixedLocator } from "../../lab/locator.ts";
+import { Workload } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { findFreePorts } from "../../mysql/sandbox.ts";
+import { findFreePorts } from "../../lab/sandbox.ts";
 import { skippable, whyMissing } from "../programs.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { TemporaryFolder } from "./lab.ts";

@@ -1,5 +1,5 @@
 /** Holds the copy of a rebuild by clone still: a small one on a quick machine is over before a test could disturb it. */
-import { poll } from "../../cmd/lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
 import { argumentsOf } from "../../mysql/server/server_process.ts";
 
 /**

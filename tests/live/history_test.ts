@@ -1,10 +1,10 @@
 /** What members remember of changes of leadership, and what `xenon why` makes of it, on real servers. */
 import assert from "node:assert/strict";
 import type { Change } from "../../agent/history/changes.ts";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { Prometheus, prometheusIsThere } from "./prometheus.ts";
 import { skippable, whyMissing } from "../programs.ts";

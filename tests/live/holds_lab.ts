@@ -1,10 +1,10 @@
 /** Steps that the tests of held and delayed replicas share. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
 import type { Row } from "../../mysql/client/client.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { sentencesOf } from "./agents_lab.ts";
 
 export const patienceMs = 90_000;

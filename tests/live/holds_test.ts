@@ -1,9 +1,9 @@
 /** Replication threads that an operator stopped, an UNTIL, and "xenon mysql hold". */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
-import { describeResult } from "../../mysql/process.ts";
+import { describeResult } from "../../lib/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import {
   acknowledges,

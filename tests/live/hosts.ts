@@ -4,8 +4,8 @@
  * Needs root. A killed run leaves namespaces behind; the next one removes them.
  */
 import { MysqlServer } from "../../mysql/server/server.ts";
-import type { Sandbox } from "../../mysql/sandbox.ts";
-import { type ProcessResult, run } from "../../mysql/process.ts";
+import type { Sandbox } from "../../lab/sandbox.ts";
+import { type ProcessResult, run } from "../../lib/process.ts";
 import { HostDisk } from "./hosts_disk.ts";
 import { type Fault, rulesOf } from "./hosts_faults.ts";
 import {

@@ -1,9 +1,9 @@
 /** A cluster of hosts with a virtual address, and this process as a client in their network. */
-import { poll } from "../../cmd/lab/lab.ts";
-import { type Account, tableName } from "../../cmd/lab/workload.ts";
+import { poll } from "../../lab/lab.ts";
+import { type Account, tableName } from "../../lab/workload.ts";
 import { papersName, papersTable } from "../../bench/heavy_load.ts";
 import { probesName } from "../../bench/watchers.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import type { HostNetwork } from "./hosts.ts";
 import type { Member } from "./hosts_member.ts";
 

@@ -4,9 +4,9 @@
  * the file lies in memory if there is plenty of that. Elsewhere the disk is a tmpfs, which fills up all
  * the same and can do nothing else.
  */
-import { freeBytes } from "../../mysql/server/data_folder.ts";
-import { run, succeeded } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { freeBytes } from "../../mysql/server/data_directory.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import { disksFolder, imagesOf, memoryFolder, must, removeDisk, unmount } from "./hosts_sweep.ts";
 import { whyNotRealRoot } from "../programs.ts";
 

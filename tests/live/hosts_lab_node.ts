@@ -1,10 +1,10 @@
 /** One host of a cluster with a virtual address: its server, its agent, and what is done to them. */
-import { AgentProcess } from "../../cmd/lab/agent_process.ts";
-import { poll } from "../../cmd/lab/lab.ts";
-import { nodeConfigText } from "../../cmd/lab/node_config.ts";
+import { AgentProcess } from "../../lab/agent_process.ts";
+import { poll } from "../../lab/lab.ts";
+import { nodeConfigText } from "../../lab/node_config.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
-import type { ProcessResult } from "../../mysql/process.ts";
-import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../mysql/sandbox.ts";
+import type { ProcessResult } from "../../lib/process.ts";
+import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
 import { type Host, hostInterface } from "./hosts.ts";
 import { clockVariables } from "./hosts_clock.ts";
 import type { HostDisk } from "./hosts_disk.ts";

@@ -1,9 +1,9 @@
 /** One host of a cluster as tests of faults see it: a server and an agent that can be asked and hit. */
 import { formatEndpoint } from "../../agent/config/endpoint.ts";
-import { AgentClient } from "../../cmd/lab/asked_agent.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { AgentClient } from "../../lab/agent_client.ts";
+import { tableName } from "../../lab/workload.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
-import type { ProcessResult } from "../../mysql/process.ts";
+import type { ProcessResult } from "../../lib/process.ts";
 import type { Host } from "./hosts.ts";
 
 /** Every host has its own ports. */

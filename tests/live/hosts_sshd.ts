@@ -1,7 +1,7 @@
 /** A real sshd on a host, with keys, configuration and known hosts of its own in one folder. */
-import type { SshIdentity, SshTarget } from "../../backup/ssh.ts";
-import { startDetached } from "../../mysql/process.ts";
-import { poll } from "../../cmd/lab/lab.ts";
+import type { SshIdentity, SshTarget } from "../../backup/xtrabackup/ssh.ts";
+import { startDetached } from "../../lib/process.ts";
+import { poll } from "../../lab/lab.ts";
 import type { Host } from "./hosts.ts";
 import { must, signalOne } from "./hosts_sweep.ts";
 

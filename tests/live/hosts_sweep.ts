@@ -2,10 +2,10 @@
  * Names and removal of what a network of hosts leaves in the machine: namespaces, and small disks.
  * Every name holds the process that made it, so that a later run can clear up after a killed one.
  */
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { isReleased } from "../../mysql/server/process_stat.ts";
 import { readStat } from "../../mysql/server/server_process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 const commandMs = 10_000;
 /** A killed server leaves only when its disk has taken what it wrote. */

@@ -1,14 +1,14 @@
 /** The network of hosts itself: what it joins, what it cuts, and that nothing of it stays. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { connectAsRoot, createSandbox, startSandbox } from "../../mysql/sandbox.ts";
+import { poll } from "../../lab/lab.ts";
+import { connectAsRoot, createSandbox, startSandbox } from "../../lab/sandbox.ts";
 import { look } from "../../mysql/server/server.ts";
-import { succeeded } from "../../mysql/process.ts";
+import { succeeded } from "../../lib/process.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
 import { isolated, lossy, oneWay, parted, portCut } from "./hosts_faults.ts";
 import { listDisks, listNamespaces, must, sweepDeadRuns } from "./hosts_sweep.ts";
 import { cacheFolder, findMysqld, TemporaryFolder } from "./lab.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;

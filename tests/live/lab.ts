@@ -1,8 +1,8 @@
 /** What the tests with real servers share: where mysqld is, and folders that go away again. */
 
-import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../mysql/sandbox.ts";
-import { removeSandbox } from "../../mysql/sandbox.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
+import { removeSandbox } from "../../lab/sandbox.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { setupError } from "./setup_timeout.ts";
 
 const root = new URL("../../", import.meta.url).pathname;

@@ -1,10 +1,10 @@
 /** Load is not death: whatever keeps a leader busy while clients write, its term goes on and nothing is lost. */
 import assert from "node:assert/strict";
-import { Ledger } from "../../cmd/lab/ledger.ts";
+import { Ledger } from "../../lab/ledger.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import { act } from "../proof/act.ts";
 import { type Fault, nothing, type Scene } from "../proof/fault.ts";
 import { isBroken } from "../proof/outcome.ts";

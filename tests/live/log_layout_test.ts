@@ -1,9 +1,9 @@
 /** The paths that xenon derives from the option files are those that a real server uses, in every layout. */
 import assert from "node:assert/strict";
-import { checkLogAccess, laterStart } from "../../agent/real/dead_log.ts";
-import { connectAsRoot, startSandbox } from "../../mysql/sandbox.ts";
+import { checkLogAccess, laterStart } from "../../agent/rewind/offline_binlog.ts";
+import { connectAsRoot, startSandbox } from "../../lab/sandbox.ts";
 import { directoriesOf, temporaryTablespace } from "../../mysql/server/server_variables.ts";
-import { has } from "../../mysql/since.ts";
+import { has } from "../../mysql/capabilities.ts";
 import { LabServer } from "./lab.ts";
 
 const startMs = 120_000;

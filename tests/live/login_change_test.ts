@@ -1,9 +1,9 @@
 /** What administrators change about logins while a cluster runs: no failover fails for it. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 
 const patienceMs = 60_000;

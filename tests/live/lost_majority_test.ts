@@ -1,9 +1,9 @@
 /** Two of three hosts are lost for good, and the last one goes on without them: `xenon cluster failover`. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { assertSafe } from "./safety.ts";
 

@@ -1,6 +1,6 @@
 /** `npm install -g` and `deno install -g`: each gives a xenon that works outside the checkout. */
 import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { findMysqld, TemporaryFolder } from "./lab.ts";
 import { skippable } from "../programs.ts";
 import { assertSafe } from "./safety.ts";

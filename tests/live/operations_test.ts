@@ -1,10 +1,10 @@
 /** The operator's commands about servers and accounts, on a real cluster, by the real program. */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { dialectOf } from "../../mysql/dialect.ts";
-import { describeResult, type ProcessResult, run } from "../../mysql/process.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { describeResult, type ProcessResult, run } from "../../lib/process.ts";
 import { openAgents } from "./agents_lab.ts";
 import { program } from "./lab.ts";
 

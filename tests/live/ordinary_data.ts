@@ -3,7 +3,7 @@
  * its user of the system and exists for localhost only, and with the traces of a server that ran once on
  * the package's own settings. It is made once and copied then.
  */
-import { run, succeeded } from "../../mysql/process.ts";
+import { run, succeeded } from "../../lib/process.ts";
 import { must } from "./hosts_sweep.ts";
 import { cacheFolder } from "./lab.ts";
 import type { OrdinaryHost } from "./ordinary_host.ts";

@@ -3,9 +3,9 @@
  * own on a disk of its own, and MySQL where Debian's package has it. It boots, and loses its power.
  * What a test runs here sees no other host.
  */
-import { AgentProcess } from "../../cmd/lab/agent_process.ts";
-import { poll } from "../../cmd/lab/lab.ts";
-import { type ProcessResult, run } from "../../mysql/process.ts";
+import { AgentProcess } from "../../lab/agent_process.ts";
+import { poll } from "../../lab/lab.ts";
+import { type ProcessResult, run } from "../../lib/process.ts";
 import type { Host } from "./hosts.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { must, signalOne } from "./hosts_sweep.ts";

@@ -1,9 +1,9 @@
 /** An ordinary host as a member of a cluster: the server of its unit, and the agent of `xenon init`. */
 import type { Endpoint } from "../../mysql/client/client.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { AgentProcess } from "../../cmd/lab/agent_process.ts";
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
+import { AgentProcess } from "../../lab/agent_process.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { Member } from "./hosts_member.ts";
 import { signalOne } from "./hosts_sweep.ts";
 import type { OrdinaryHost } from "./ordinary_host.ts";

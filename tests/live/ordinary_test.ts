@@ -3,8 +3,8 @@
  * Nothing acknowledged is lost, no two servers acknowledge, writes come back, and so does the former leader.
  */
 import assert from "node:assert/strict";
-import { describeResult, succeeded } from "../../mysql/process.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import { Ledger } from "../../lab/ledger.ts";
 import { act } from "../proof/act.ts";
 import { type Fault, nothing } from "../proof/fault.ts";
 import { assertOutcome } from "../proof/outcome.ts";

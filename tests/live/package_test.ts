@@ -5,8 +5,8 @@
  * XENON_ROOT names the folder of another system than this machine's, see `make try-deb`.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { findMysqld, TemporaryFolder } from "./lab.ts";
 import { accounts } from "./ordinary_data.ts";
 import { documentedOptions, ownOptionFile, packagedFiles } from "./ordinary_files.ts";

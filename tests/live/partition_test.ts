@@ -1,8 +1,8 @@
 /** A replica is partitioned, and meanwhile the primary's host dies. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { poll } from "../../lab/lab.ts";
+import { tableName } from "../../lab/workload.ts";
+import { pause } from "../../lib/time_left.ts";
 import { testWithHosts } from "./hosts.ts";
 import { isolated } from "./hosts_faults.ts";
 import { HostsLab } from "./hosts_lab.ts";

@@ -1,8 +1,8 @@
 /** The password of the replicas is changed as docs/access.md says, on real servers and agents. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 
 const patienceMs = 60_000;

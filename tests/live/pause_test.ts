@@ -1,9 +1,9 @@
 /** The virtual address while the leader's agent is replaced in a pause: clients behind it notice nothing. */
 import assert from "node:assert/strict";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { tableName } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import { mysqlPort } from "./hosts_member.ts";

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
-import { dialectOf } from "../../mysql/dialect.ts";
-import { noopCommit } from "../../mysql/empty_transaction.ts";
-import { factQueries } from "../../mysql/fact_queries.ts";
-import { heldSet, readFacts, type ServerFacts } from "../../mysql/facts.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { noopCommit } from "../../mysql/sql/empty_transaction.ts";
+import { factQueries } from "../../mysql/facts/queries.ts";
+import { heldSet, readFacts, type ServerFacts } from "../../mysql/facts/facts.ts";
 import { compare, count, formatLine, subtract } from "../../mysql/gtid.ts";
 import { deadlinesMs, type Plan, type Statement } from "../../mysql/plans/plan.ts";
 import { fence, type FenceFacts, fenceSql, fenceStart } from "../../mysql/plans/plan_fence.ts";
@@ -17,12 +17,12 @@ import {
   type PromoteGoal,
   reconcilePlan,
 } from "../../mysql/plans/plan_promote.ts";
-import { accountRows, accountsQuery, isUsable } from "../../mysql/replication_account.ts";
-import { parseSysvars } from "../../mysql/sysvars.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { accountRows, accountsQuery, isUsable } from "../../mysql/accounts/replication_account.ts";
+import { parseSysvars } from "../../mysql/sql/sysvars.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { LabServer } from "./lab.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 
 const deadlineMs = 10_000;
 const asksMax = 60;

@@ -1,8 +1,8 @@
 /** Real servers of which one never takes writes, though it alone holds the last ones. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { assertSafe } from "./safety.ts";
 

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
-import { parseSysvars } from "../../mysql/sysvars.ts";
-import { whyIneligible } from "../../mysql/unfit.ts";
+import { parseSysvars } from "../../mysql/sql/sysvars.ts";
+import { whyIneligible } from "../../mysql/eligibility.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

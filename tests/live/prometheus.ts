@@ -1,7 +1,7 @@
 /** A Prometheus of this machine that watches a laboratory, with the alerts that come with the program. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { findFreePorts } from "../../mysql/sandbox.ts";
+import { poll } from "../../lab/lab.ts";
+import { findFreePorts } from "../../lab/sandbox.ts";
 import { isThere } from "../programs.ts";
 import { TemporaryFolder } from "./lab.ts";
 

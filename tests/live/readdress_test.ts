@@ -1,7 +1,7 @@
 /** Hosts get new IP addresses, first one and then all, and `cluster readdress` brings the cluster back. */
 import assert from "node:assert/strict";
-import { AgentClient } from "../../cmd/lab/asked_agent.ts";
-import { poll } from "../../cmd/lab/lab.ts";
+import { AgentClient } from "../../lab/agent_client.ts";
+import { poll } from "../../lab/lab.ts";
 import { ok, refusal, sql } from "./copy_data_lab.ts";
 import { hostInterface, testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";

@@ -1,13 +1,13 @@
 /**
  * Cancels of a rebuild, one for each stretch of its steps that something real can hold still, so that
  * the cancel strikes there and nowhere else. S8 and S10 are a few renames, over before anybody could
- * look: backup/rebuild_test.ts cancels at every step.
+ * look: backup/rebuild/rebuild_test.ts cancels at every step.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { leftovers, patienceMs, type RebuildLab, uuidOf } from "./rebuild_lab.ts";
 
 const statementMs = 30_000;

@@ -1,7 +1,7 @@
 /** Whatever goes wrong during a rebuild: the node is as it was or rebuilt, and the cluster is well. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { cancelOnce, cancels, lockReplicas } from "./rebuild_cancels.ts";
 import { leftovers, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 

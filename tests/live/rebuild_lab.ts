@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { decodeJobList, decodeJobPage, type JobPage } from "../../agent/rpc/wire_jobs.ts";
-import { type StepName, stepNames } from "../../backup/plan.ts";
-import { type Lab, type LabOptions, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { Locator } from "../../cmd/lab/locator.ts";
-import { Workload, type WorkloadOptions } from "../../cmd/lab/workload.ts";
+import { type StepName, stepNames } from "../../backup/rebuild/plan.ts";
+import { type Lab, type LabOptions, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { Locator } from "../../lab/locator.ts";
+import { Workload, type WorkloadOptions } from "../../lab/workload.ts";
 import { callAgent } from "./agent_call.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { holdCopy } from "./held_copy.ts";

@@ -1,7 +1,7 @@
 /** Rebuilds by clone on hosts of their own: the network breaks during one, and the next one ends well. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { sampleCommandLines } from "./command_lines.ts";
 import { holdCopy } from "./held_copy.ts";
 import { testWithHosts } from "./hosts.ts";
@@ -9,7 +9,7 @@ import { parted } from "./hosts_faults.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { whyNotNow } from "./thorough.ts";
-import { assertNothingTold } from "./told_secrets.ts";
+import { assertNothingTold } from "./secret_scan.ts";
 
 const patienceMs = 90_000;
 const commandMs = 180_000;

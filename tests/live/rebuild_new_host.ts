@@ -3,9 +3,9 @@
  * of the machine, and its option file names a folder for each kind of log.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { LabNode } from "../../cmd/lab/lab_node.ts";
-import { findFreePorts } from "../../mysql/sandbox.ts";
+import { poll } from "../../lab/lab.ts";
+import { LabNode } from "../../lab/lab_node.ts";
+import { findFreePorts } from "../../lab/sandbox.ts";
 import { cacheFolder, program } from "./lab.ts";
 import { onlyTls, patienceMs, type RebuildLab } from "./rebuild_lab.ts";
 import { installServiceManager, type ServiceManager, serviceName } from "./service_manager.ts";

@@ -1,9 +1,9 @@
 /** Nodes get a new copy of the cluster's data by the CLONE plugin, while writes go on. */
 import assert from "node:assert/strict";
-import { findFreePorts } from "../../mysql/sandbox.ts";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { findFreePorts } from "../../lab/sandbox.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { leftovers, patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 

@@ -1,7 +1,7 @@
 /** A replica is rebuilt from a primary that cannot commit until that replica acknowledges. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { poll } from "../../lab/lab.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { Ward } from "./bad_input_lab.ts";
 import { jobLimit, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";

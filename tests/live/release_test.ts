@@ -1,11 +1,11 @@
 /** `xenon cluster release` on adopted servers under writes. */
 import assert from "node:assert/strict";
 import { releaseMethods, type ReleasePlan } from "../../agent/adoption/wire_release.ts";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { dialectOf } from "../../mysql/dialect.ts";
-import { succeeded } from "../../mysql/process.ts";
-import { has } from "../../mysql/since.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { succeeded } from "../../lib/process.ts";
+import { has } from "../../mysql/capabilities.ts";
 import { callAgent } from "./agent_call.ts";
 import { ExistingTopology, replicationAccount, replicationOf, sql } from "./existing_topology.ts";
 import { testWithSeries } from "./series.ts";

@@ -1,8 +1,8 @@
 /** `xenon cluster release` after a switchover, with a client on the virtual IP. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { succeeded } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { poll } from "../../lab/lab.ts";
+import { succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import { createShop, sql, Writer } from "./existing_topology.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";

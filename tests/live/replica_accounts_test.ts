@@ -1,8 +1,8 @@
 /** A cluster of an earlier version, in which all replicas log in with one account, goes over to the new ones. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
-import { replicationAccount } from "../../mysql/replication_account.ts";
+import { poll } from "../../lab/lab.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { replicationAccount } from "../../mysql/accounts/replication_account.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

@@ -3,10 +3,10 @@
  * its power and what was not synced. The node follows again each time, and what was taken back is kept.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { listRewound, openOfflineBinlog } from "../../agent/real/dead_log.ts";
+import { poll } from "../../lab/lab.ts";
+import { listRewound, openOfflineBinlog } from "../../agent/rewind/offline_binlog.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { testWithHosts } from "./hosts.ts";
 import { whyNoBreaking } from "./hosts_disk.ts";

@@ -3,13 +3,13 @@
  * statements, a server that is killed, one that its own agent has to close, and what cannot be undone.
  */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { openOfflineBinlog } from "../../agent/real/dead_log.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { openOfflineBinlog } from "../../agent/rewind/offline_binlog.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
-import { run, succeeded } from "../../mysql/process.ts";
-import { connectAsRoot, type Sandbox } from "../../mysql/sandbox.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { connectAsRoot, type Sandbox } from "../../lab/sandbox.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";

@@ -1,7 +1,7 @@
 /** Leaves a former primary with a commit that no replica has received. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { poll } from "../../lab/lab.ts";
+import { tableName } from "../../lab/workload.ts";
 import type { Cluster } from "./hosts_cluster.ts";
 import { type Member, mysqlPort } from "./hosts_member.ts";
 

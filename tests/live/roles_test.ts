@@ -1,7 +1,7 @@
 /** Idle nodes and the switch of a node, on real servers: who votes, who acknowledges, who leads. */
 import assert from "node:assert/strict";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 
 const leadMs = 30_000;

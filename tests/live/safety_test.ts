@@ -1,6 +1,6 @@
 /** The comparison of table checksums finds differences that GTID sets do not show. */
 import assert from "node:assert/strict";
-import { connectAsRoot, openForWrites } from "../../mysql/sandbox.ts";
+import { connectAsRoot, openForWrites } from "../../lab/sandbox.ts";
 import { LabServer } from "./lab.ts";
 import { assertSameData, SafetyError } from "./safety.ts";
 

@@ -1,5 +1,5 @@
 /** Servers of the series before the newest one, for tests that show what those do. */
-import { run, succeeded } from "../../mysql/process.ts";
+import { run, succeeded } from "../../lib/process.ts";
 import { skippable } from "../programs.ts";
 import { whyNotNow } from "./thorough.ts";
 

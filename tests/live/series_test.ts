@@ -3,10 +3,10 @@
  * founding, a dead leader, a hand-over, a new copy, a backup and a host made of it, while clients write.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { throttleCommits } from "../../mysql/plans/plan_brake.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { throttleCommits } from "../../mysql/plans/plan_throttle.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { type Series, testWithSeries } from "./series.ts";

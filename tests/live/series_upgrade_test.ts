@@ -1,7 +1,7 @@
 /** MySQL itself is upgraded in place, node by node as docs/maintenance.md says, while clients write. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { findMysqld } from "./lab.ts";
 import { patienceMs, RebuildLab } from "./rebuild_lab.ts";

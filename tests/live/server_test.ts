@@ -1,14 +1,14 @@
 /** The supervision of a real mysqld: found again, seen dying, never ended by mistake. */
 
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { dialectOf } from "../../mysql/dialect.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
-import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../mysql/sandbox.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
+import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
 import { look, MysqlServer } from "../../mysql/server/server.ts";
-import { askServer } from "../../mysql/server/server_answer.ts";
+import { askServer } from "../../mysql/server/server_identity.ts";
 import {
   argumentsOf,
   findServer,

@@ -1,5 +1,5 @@
 /** A service manager that knows one unit: a server of a test. The agent cannot tell it from systemctl. */
-import type { Sandbox } from "../../mysql/sandbox.ts";
+import type { Sandbox } from "../../lab/sandbox.ts";
 
 /** The only unit. */
 export const serviceName = "mysql-lab";

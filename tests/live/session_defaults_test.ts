@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
 import { plainMode } from "../../mysql/client/sessions.ts";
-import { survey } from "../../mysql/survey.ts";
+import { survey } from "../../mysql/facts/survey.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

@@ -5,15 +5,15 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
-import type { ServerFacts } from "../../mysql/facts.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import {
   connectAsRoot,
   createSandbox,
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../../mysql/sandbox.ts";
-import { pause } from "../../mysql/time_left.ts";
+} from "../../lab/sandbox.ts";
+import { pause } from "../../lib/time_left.ts";
 import { cacheFolder, findMysqld } from "./lab.ts";
 
 const patienceMs = 60_000;

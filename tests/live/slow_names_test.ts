@@ -1,6 +1,6 @@
 /** Names that nobody can look up make logins slow: an agent and a replica wait for them. */
 import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { skippable, whyMissing, whyNoNamespaces } from "../programs.ts";
 
 const lab = new URL("slow_names_lab.ts", import.meta.url).pathname;

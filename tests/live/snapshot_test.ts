@@ -1,10 +1,10 @@
 /** Voters that were reverted to a snapshot, with their agent's state, and forgot what they acknowledged. */
 import assert from "node:assert/strict";
-import type { Lab } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { lastOf, parse } from "../../mysql/gtid.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
-import { startSandbox } from "../../mysql/sandbox.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
+import { startSandbox } from "../../lab/sandbox.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import {
   countRows,

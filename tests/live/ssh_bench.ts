@@ -15,7 +15,7 @@ import {
   prepareCommand,
   readPosition,
   whyUnfinished,
-} from "../../backup/xtrabackup.ts";
+} from "../../backup/xtrabackup/commands.ts";
 import {
   copiedIn,
   CopyBench,
@@ -25,13 +25,13 @@ import {
   type Timed,
   timeline,
 } from "../../bench/copy_bench.ts";
-import { followByHand } from "../../bench/follow_by_hand.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { Workload } from "../../cmd/lab/workload.ts";
-import { describeResult, type ProcessResult, run, succeeded } from "../../mysql/process.ts";
-import { createSandbox, removeSandbox, startSandbox } from "../../mysql/sandbox.ts";
+import { followByHand } from "../../bench/manual_replica.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { Workload } from "../../lab/workload.ts";
+import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
+import { createSandbox, removeSandbox, startSandbox } from "../../lab/sandbox.ts";
 import { CopyLab } from "./hosts_copies.ts";
-import { FixedLocator } from "../../cmd/lab/locator.ts";
+import { FixedLocator } from "../../lab/locator.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { mysqlPort } from "./hosts_member.ts";
 import { cacheFolder, findMysqld } from "./lab.ts";

@@ -3,10 +3,10 @@
  * way does so once. What takes the copy is a stand-in: see tests/fixtures/xtrabackup.
  */
 import assert from "node:assert/strict";
-import { removeSoon } from "../../backup/folder.ts";
-import { Sending } from "../../backup/sending.ts";
-import { sshCommand, type SshIdentity } from "../../backup/ssh.ts";
-import { sendCopy, type SendLimits, type SendResult } from "../../backup/stream.ts";
+import { removeSoon } from "../../backup/files/directory.ts";
+import { Sending } from "../../backup/xtrabackup/sending.ts";
+import { sshCommand, type SshIdentity } from "../../backup/xtrabackup/ssh.ts";
+import { sendCopy, type SendLimits, type SendResult } from "../../backup/xtrabackup/stream.ts";
 import {
   backupCommand,
   optionFile,
@@ -15,17 +15,17 @@ import {
   readPosition,
   receiveCommand,
   whyUnfinished,
-} from "../../backup/xtrabackup.ts";
-import { poll } from "../../cmd/lab/lab.ts";
+} from "../../backup/xtrabackup/commands.ts";
+import { poll } from "../../lab/lab.ts";
 import { count, parse } from "../../mysql/gtid.ts";
-import { run } from "../../mysql/process.ts";
+import { run } from "../../lib/process.ts";
 import {
   connectAsRoot,
   createSandbox,
   openForWrites,
   type Sandbox,
   startSandbox,
-} from "../../mysql/sandbox.ts";
+} from "../../lab/sandbox.ts";
 import { installStandin, whyNoStandin } from "../fixtures/xtrabackup/install.ts";
 import { commandLineOf, sampleCommandLines } from "./command_lines.ts";
 import { type Host, HostNetwork, testWithHosts } from "./hosts.ts";

@@ -5,8 +5,8 @@
  *     await using host = await SystemdHost.open("/", null);
  *     await host.must("systemctl start mysql");
  */
-import { poll } from "../../cmd/lab/lab.ts";
-import { describeResult, type ProcessResult, run, succeeded } from "../../mysql/process.ts";
+import { poll } from "../../lab/lab.ts";
+import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
 import { TemporaryFolder } from "./lab.ts";
 import { newRunName } from "./hosts_sweep.ts";
 import { whyMissing, whyNoNamespaces } from "../programs.ts";

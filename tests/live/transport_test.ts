@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { userInfo } from "node:os";
 import { Connection, type ConnectOptions } from "../../mysql/client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../mysql/client/client_error.ts";
-import { connectAsRoot, findFreePorts, openForWrites, type Sandbox } from "../../mysql/sandbox.ts";
+import { connectAsRoot, findFreePorts, openForWrites, type Sandbox } from "../../lab/sandbox.ts";
 import { Sessions } from "../../mysql/client/sessions.ts";
 import type { Transport } from "../../mysql/client/transport.ts";
 import { LabServer } from "./lab.ts";

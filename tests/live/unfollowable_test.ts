@@ -1,6 +1,6 @@
 /** Replicas that need binary logs which a possible primary has purged. */
 import assert from "node:assert/strict";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { openAgents } from "./agents_lab.ts";
 import {
   countRows,

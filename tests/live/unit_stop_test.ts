@@ -3,12 +3,12 @@
  * first has the package's unit name and drop-in, the others get theirs from `xenon doctor --fix`.
  */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
-import { nodeConfigText } from "../../cmd/lab/node_config.ts";
+import { poll } from "../../lab/lab.ts";
+import { nodeConfigText } from "../../lab/node_config.ts";
 import { stopHookText } from "../../agent/doctor/stop_hook.ts";
-import { succeeded } from "../../mysql/process.ts";
+import { succeeded } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
-import { sandboxOptionFile } from "../../mysql/sandbox_options.ts";
+import { sandboxOptionFile } from "../../lab/sandbox_options.ts";
 import { findMysqld } from "./lab.ts";
 import { furnish } from "./ordinary_host.ts";
 import { unpackedBeside } from "./ordinary_lab.ts";

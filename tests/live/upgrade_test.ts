@@ -3,12 +3,12 @@
  * a failover between old and new agents, and the leader last.
  */
 import assert from "node:assert/strict";
-import { type Lab, poll } from "../../cmd/lab/lab.ts";
-import type { LabNode } from "../../cmd/lab/lab_node.ts";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { Locator } from "../../cmd/lab/locator.ts";
-import { Workload } from "../../cmd/lab/workload.ts";
-import { describeResult, run, succeeded } from "../../mysql/process.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { Locator } from "../../lab/locator.ts";
+import { Workload } from "../../lab/workload.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { skippable } from "../programs.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { program, TemporaryFolder } from "./lab.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import { mysqlPort } from "./hosts_member.ts";

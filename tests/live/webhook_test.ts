@@ -1,6 +1,6 @@
 /** Changes of leadership of real servers, as a receiver hears of them. */
 import assert from "node:assert/strict";
-import { poll } from "../../cmd/lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
 import type { WebhookEvent } from "../../agent/webhooks/webhook_event.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 

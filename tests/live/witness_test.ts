@@ -1,11 +1,11 @@
 /** Two servers get a witness while clients write, lose their leader, and change the witness for another one. */
 import assert from "node:assert/strict";
-import { Ledger } from "../../cmd/lab/ledger.ts";
-import { Locator } from "../../cmd/lab/locator.ts";
-import { tableName, Workload } from "../../cmd/lab/workload.ts";
-import { describeResult } from "../../mysql/process.ts";
-import { connectAsRoot } from "../../mysql/sandbox.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { Ledger } from "../../lab/ledger.ts";
+import { Locator } from "../../lab/locator.ts";
+import { tableName, Workload } from "../../lab/workload.ts";
+import { describeResult } from "../../lib/process.ts";
+import { connectAsRoot } from "../../lab/sandbox.ts";
+import { pause } from "../../lib/time_left.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 import { assertSafe } from "./safety.ts";
 

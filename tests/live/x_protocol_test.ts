@@ -1,8 +1,8 @@
 /** A fence and clients over the X Protocol, whose sockets a KILL does not close. */
 
 import assert from "node:assert/strict";
-import { findFreePorts } from "../../mysql/sandbox.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { findFreePorts } from "../../lab/sandbox.ts";
+import { pause } from "../../lib/time_left.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 import { XSession } from "./x_session.ts";

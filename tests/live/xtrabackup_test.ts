@@ -1,14 +1,14 @@
 /** What a copy by xtrabackup must get right besides the transfer. The tool is the stand-in of tests/fixtures. */
 import assert from "node:assert/strict";
-import { decodeManifest } from "../../backup/manifest.ts";
-import { Sending } from "../../backup/sending.ts";
+import { decodeManifest } from "../../backup/local/manifest.ts";
+import { Sending } from "../../backup/xtrabackup/sending.ts";
 import {
   connectAsRoot,
   createSandbox,
   findFreePorts,
   removeSandbox,
   startSandbox,
-} from "../../mysql/sandbox.ts";
+} from "../../lab/sandbox.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import { installStandin } from "../fixtures/xtrabackup/install.ts";
 import { namesIn, ok, refusal, sql } from "./copy_data_lab.ts";

@@ -1,12 +1,12 @@
 /** One fault under load: calm, fault, healing, return; and everything that is measured meanwhile. */
-import { poll } from "../../cmd/lab/lab.ts";
-import { type Ledger, longestGap } from "../../cmd/lab/ledger.ts";
-import { type LogLine, readLogs } from "../../cmd/lab/timeline.ts";
-import { Workload } from "../../cmd/lab/workload.ts";
+import { poll } from "../../lab/lab.ts";
+import { type Ledger, longestGap } from "../../lab/ledger.ts";
+import { type LogLine, readLogs } from "../../lab/timeline.ts";
+import { Workload } from "../../lab/workload.ts";
 import { HeavyLoad } from "../../bench/heavy_load.ts";
 import { Watchers } from "../../bench/watchers.ts";
 import { AddressSampler } from "../live/address_sampler.ts";
-import { FixedLocator } from "../../cmd/lab/locator.ts";
+import { FixedLocator } from "../../lab/locator.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import { type Member, mysqlPort } from "../live/hosts_member.ts";
@@ -14,7 +14,7 @@ import { type Fault, type Scene } from "./fault.ts";
 import type { Outcome } from "./outcome.ts";
 import { converge } from "./converge.ts";
 import { countLost } from "./count.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 import { assertSameData } from "../live/safety.ts";
 
 export interface Stage<Node extends Member = HostNode> {

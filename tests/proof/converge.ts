@@ -1,9 +1,9 @@
 /** Waits until a cluster is whole again after a fault, without hands as far as that goes. */
-import { poll } from "../../cmd/lab/lab.ts";
+import { poll } from "../../lab/lab.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import type { Member } from "../live/hosts_member.ts";
 import { contains, parse, union } from "../../mysql/gtid.ts";
-import { describeResult, succeeded } from "../../mysql/process.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
 
 /** A server that waits for space on its disk looks for some once a minute. */
 const wholeMs = 90_000;

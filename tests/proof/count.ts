@@ -1,5 +1,5 @@
 /** Looks for every acknowledged integer on every member. */
-import type { Acknowledgement, Ledger } from "../../cmd/lab/ledger.ts";
+import type { Acknowledgement, Ledger } from "../../lab/ledger.ts";
 import { format, parse, subtract } from "../../mysql/gtid.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import type { Member } from "../live/hosts_member.ts";

@@ -1,8 +1,8 @@
 /** Faults in a row, faults beside an operator's work, and an operator's work alone. */
 import assert from "node:assert/strict";
-import { tableName } from "../../cmd/lab/workload.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../mysql/process.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { tableName } from "../../lab/workload.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/time_left.ts";
 import { isolated } from "../live/hosts_faults.ts";
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import { withPatientSessions } from "./patient.ts";

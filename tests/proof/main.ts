@@ -12,7 +12,7 @@
 import { parseArgs } from "node:util";
 import { whyNoHosts } from "../live/hosts.ts";
 import { findMysqld } from "../live/lab.ts";
-import { run } from "../../mysql/process.ts";
+import { run } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import type { Fault } from "./fault.ts";
 import { faultNamed, menu } from "./menu.ts";

@@ -3,10 +3,10 @@
  * must hear it: an address that moved away before would leave them waiting for an answer.
  */
 import assert from "node:assert/strict";
-import { tableName } from "../../cmd/lab/workload.ts";
+import { tableName } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { pause } from "../../lib/time_left.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import { mysqlPort } from "../live/hosts_member.ts";
 

@@ -1,6 +1,6 @@
 /** Runs faults one after the other, each on a healthy cluster of the size that it wants. */
 import { isDeepStrictEqual } from "node:util";
-import { Ledger } from "../../cmd/lab/ledger.ts";
+import { Ledger } from "../../lab/ledger.ts";
 import { whyNoBreaking } from "../live/hosts_disk.ts";
 import { HostsLab } from "../live/hosts_lab.ts";
 import { act, type Stage } from "./act.ts";
@@ -8,7 +8,7 @@ import { countLost, countLostBy } from "./count.ts";
 import type { Fault } from "./fault.ts";
 import { fakeClockLibrary } from "./faults_time.ts";
 import type { Outcome } from "./outcome.ts";
-import { messageOf } from "../../mysql/message_of.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { assertSafe, SafetyError } from "../live/safety.ts";
 import { SetupTimeout } from "../live/setup_timeout.ts";
 

@@ -1,5 +1,5 @@
 /** The outcomes of many runs as the table of docs/proof.md. */
-import { median } from "../../cmd/lab/ledger.ts";
+import { median } from "../../lab/ledger.ts";
 import type { Fault } from "./fault.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
 

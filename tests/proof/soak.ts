@@ -5,15 +5,15 @@
  *     deno run -A tests/proof/soak.ts [--minutes 20]
  */
 import { parseArgs } from "node:util";
-import { Ledger } from "../../cmd/lab/ledger.ts";
+import { Ledger } from "../../lab/ledger.ts";
 import { HostsLab } from "../live/hosts_lab.ts";
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import { act } from "./act.ts";
 import { faultNamed } from "./menu.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
 import { describeUse, type Sample, usesOf } from "./soak_use.ts";
-import { messageOf } from "../../mysql/message_of.ts";
-import { pause } from "../../mysql/time_left.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { pause } from "../../lib/time_left.ts";
 
 const wholeMs = 90_000;
 const awayMs = 5_000;

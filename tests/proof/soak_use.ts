@@ -1,6 +1,6 @@
 /** What agents needed over time, from samples of /proc: pure arithmetic. */
 import { processorIn, residentMbIn } from "../../bench/process_use.ts";
-import { median } from "../../cmd/lab/ledger.ts";
+import { median } from "../../lab/ledger.ts";
 
 /** One look at the process of an agent; see proc_pid_status(5) and proc_pid_stat(5). */
 export interface Sample {

@@ -35,7 +35,7 @@ export const gate: readonly string[] = [
   "address",
   "database",
   "single_file",
-  "kept_out",
+  "agent_locked_out",
   "safety",
 ].map(livePath);
 

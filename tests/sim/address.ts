@@ -5,7 +5,7 @@
  */
 import { kernelLateMs } from "../../agent/vip/vip.ts";
 import type { Clock } from "./clock.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 
 /** A command on its way. */
 export interface AddressCommand {

@@ -7,7 +7,7 @@ import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { State } from "../../raft/state.ts";
 import { mayForget } from "../../raft/receipt.ts";
-import { mayResume } from "../../raft/returning.ts";
+import { mayResume } from "../../raft/resume.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
 import { Askers } from "./askers.ts";
 import { AddressKeeper } from "./address_keeper.ts";
@@ -25,7 +25,7 @@ import {
   type Site,
 } from "./procedures.ts";
 import type { Happening, Surroundings } from "./surroundings.ts";
-import { TakingBack } from "./take_back.ts";
+import { TakingBack } from "./rewind.ts";
 import { Watch } from "./watch.ts";
 import { AgentGone, Work } from "./work.ts";
 

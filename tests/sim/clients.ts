@@ -3,7 +3,7 @@
  * look around soon, some stay with an old leader as long as its socket lives.
  */
 import type { Clock } from "./clock.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { FakeServer, Session } from "./fake_mysql.ts";
 
 export interface Habits {

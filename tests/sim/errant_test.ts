@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { errantMix } from "./planted_errant.ts";
+import { errantMix } from "./injected_errant.ts";
 import { threeVoters } from "./shape.ts";
 import { run } from "./world.ts";
 

@@ -3,7 +3,7 @@
  * Each seed draws its own mix: some runs are calm, some are cruel. Aimed ones wait for a moment.
  */
 import type { HookPoint } from "./surroundings.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import { nameOf } from "./view.ts";
 
 export type FaultKind =

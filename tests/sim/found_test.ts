@@ -1,9 +1,9 @@
 /** What the simulator once found, by the seed that showed it. `tests/scenarios` tells what was wrong in the core. */
 import assert from "node:assert/strict";
-import { twoFounders } from "./planted_faults.ts";
+import { twoFounders } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
-import { shortStory } from "./story.ts";
-import { restartedVoter } from "./planted_time_faults.ts";
+import { shortStory } from "./trace.ts";
+import { restartedVoter } from "./injected_time_faults.ts";
 import { run, type RunOptions } from "./world.ts";
 
 /** Mistakes of the core. */

@@ -4,7 +4,7 @@ import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
 import type { Reason } from "../../raft/reason.ts";
 import { type Durable, freshDurable } from "../../raft/types.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Fault } from "./faults.ts";
 import type { Network } from "./network.ts";

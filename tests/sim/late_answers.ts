@@ -4,7 +4,7 @@
  */
 import type { Message } from "../../raft/message.ts";
 import type { Clock } from "./clock.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 
 interface Held {
   readonly asker: number;

@@ -1,5 +1,5 @@
 /** Witnesses that operators add to a cluster that runs, replace and remove. */
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { Shape } from "./shape.ts";
 

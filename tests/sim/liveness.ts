@@ -5,7 +5,7 @@ import type { FakeServer } from "./fake_mysql.ts";
 import { compactPositions } from "./transactions.ts";
 import { nameOf } from "./view.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
-import { reasonMessage } from "../../raft/reason_words.ts";
+import { reasonMessage } from "../../raft/reason_messages.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { Member, NodeId } from "../../raft/types.ts";
 

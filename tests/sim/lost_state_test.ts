@@ -1,8 +1,8 @@
 /** An agent without a state file only observes, so a former leader's server stays writable for a while. */
 import assert from "node:assert/strict";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
-import { fault } from "./planted_faults.ts";
+import { fault } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
 import { run, type RunOptions } from "./world.ts";
 

@@ -6,7 +6,7 @@
  *     make sim SEED=7                one seed, with its whole story
  *     make sim                       for ever
  */
-import { showSeed, showShort, showSum, type Sum, sumOf } from "./story.ts";
+import { showSeed, showShort, showSum, type Sum, sumOf } from "./trace.ts";
 import type { Batch, BatchResult } from "./worker.ts";
 
 const batchSeeds = 50;

@@ -1,5 +1,5 @@
 /** Links between hosts. Each direction has its own delay and may be cut alone. */
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 
 /** How bad a network is in general; drawn once a run. */
 export interface NetworkMood {

@@ -3,7 +3,7 @@ import type { MemberChange } from "../../raft/event.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { Durable, NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import { nameOf } from "./view.ts";
 
 export type Operation =

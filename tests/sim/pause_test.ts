@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { Random } from "./dice.ts";
+import { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
-import { fault } from "./planted_faults.ts";
+import { fault } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
 import { run } from "./world.ts";
 

@@ -6,7 +6,7 @@
 import type { Promotion } from "../../raft/effect.ts";
 import type { Incarnation, Position, Replica } from "../../raft/types.ts";
 import type { Clock } from "./clock.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Replication } from "./replication.ts";

@@ -3,7 +3,7 @@
  * included), and acknowledges. A lost acknowledgement is never sent again.
  */
 import type { Clock } from "./clock.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Network } from "./network.ts";
 

@@ -9,7 +9,7 @@ import {
 } from "../../raft/types.ts";
 import { PRIORITY_MAX, readOnlyPolicy } from "../../raft/priority.ts";
 import { quorumOf } from "../../raft/quorum.ts";
-import { Random } from "./dice.ts";
+import { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { compactPositions } from "./transactions.ts";
 import { mysqlPort, nameOf } from "./view.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { shortStory, tell } from "./story.ts";
+import { shortStory, tell } from "./trace.ts";
 import { run } from "./world.ts";
 
 /** How many seeds the gate runs; SEEDS=20000 for a long night. */

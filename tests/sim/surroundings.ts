@@ -7,7 +7,7 @@ import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
 import type { Core } from "./core.ts";
-import type { Random } from "./dice.ts";
+import type { Random } from "./random.ts";
 import type { Site } from "./procedures.ts";
 
 /** What an agent needs from the world around it. */

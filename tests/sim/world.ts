@@ -8,7 +8,7 @@ import { Checkers, Violation } from "./checkers.ts";
 import { Client } from "./clients.ts";
 import { Clock } from "./clock.ts";
 import { type Core, realCore } from "./core.ts";
-import { Random } from "./dice.ts";
+import { Random } from "./random.ts";
 import { FakeServer } from "./fake_mysql.ts";
 import {
   drawFaults,
@@ -19,8 +19,8 @@ import {
   type Fault,
 } from "./faults.ts";
 import { type Flaws, noFlaws } from "./flaws.ts";
-import { Founder, type FounderWorld } from "./founder.ts";
-import { drawMajority, GivenUp, type GivenUpWorld } from "./given_up.ts";
+import { Founder, type FounderWorld } from "./bootstrap.ts";
+import { drawMajority, GivenUp, type GivenUpWorld } from "./forced_quorum.ts";
 import { Hosts } from "./hosts.ts";
 import { isAnswer, LateAnswers } from "./late_answers.ts";
 import { drawWitnessChanges, withLateWitnesses } from "./late_witnesses.ts";

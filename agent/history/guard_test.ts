@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import type { State } from "../../raft/state.ts";
+import { position } from "../positions.ts";
+import { guardHistory } from "./guard.ts";
+
+Deno.test("harmless() ends a history at its first error, says so once, and the protocol goes on", () => {
+  const said: string[] = [];
+  const told: string[] = [];
+  const chronicle = guardHistory({
+    changed: () => void told.push("changed"),
+    promotes: () => {
+      throw new RangeError("no such step");
+    },
+    tookBack: () => void told.push("tookBack"),
+  }, { write: (_level, sentence) => void said.push(sentence) });
+  chronicle.changed({} as State, 1);
+  chronicle.promotes("apply what was received", 2);
+  chronicle.promotes("open the server", 3);
+  chronicle.tookBack(position(""), position(""));
+  assert.deepEqual(told, ["changed"]);
+  assert.deepEqual(said, ["No more history until this agent is started again: no such step"]);
+});

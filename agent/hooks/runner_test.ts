@@ -1,0 +1,123 @@
+/** The operator's commands: what they are told, and what their end means. */
+import assert from "node:assert/strict";
+import { createHooks } from "./runner.ts";
+
+const limitMs = 10_000;
+const shortMs = 200;
+const unchecked = { checks: { leader: null, handover: null }, checkMs: 10_000 };
+const none = { start: null, stop: null, limitMs };
+const scope = () => ({ signal: new AbortController().signal });
+
+Deno.test("a command reads the facts from its environment, whatever they contain", async () => {
+  const file = await Deno.makeTempFile();
+  const start = `printf '%s %s' "$XENON_ROLE" "$XENON_NODE" > ${file}`;
+  const hooks = createHooks(() => ({ ...unchecked, start, stop: null, limitMs }));
+  const node = '$(touch /tmp/never); "1"';
+  await hooks.leaderStart({ XENON_ROLE: "leader", XENON_NODE: node }, scope());
+  assert.equal(await Deno.readTextFile(file), `leader ${node}`);
+  await Deno.remove(file);
+});
+
+Deno.test("a command that fails is an error with its last line", async () => {
+  const failing = "echo no route table >&2; exit 3";
+  const hooks = createHooks(() => ({ ...unchecked, start: failing, stop: failing, limitMs }));
+  const said = /leader-start-command failed: no route table \(exit code 3\)$/;
+  await assert.rejects(hooks.leaderStart({}, scope()), said);
+  await assert.rejects(hooks.leaderStop({}), /leader-stop-command failed: .*exit code 3/);
+});
+
+Deno.test("what a shell says of a command is never told, as it quotes the command", async () => {
+  const script = await Deno.makeTempFile();
+  await Deno.writeTextFile(script, "curl -H s3cret )\n");
+  const wrong = [
+    "curl -H s3cret )",
+    "curl -H 's3cret",
+    "true\ns3cret",
+    "false || s3cret; exit 1",
+    `bash ${script}`,
+    `cd /tmp && cp ${script} xenon-check && bash xenon-check; rm xenon-check; exit 1`,
+    "eval 's3cret )'",
+    "set -x; test -z s3cret",
+  ];
+  for (const text of wrong) {
+    const hooks = createHooks(() => ({
+      ...{ start: text, stop: null, limitMs },
+      ...{ checks: { leader: text, handover: null }, checkMs: limitMs },
+    }));
+    const because = await hooks.check("leader", {}) ?? "yes";
+    assert.match(because, /^it gave no reason of its own: try it by hand \(exit code \d+\)$/);
+    const failed = await hooks.leaderStart({}, scope()).catch(String);
+    assert.match(String(failed), /leader-start-command failed: it gave no reason of its own/);
+  }
+  await Deno.remove(script);
+  const leader = "echo no backup; s3cret; exit 1";
+  const hooks = createHooks(() => ({
+    ...none,
+    checks: { leader, handover: null },
+    checkMs: limitMs,
+  }));
+  assert.equal(await hooks.check("leader", {}), "no backup (exit code 1)");
+});
+
+Deno.test("a command that overstays its limit is ended with all its children", async () => {
+  const file = await Deno.makeTempFile();
+  const stop = `sleep 60 & echo $! > ${file}; wait`;
+  const hooks = createHooks(() => ({ ...unchecked, start: null, stop, limitMs: shortMs }));
+  await assert.rejects(hooks.leaderStop({}), /was still running after 200 ms/);
+  const child = Number(await Deno.readTextFile(file));
+  await gone(child);
+  await Deno.remove(file);
+});
+
+Deno.test("a start command ends with the leadership that it belongs to", async () => {
+  const leadership = new AbortController();
+  const hooks = createHooks(() => ({ ...unchecked, start: "sleep 60", stop: null, limitMs }));
+  const started = hooks.leaderStart({}, { signal: leadership.signal });
+  leadership.abort(new Error("over"));
+  await assert.rejects(started, /was no longer wanted/);
+});
+
+Deno.test("a hook without a command succeeds, and does not run the other hook's command", async () => {
+  const noStart = createHooks(() => ({ ...unchecked, ...none, stop: "exit 3" }));
+  await assert.doesNotReject(noStart.leaderStart({}, scope()));
+  await assert.rejects(noStart.leaderStop({}), /exit code 3/);
+  const noStop = createHooks(() => ({ ...unchecked, ...none, start: "exit 4" }));
+  await assert.doesNotReject(noStop.leaderStop({}));
+  await assert.rejects(noStop.leaderStart({}, scope()), /exit code 4/);
+});
+
+Deno.test("a check says no by its exit code, with its last line and without the command", async () => {
+  const leader = "echo one >&2; printf 'month end\\033 runs\\n' >&2; exit 3 # password";
+  const handover = "echo frozen until Monday; exit 1";
+  const hooks = createHooks(() => ({ ...none, checks: { leader, handover }, checkMs: limitMs }));
+  assert.equal(await hooks.check("leader", {}), "month end  runs (exit code 3)");
+  assert.equal(await hooks.check("handover", {}), "frozen until Monday (exit code 1)");
+  const yes = { leader: 'test "$XENON_TERM" = 7', handover: null };
+  const willing = createHooks(() => ({ ...none, checks: yes, checkMs: limitMs }));
+  assert.equal(await willing.check("leader", { XENON_TERM: "7" }), null);
+  assert.equal(await willing.check("leader", { XENON_TERM: "8" }), "exit code 1");
+  assert.equal(await willing.check("handover", {}), null);
+});
+
+Deno.test("a check without an answer in time is a no, and nothing of it is left", async () => {
+  const file = await Deno.makeTempFile();
+  const leader = `trap '' TERM; (trap '' TERM; sleep 60) & echo $! > ${file}; wait`;
+  const checks = { leader, handover: null };
+  const hooks = createHooks(() => ({ ...none, checks, checkMs: shortMs }));
+  assert.match(await hooks.check("leader", {}) ?? "", /^it was still running after 200 ms/);
+  await gone(Number(await Deno.readTextFile(file)));
+  await Deno.remove(file);
+});
+
+/** A child of a child is nobody's to wait for; its entry of /proc goes, or says that it is dead. */
+async function gone(pid: number): Promise<void> {
+  const endsAt = performance.now() + limitMs;
+  while (/^\d+ \(.*\) [^ZX]/.test(await readStat(pid))) {
+    assert.ok(performance.now() < endsAt, `process ${pid} ends`);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+}
+
+async function readStat(pid: number): Promise<string> {
+  return await Deno.readTextFile(`/proc/${pid}/stat`).catch(() => "");
+}

@@ -1,0 +1,165 @@
+/** What a leader does for commits that wait, and where it stops. */
+import assert from "node:assert/strict";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
+import { throttleMicros } from "../../mysql/plans/plan_throttle.ts";
+import { purposeUuid } from "../../mysql/sql/purpose_uuid.ts";
+import { FakeClock, settle } from "../../tests/fakes/clock.ts";
+import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
+
+const lookMs = 200;
+const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
+
+/** A leader of three whose commits wait; nudges stay until somebody acknowledges. */
+class Stage {
+  readonly clock = new FakeClock();
+  readonly lines: string[] = [];
+  readonly rooms: number[] = [];
+  clients = 0;
+  waitForCount = 1;
+  waiting = 0;
+  blocked = true;
+  exhausted = false;
+  mended = "";
+  stage = "leading";
+  handover: { readonly candidate: string } | null = null;
+  unapplied = 0;
+  commitDelayMicros = 0;
+  readonly wishes: unknown[] = [];
+  readonly upkeep = new Reconciler({
+    clock: this.clock,
+    database: {
+      nudge: () => {
+        this.waiting++;
+        return Promise.reject(new Error("Cannot release commits: no answer"));
+      },
+      brake: (wanted: boolean) => {
+        this.commitDelayMicros = wanted ? throttleMicros : 0;
+        return Promise.resolve();
+      },
+      makeRoom: (more: number) => {
+        if (!this.exhausted) return Promise.resolve(null);
+        this.rooms.push(more);
+        return Promise.resolve(151 + more);
+      },
+      settle: ({ staysClosed }: { readonly staysClosed?: boolean }) => {
+        this.wishes.push(staysClosed);
+        return Promise.resolve({ settled: true, because: null, mended: this.mended });
+      },
+    },
+    log: { write: (_: string, sentence: string) => void this.lines.push(sentence) },
+    interpreter: { busy: false, following: null },
+    state: () => ({
+      role: "leader",
+      stage: this.stage,
+      change: null,
+      handover: this.handover,
+      replies: { b: { unapplied: this.unapplied } },
+      durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
+    }),
+    repair: () => true,
+  } as unknown as ReconcilerOptions);
+
+  async pass(seconds: number): Promise<void> {
+    for (let look = 0; look < seconds * 1_000 / lookMs; look++) {
+      await this.clock.advance(lookMs);
+      const base = followerWith({ replication: null });
+      const source = purposeUuid(base.serverUuid);
+      const owned = this.waiting === 0 ? "" : `${source}:1-${this.waiting}`;
+      const { clients, waitForCount } = this;
+      const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
+      const view = { health: this.blocked ? "blocked" : "alive", open: true };
+      const facts = { ...base, owned, semiSyncSource, commitDelayMicros: this.commitDelayMicros };
+      this.upkeep.seen(view as Parameters<Reconciler["seen"]>[0], facts);
+      await settle();
+    }
+  }
+}
+
+Deno.test("a blocked leader leaves it at two commits that nobody acknowledges", async () => {
+  const stage = new Stage();
+  stage.clients = 1;
+  await stage.pass(300);
+  assert.equal(stage.waiting, 2);
+  assert.equal(stage.lines.filter((line) => line.includes("committing again")).length, 2);
+  stage.waiting = 0;
+  await stage.pass(2);
+  assert.equal(stage.waiting, 1);
+});
+
+Deno.test("a marker that waits for the second of two connected replicas is helped at once", async () => {
+  const nudges = async (how: Partial<Stage>) => {
+    const opening = { stage: "promoting", blocked: false, waitForCount: 2, clients: 2 };
+    const stage = Object.assign(new Stage(), opening, how);
+    await stage.pass(lookMs / 1_000);
+    return stage.waiting;
+  };
+  assert.equal(await nudges({}), 1);
+  assert.equal(await nudges({ clients: 1 }), 0, "the second one is not there yet");
+  assert.equal(await nudges({ waitForCount: 1 }), 0, "the first one is heard at once");
+  assert.equal(await nudges({ stage: "leading" }), 0, "some commit of a busy leader always waits");
+});
+
+Deno.test("a blocked leader lets replicas in once where clients took all connections", async () => {
+  const stage = new Stage();
+  await stage.pass(10);
+  assert.deepEqual(stage.rooms, []);
+  stage.exhausted = true;
+  await stage.pass(300);
+  assert.deepEqual(stage.rooms, [3]);
+  assert.equal(stage.lines.filter((line) => line.includes("max_connections is 154")).length, 1);
+  for (let times = 0; times < 20; times++) {
+    stage.blocked = false;
+    await stage.pass(1);
+    stage.blocked = true;
+    await stage.pass(4);
+  }
+  assert.equal(stage.rooms.length, 8);
+});
+
+Deno.test("a leader with enough replicas does not ask for connections", async () => {
+  const stage = new Stage();
+  stage.exhausted = true;
+  stage.clients = 1;
+  await stage.pass(10);
+  stage.blocked = false;
+  stage.clients = 0;
+  await stage.pass(10);
+  assert.deepEqual(stage.rooms, []);
+});
+
+Deno.test("a leader says once what it puts right, and again when somebody does it again", async () => {
+  const stage = new Stage();
+  stage.blocked = false;
+  for (const [mended, said] of [["", 0], ["x", 1], ["x", 1], ["", 1], ["x", 2]] as const) {
+    stage.mended = mended;
+    await stage.pass(1);
+    assert.equal(stage.lines.length, said);
+  }
+});
+
+Deno.test("a leader that only hands on looks after the accounts, and one that opens does not yet", async () => {
+  const stage = new Stage();
+  stage.blocked = false;
+  for (
+    const [name, wishes] of [["promoting", []], ["interim", [true]], ["leading", [false]]] as const
+  ) {
+    stage.stage = name;
+    stage.wishes.length = 0;
+    await stage.pass(lookMs / 1_000);
+    assert.deepEqual(stage.wishes, wishes, name);
+  }
+});
+
+Deno.test("commits are slowed down from when a successor is behind until the hand-over ends", async () => {
+  const stage = Object.assign(new Stage(), { blocked: false });
+  const delay = async (how: Partial<Stage>) => {
+    await Object.assign(stage, how).pass(1);
+    return stage.commitDelayMicros;
+  };
+  assert.equal(await delay({ unapplied: 5_000 }), 0, "nobody takes over");
+  assert.equal(await delay({ handover: { candidate: "b" }, unapplied: 16 }), 0);
+  assert.equal(await delay({ unapplied: 17 }), throttleMicros);
+  assert.equal(await delay({ unapplied: 0 }), throttleMicros);
+  assert.equal(await delay({ handover: null }), 0);
+  assert.equal(stage.lines.length, 2);
+});

@@ -1,0 +1,106 @@
+/** Builds what an agent has of copies over ssh, both sides of them, and of backups. */
+import { backupKind, restoreKind } from "../jobs/job_kinds.ts";
+import type { Config as FileConfig } from "../config/config_shape.ts";
+import type { JobKind } from "../jobs/jobs.ts";
+import type { Clock, Log, Peers } from "../ports.ts";
+import { isolateScratch } from "../jobs/scratch_keyring.ts";
+import type { LoadedSecrets } from "../credentials/secrets.ts";
+import { Sender } from "../jobs/sender.ts";
+import { createXtrabackupMethod } from "../jobs/xtrabackup_method.ts";
+import type { CopyMethod } from "../../backup/copy_method.ts";
+import { fixedOptions } from "../../backup/fixed_settings.ts";
+import { Receiving } from "../../backup/xtrabackup/receiving.ts";
+import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
+import { restore } from "../../backup/local/restore.ts";
+import { removeOldSends } from "../../backup/xtrabackup/cleanup.ts";
+import { Sending } from "../../backup/xtrabackup/sending.ts";
+import { startOnce } from "../../backup/start_once.ts";
+import { takeBackup } from "../../backup/local/take_backup.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import type { ServerPlace } from "./server.ts";
+
+/** Enough to recover a prepared copy, and no burden for the server beside it. */
+const checkMemoryBytes = 128 * 1024 ** 2;
+
+/** The donor's side. What an earlier agent left of a copy is ended and removed. */
+export async function createSender(
+  { config, secrets, clock, log, place }: {
+    readonly config: FileConfig;
+    readonly secrets: LoadedSecrets;
+    readonly place: ServerPlace;
+    readonly clock: Clock;
+    readonly log: Log;
+  },
+): Promise<Sender> {
+  const { mysql, raft } = config;
+  for (const problem of await removeOldSends(raft.metaFolder)) log.write("warning", problem, {});
+  const tools = new Sending({
+    get toolFolder() {
+      return config.backup.xtrabackupFolder;
+    },
+    get identity() {
+      const { sshKey: key, sshKnownHosts: knownHosts, sshCompress: compress } = config.backup;
+      return { key, knownHosts, compress };
+    },
+    server: { user: mysql.admin, host: mysql.host, port: mysql.port, socket: mysql.socket },
+    password: () => secrets.mysqlPassword.reveal(),
+    transport: mysql.transport,
+    defaultsFile: place.defaultsFile,
+    parentFolder: raft.metaFolder,
+  });
+  return new Sender({ clock, log, tools });
+}
+
+/** The joiner's side. */
+export function createXtrabackup(
+  { config, peers, clock }: {
+    readonly config: FileConfig;
+    readonly peers: Peers;
+    readonly clock: Clock;
+  },
+): CopyMethod {
+  const { sshUser, sshHost, sshPort, xtrabackupFolder } = config.backup;
+  return createXtrabackupMethod({
+    peers,
+    clock,
+    tools: new Receiving(xtrabackupFolder),
+    destination: { user: sshUser, host: sshHost, port: sshPort, toolFolder: xtrabackupFolder },
+    newId: () => crypto.randomUUID(),
+  });
+}
+
+/** The kinds of jobs around backups, over the same ports as a rebuild. */
+export function backupKinds(
+  config: FileConfig,
+  { mysqld }: ServerPlace,
+  ports: () => RebuildOptions,
+): Readonly<Record<string, JobKind>> {
+  const serverVersion = async () => {
+    const { major, minor, patch } = await versionOf(mysqld);
+    return `${major}.${minor}.${patch}`;
+  };
+  return {
+    backup: backupKind((task) =>
+      takeBackup({
+        ...ports(),
+        retention: config.backup,
+        serverVersion,
+        now: () => new Date(),
+        startOnce: async ({ owner, settings, ...copy }) => {
+          const variables = await ports().host.variables();
+          const request = { workFolder: copy.workFolder, owner, sharesKeys: false };
+          const isolation = await isolateScratch(variables, request);
+          const options = [...isolation.options, ...fixedOptions(settings, variables)];
+          const memoryBytes = checkMemoryBytes;
+          return await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+        },
+      }, task)
+    ),
+    restore: restoreKind((task) =>
+      restore({
+        ...ports(),
+        serverVersion,
+      }, task)
+    ),
+  };
+}

@@ -1,0 +1,107 @@
+/** Looks at the MySQL of this host by one new login, as an agent does that starts. */
+import type { Config } from "../config/config_shape.ts";
+import { isLoopback } from "../config/endpoint.ts";
+import type { LoginFacts } from "../doctor/host_checks.ts";
+import { type OptionPlace, readOwnLines } from "../doctor/setting_fixes.ts";
+import { isSame } from "../doctor/server_settings.ts";
+import { loadSource } from "../credentials/secrets.ts";
+import { Connection, type ConnectOptions } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { plainMode } from "../../mysql/client/sessions.ts";
+import { explainRefusal } from "../../mysql/client/login_advice.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { readWritten } from "../../mysql/server/server_location.ts";
+import { type Survey, survey } from "../../mysql/facts/survey.ts";
+import { placeOf, transportOf } from "./database.ts";
+import { chooseRunning, type ServerPlace } from "./server.ts";
+
+/** A server that looks up names in vain takes ten seconds for its first word. */
+const loginMs = 15_000;
+const queryMs = 5_000;
+
+/** One login as the agent would make it. */
+export async function connectAsAgent(
+  config: Config,
+  how: Pick<ConnectOptions, "greeted">,
+): Promise<Connection> {
+  const { admin, password } = config.mysql;
+  const connection = await Connection.connect({
+    user: admin,
+    password: (await loadSource(password, "mysql.passwd-file")).reveal(),
+    transport: await transportOf(config),
+    ...placeOf(config),
+    connectMs: loginMs,
+    programName: "xenon-doctor",
+    ...how,
+  });
+  await plainMode(connection, queryMs);
+  return connection;
+}
+
+/** A refused login is not tried again: it may lock the account. */
+export async function readServerSettings(config: Config, place: ServerPlace): Promise<LoginFacts> {
+  const begunAt = performance.now();
+  let greetingMs = 0;
+  try {
+    const greeted = () => greetingMs = performance.now() - begunAt;
+    await using connection = await connectAsAgent(config, { greeted });
+    const seen = await survey(connection, queryMs);
+    const { mysql, server: { endpoint: { host } } } = config;
+    const options = optionPlace(config, place, seen);
+    const closed = options.written.get("super-read-only");
+    return {
+      kind: "in",
+      greetingMs,
+      server: {
+        ...seen,
+        address: isLoopback(host) ? null : host,
+        startsClosed: closed !== undefined && isSame(closed, "ON"),
+        knownByName: mysql.socket === null && seen.account.endsWith("@localhost"),
+        followerSets: new Set(mysql.followerSysvars.settings.map(({ name }) => name)),
+      },
+      options,
+    };
+  } catch (error) {
+    const silent = error instanceof DatabaseError && silence.has(error.kind);
+    if (silent) return { kind: "silent", because: messageOf(error) };
+    const known = error instanceof DatabaseError ? explainRefusal(error) : null;
+    return {
+      kind: "refused",
+      ...known ?? { because: messageOf(error), cure: "correct [mysql] in the configuration" },
+    };
+  }
+}
+
+const silence: ReadonlySet<string> = new Set(["refused", "unreachable", "timeout", "lost"]);
+
+/** Read after the files of packages and of operators, as the server sorts them by name. */
+const ownName = "zz-xenon.cnf";
+
+function optionPlace(config: Config, place: ServerPlace, { persisted }: Survey): OptionPlace {
+  const running = chooseRunning(config.mysql);
+  // A server without the option reads more files than one.
+  const readsAll = running !== null && running.defaultsFile === null;
+  const words = readsAll ? [] : [`--defaults-file=${place.defaultsFile}`];
+  const { options, folders } = readWritten(words);
+  const folder = folders.findLast(exists);
+  const ownFile = folder === undefined ? null : `${folder}/${ownName}`;
+  const ownLines = ownFile === null || !exists(ownFile)
+    ? []
+    : readOwnLines(Deno.readTextFileSync(ownFile));
+  return {
+    file: place.defaultsFile,
+    ownFile: ownLines === null ? null : ownFile,
+    ownLines: ownLines ?? [],
+    written: options,
+    persisted,
+  };
+}
+
+function exists(path: string): boolean {
+  try {
+    Deno.statSync(path);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,278 @@
+/**
+ * The binary log of a server that does not run: read to its end, and cut. Every step can be repeated
+ * after a crash: what is cut off is kept first, the server loses its UUID next, its transactions last.
+ */
+import { makeDirectory, syncDirectory } from "../../backup/files/directory.ts";
+import { headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
+import { LogScan } from "../../mysql/binary_log/scan.ts";
+import { type LogEnd, TailReader } from "../../mysql/binary_log/tail.ts";
+import { count, formatLine, type GtidSet } from "../../mysql/gtid.ts";
+import type { ServerDirectories } from "../../mysql/server/server_variables.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { parseVersion } from "../../mysql/version.ts";
+import type { OfflineBinlog } from "./rewind.ts";
+import { readRewindRecord, type RewindRecord } from "./records.ts";
+import { isWritable } from "../host/writable.ts";
+
+const folderName = "taken-back";
+const recordName = "record.json";
+const pieceBytes = 4 * 1024 * 1024;
+/** Enough of every event to know what it is. */
+const bodyBytesMax = 64 * 1024;
+
+export interface OfflineBinlogOptions {
+  readonly folders: ServerDirectories;
+  /** A folder for each cut is made below. */
+  readonly keepIn: string;
+  /** Local time in ISO form, for people. */
+  readonly date: () => string;
+  /**
+   * Why nothing may be cut off after all; null when it may. Asked before anything is put on record, and again
+   * right before the server's files change.
+   */
+  readonly refusal: (binaryLog: string) => Promise<string | null>;
+}
+
+/** What is kept below `keepIn`, the newest first. */
+export async function listRewound(keepIn: string): Promise<readonly RewindRecord[]> {
+  const found: RewindRecord[] = [];
+  for await (const { name } of Deno.readDir(keepIn)) {
+    if (!name.startsWith(folderName)) continue;
+    // A cut that a crash interrupted has none yet.
+    const text = await Deno.readTextFile(`${keepIn}/${name}/${recordName}`).catch(() => "");
+    const record = readRewindRecord(text);
+    if (record !== null) found.push(record);
+  }
+  found.sort((left, right) => right.at.localeCompare(left.at));
+  // A cut that was done anew after a crash has kept the same twice.
+  const newest = new Map(found.toReversed().map((record) => [record.gtids, record]));
+  return found.filter((record) => newest.get(record.gtids) === record);
+}
+
+/** Reads the newest file of the log; rejects with the reason where that cannot be. */
+export async function openOfflineBinlog(
+  { folders, keepIn, date, refusal }: OfflineBinlogOptions,
+): Promise<OfflineBinlog> {
+  const path = await newestFile(folders);
+  const scan = await scanFile(path);
+  const { headEnd } = scan;
+  const mayCut = async () => {
+    const refused = await refusal(path);
+    if (refused !== null) throw new Error(refused);
+  };
+  return {
+    held: scan.held(),
+    end: (transactions) => readEnd(path, { scan, transactions }),
+    cut: async (cut, readers = []) => {
+      await mayCut();
+      const folder = await makeDirectory(`${keepIn}/${folderName}`);
+      try {
+        await keepEnd({ path, folder, headEnd, at: cut.at });
+        await describeKept({ path, folder, gtids: cut.gtids, date: date(), readers });
+        await copyUuid(folders.data, folder);
+        await syncDirectory(folder, { deep: true });
+        await syncDirectory(keepIn, { deep: false });
+        await mayCut();
+        await forgetUuid(folders.data);
+      } catch (error) {
+        // Its server keeps all of it, so nothing here may say otherwise, or take up a full disk.
+        await Deno.remove(folder, { recursive: true }).catch(() => {});
+        throw error;
+      }
+      await truncate(path, cut.at);
+      return folder;
+    },
+  };
+}
+
+/**
+ * Why the transactions at the end of `binaryLog` may be committed; null if no server has started since they
+ * were written. Crash recovery commits them before it clears the log's in-use flag, so that flag misses a
+ * start that was killed in between. InnoDB creates its temporary tablespace before any recovery, and each run
+ * creates its binary logs after it: a tablespace that is newer than the log belongs to a later start.
+ */
+export async function laterStart(binaryLog: string, tablespace: string): Promise<string | null> {
+  const log = await Deno.stat(binaryLog);
+  const temporary = await Deno.stat(tablespace).catch(ignoreMissing);
+  const name = JSON.stringify(tablespace);
+  const recovery = "so a start after the crash may have committed the transactions";
+  if (temporary === undefined) return `${name} is missing, ${recovery}`;
+  // Without creation times, the last write to the tablespace is an upper bound.
+  const startedAt = (temporary.birthtime ?? temporary.mtime)?.getTime() ?? Infinity;
+  const writtenAt = log.mtime?.getTime() ?? -Infinity;
+  const createdAt = Math.min(log.birthtime?.getTime() ?? Infinity, writtenAt);
+  return startedAt <= createdAt ? null : `${name} is newer than the binary log, ${recovery}`;
+}
+
+/** The newest binary log, after checking that a rewind has the access that it needs. Changes nothing. */
+export async function checkLogAccess(folders: ServerDirectories): Promise<string> {
+  const path = await newestFile(folders);
+  (await Deno.open(path, { read: true, write: true })).close();
+  if (!await isWritable(folders.data)) throw new Error(`cannot write in ${folders.data}`);
+  return path;
+}
+
+async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
+  if (binaryLog === null) throw new Error("the server has no binary log");
+  const index = await Deno.readTextFile(binaryLog.index);
+  const last = index.trim().split("\n").at(-1)?.trim() ?? "";
+  if (last === "") throw new Error(`${JSON.stringify(binaryLog.index)} names no file`);
+  if (last.startsWith("/")) return last;
+  // MySQL looks for a relative entry in the directory of log_bin, so that logs can be moved there.
+  return `${binaryLog.folder}/${nameOf(last)}`;
+}
+
+async function scanFile(path: string): Promise<LogScan> {
+  using file = await Deno.open(path);
+  const { size } = await file.stat();
+  const buffer = new Uint8Array(pieceBytes);
+  const begin = await readAt(file, 0, buffer);
+  if (magic.some((byte, index) => begin[index] !== byte)) {
+    throw new Error(`${JSON.stringify(path)} is encrypted, or no binary log`);
+  }
+  const scan = new LogScan();
+  while (scan.read(await readAt(file, scan.at, buffer), size));
+  refuseOld(scan.version);
+  return scan;
+}
+
+async function readEnd(
+  path: string,
+  { scan, transactions }: { readonly scan: LogScan; readonly transactions: number },
+): Promise<LogEnd> {
+  using file = await Deno.open(path);
+  const buffer = new Uint8Array(pieceBytes);
+  const reader = new TailReader();
+  let [piece, from]: [Uint8Array, number] = [buffer.subarray(0, 0), 0];
+  for (let at = scan.beginOf(transactions); at < scan.at;) {
+    // A new piece holds more than what is needed of an event, or the end of the file.
+    if (Math.min(at + headerBytes + bodyBytesMax, scan.at) > from + piece.length) {
+      [piece, from] = [await readAt(file, at, buffer), at];
+    }
+    const header = readHeader(piece.subarray(at - from));
+    const body = piece.subarray(at - from + headerBytes, at - from + header.bytes);
+    reader.read(header, body.subarray(0, bodyBytesMax), at);
+    at += header.bytes;
+  }
+  return { last: reader.last, closed: scan.closed };
+}
+
+/** Before 8.0.17 nothing tells after the start whether a transaction was undone. */
+function refuseOld(text: string): void {
+  const read = parseVersion(text);
+  if (read.ok && has(read.version, "GTIDs in the undo log")) return;
+  throw new Error(`the log is of MySQL ${text}, and only 8.0.17 and later can prove the outcome`);
+}
+
+/** What the file holds from `at` on, as much as `buffer` takes, and in it. */
+async function readAt(
+  file: Deno.FsFile,
+  at: number,
+  buffer: Uint8Array = new Uint8Array(pieceBytes),
+): Promise<Uint8Array> {
+  await file.seek(at, Deno.SeekMode.Start);
+  let length = 0;
+  while (length < buffer.length) {
+    const count = await file.read(buffer.subarray(length));
+    if (count === null) break;
+    length += count;
+  }
+  return buffer.subarray(0, length);
+}
+
+interface Kept {
+  /** The binary log. */
+  readonly path: string;
+  /** Where its end is kept. */
+  readonly folder: string;
+}
+
+/** Copies what mysqlbinlog needs of the beginning, and everything from `at` on. */
+async function keepEnd(
+  { path, folder, headEnd, at }: Kept & { readonly headEnd: number; readonly at: number },
+): Promise<void> {
+  using from = await Deno.open(path);
+  using kept = await Deno.open(`${folder}/${nameOf(path)}`, {
+    write: true,
+    createNew: true,
+    mode: 0o600,
+  });
+  const head = await readAt(from, 0);
+  await writeAll(kept, head.subarray(0, headEnd));
+  for (let next = at;;) {
+    const bytes = await readAt(from, next);
+    if (bytes.length === 0) return;
+    await writeAll(kept, bytes);
+    next += bytes.length;
+  }
+}
+
+async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+}
+
+/** For people, and for `xenon mysql takenback`. */
+async function describeKept(
+  { path, folder, gtids, date, readers }: Kept & {
+    readonly gtids: GtidSet;
+    readonly date: string;
+    readonly readers: readonly string[];
+  },
+): Promise<void> {
+  const record: RewindRecord = {
+    at: date,
+    gtids: formatLine(gtids),
+    transactions: Number(count(gtids)),
+    file: `${folder}/${nameOf(path)}`,
+    ...readers.length === 0 ? {} : { readers },
+  };
+  const texts = {
+    README: readme(nameOf(path), record.gtids),
+    [recordName]: JSON.stringify(record),
+  };
+  for (const [file, text] of Object.entries(texts)) {
+    await Deno.writeTextFile(`${folder}/${file}`, text, { mode: 0o600 });
+  }
+}
+
+function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
+const uuidFile = "auto.cnf";
+
+function ignoreMissing(error: unknown): undefined {
+  if (!(error instanceof Deno.errors.NotFound)) throw error;
+}
+
+/** A cut that a crash interrupted may have removed it already. */
+async function copyUuid(data: string, folder: string): Promise<void> {
+  await Deno.copyFile(`${data}/${uuidFile}`, `${folder}/${uuidFile}`).catch(ignoreMissing);
+}
+
+/**
+ * A server gives the numbers that it misses out again, and somebody may still hold the old transactions
+ * of that name: under another UUID there is nothing to confuse.
+ */
+async function forgetUuid(data: string): Promise<void> {
+  await Deno.remove(`${data}/${uuidFile}`).catch(ignoreMissing);
+  await syncDirectory(data, { deep: false });
+}
+
+async function truncate(path: string, at: number): Promise<void> {
+  using file = await Deno.open(path, { write: true });
+  await file.truncate(at);
+  await file.sync();
+}
+
+function readme(name: string, gtids: string): string {
+  return [
+    "This server wrote these transactions while it led, and no other one acknowledged them:",
+    gtids,
+    "",
+    "No client was told that they are committed. They were taken back, and the cluster went on",
+    `without them. Read them with: mysqlbinlog --verbose ${name}`,
+    "To apply any as new transactions, leave their old names out (mysqlbinlog --skip-gtids).",
+    "",
+  ].join("\n");
+}

@@ -1,0 +1,180 @@
+/**
+ * The one file that must survive: the protocol's durable state and the few switches of this node.
+ * A missing file is a new node; a damaged one stops the agent and is never replaced.
+ */
+import * as v from "valibot";
+import { type AdoptionJournal, journalSchema } from "../adoption/journal.ts";
+import { decodeState, encodeState } from "./codec.ts";
+import type { Json } from "./envelope.ts";
+import type { ThreadRecord } from "../../mysql/replication/threads.ts";
+import type { Files } from "../ports.ts";
+import { type Durable, freshDurable } from "../../raft/types.ts";
+import { type Reader, readerSchema } from "../status/readers.ts";
+import { durableSchema } from "../rpc/wire_raft.ts";
+import { emptyRecord, type ErrantRecord, recordSchema } from "../errant/record.ts";
+
+/** An operator's order to hand the leadership over later. */
+export interface ScheduledSwitchover {
+  /** By the wall clock of the leader. */
+  readonly at: number;
+  /** Null leaves the choice to the leader. */
+  readonly to: string | null;
+  /** Of the leadership that it was given to, and ends with. */
+  readonly term: number;
+  /** Why it did not happen at its time; null before. */
+  readonly refused: string | null;
+}
+
+/** What the agent itself remembers besides the protocol. */
+export interface NodeMemory {
+  /** GTIDs born on this server while it did not lead: left out of every comparison. */
+  readonly errant: string;
+  readonly errantRecord: ErrantRecord;
+  /** Is the server started again when it dies? Null: as the configuration says. */
+  readonly monitor: boolean | null;
+  /** An operator stopped the server: it stays down until "mysql start". */
+  readonly stopped: boolean;
+  /** When "raft disable --for" ends, by the wall clock; null for never. */
+  readonly disabledUntil: number | null;
+  readonly switchover: ScheduledSwitchover | null;
+  /** Are binary logs removed that nobody needs? Null: as the configuration says. */
+  readonly purge: boolean | null;
+  /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
+  readonly readers?: readonly Reader[];
+  /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
+  readonly unitStop?: string | null;
+  /** Is the semi-sync setting of an open leader verified and repaired at every look? */
+  readonly semiSyncCheck: boolean;
+  /** Null unless an adoption is unfinished. */
+  readonly adoption: AdoptionJournal | null;
+  /** Who stopped the replication threads; null before the first poll. */
+  readonly threads: ThreadRecord | null;
+  /** The last "xenon mysql hold", with its end by the wall clock. */
+  readonly hold: { readonly until: number; readonly reason: string } | null;
+}
+
+/** What a new node remembers. */
+export const freshMemory: NodeMemory = {
+  errant: "",
+  errantRecord: emptyRecord,
+  monitor: null,
+  stopped: false,
+  disabledUntil: null,
+  switchover: null,
+  purge: null,
+  semiSyncCheck: true,
+  adoption: null,
+  threads: null,
+  hold: null,
+};
+
+export interface Stored {
+  readonly durable: Durable;
+  readonly memory: NodeMemory;
+}
+
+const threadState = v.picklist(["running", "stopped", "operator"]);
+const threadsSchema = v.object({
+  server: v.string(),
+  startedAt: v.number(),
+  receiver: threadState,
+  applier: threadState,
+  delaySeconds: v.number(),
+});
+
+const storedSchema = v.object({
+  durable: durableSchema,
+  memory: v.object({
+    errant: v.string(),
+    errantRecord: v.optional(recordSchema, {}),
+    monitor: v.nullable(v.boolean()),
+    // A state file of the first version has no such switches.
+    stopped: v.optional(v.boolean(), freshMemory.stopped),
+    disabledUntil: v.optional(v.nullable(v.number()), freshMemory.disabledUntil),
+    switchover: v.optional(
+      v.nullable(v.object({
+        at: v.number(),
+        to: v.nullable(v.string()),
+        term: v.number(),
+        refused: v.nullable(v.string()),
+      })),
+      freshMemory.switchover,
+    ),
+    purge: v.optional(v.nullable(v.boolean()), freshMemory.purge),
+    readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+    unitStop: v.exactOptional(v.nullable(v.string())),
+    semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
+    adoption: v.optional(v.nullable(journalSchema), freshMemory.adoption),
+    threads: v.optional(v.nullable(threadsSchema), null),
+    hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
+  }),
+});
+
+/** Reads and writes the state file of one node. */
+export class Store {
+  readonly #files: Files;
+  readonly #path: string;
+  #stored: Stored;
+
+  private constructor(files: Files, path: string, stored: Stored) {
+    this.#files = files;
+    this.#path = path;
+    this.#stored = stored;
+  }
+
+  /** Opens the file, or begins a new node with `member` as its identity. */
+  static async open(
+    files: Files,
+    path: string,
+    begin: { readonly member: string },
+  ): Promise<Store> {
+    const decoded = decodeState(await files.read("openState", path));
+    switch (decoded.kind) {
+      case "missing": {
+        const stored = { durable: freshDurable(begin.member), memory: freshMemory };
+        const store = new Store(files, path, stored);
+        // Written at once: a node that restarts before its first promise keeps its identity.
+        await store.#write();
+        return store;
+      }
+      case "intact": {
+        const result = v.safeParse(storedSchema, decoded.payload);
+        if (!result.success) throw unreadable(path, v.summarize(result.issues));
+        return new Store(files, path, result.output as Stored);
+      }
+      case "damaged":
+      case "newer":
+        throw unreadable(path, decoded.because);
+    }
+  }
+
+  get current(): Stored {
+    return this.#stored;
+  }
+
+  /** On disk when it returns. */
+  async saveDurable(durable: Durable): Promise<void> {
+    this.#stored = { ...this.#stored, durable };
+    await this.#write();
+  }
+
+  /** Changes what is named; on disk when it returns. */
+  async remember(change: Partial<NodeMemory>): Promise<void> {
+    this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
+    await this.#write();
+  }
+
+  #write(): Promise<void> {
+    const payload = this.#stored as unknown as Json;
+    return this.#files.writeDurably("saveState", this.#path, encodeState(payload));
+  }
+}
+
+function unreadable(path: string, because: string): Error {
+  return new Error(
+    `Cannot use state file "${path}": ${because}. It holds this node's votes, so it is never ` +
+      "recreated by itself, and an older copy of it must not be put back: it may have forgotten a " +
+      'vote. Take the node out with "xenon cluster remove" on another node, delete the file, start ' +
+      "the agent and add the node again",
+  );
+}

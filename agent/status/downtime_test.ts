@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import type { State } from "../../raft/state.ts";
+import type { Config } from "../../raft/types.ts";
+import { gtidPositions } from "../positions.ts";
+import { DowntimeEstimator } from "./downtime.ts";
+
+const uuid = "00000000-0000-0000-0000-00000000000a";
+const ids = ["a:1", "b:1", "c:1"];
+const config = {
+  id: "a:1",
+  source: { id: "a:1", host: "a", port: 3306 },
+  heartbeatMs: 250,
+  electionMs: 1_200,
+  leaseMs: 1_000,
+  positions: gtidPositions,
+} as unknown as Config;
+
+interface Had {
+  readonly held: number;
+  readonly unapplied?: number;
+  /** Its priority is 0. */
+  readonly closed?: boolean;
+}
+
+/** What an open leader knows at a moment; `others` is what b and c told. */
+function leading(at: number, own: number, others: readonly [Had, Had]): State {
+  const replies = others.map(({ held, unapplied = 0, closed }, index) => [ids[index + 1], {
+    held: `${uuid}:1-${held}`,
+    unapplied,
+    ...closed ? { unfit: "it takes no writes", unfitName: "priority_zero" } : { unfit: null },
+    receivingFrom: "a:3306",
+    acknowledges: true,
+  }]);
+  const members = ids.map((id) => ({ id, kind: "voter" }));
+  return {
+    role: "leader",
+    stage: "leading",
+    heartbeatAt: at,
+    acks: { "b:1": at, "c:1": at },
+    server: { held: `${uuid}:1-${own}`, unapplied: 0, purged: "" },
+    replies: Object.fromEntries(replies),
+    durable: { membership: { cluster: "x", epoch: 1, members } },
+  } as unknown as State;
+}
+
+/** What is said after three seconds of looks at 1000 writes a second. */
+function saidOf(others: (second: number) => readonly [Had, Had]): string | undefined {
+  const estimate = new DowntimeEstimator();
+  let state = leading(0, 1_000, others(0));
+  for (let at = 0; at <= 3_000; at += 250) {
+    state = leading(at, 1_000 + at, others(at / 1_000));
+    estimate.seen(state, state.server, at);
+  }
+  return estimate.now(config, state)?.sentence;
+}
+
+Deno.test("followers in step cost an election", () => {
+  const inStep = (second: number): [Had, Had] => {
+    const held = 1_000 + 1_000 * second;
+    return [{ held, unapplied: 3 }, { held: held - 200 }];
+  };
+  assert.equal(saidOf(inStep), "about 1.5 s");
+});
+
+Deno.test("what both followers have to apply is counted at their own pace", () => {
+  // b applies 400 a second, c 500.
+  const behind = (second: number): [Had, Had] => [
+    { held: 1_000 + 1_000 * second, unapplied: 600 * second },
+    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500 },
+  ];
+  assert.equal(saidOf(behind), "about 4.2 s: c:1 has 2000 received transactions to apply");
+});
+
+Deno.test("a node with priority 0 that lags is waited for, as it alone may hold the last write", () => {
+  const behind = (second: number): [Had, Had] => [
+    { held: 1_000 + 1_000 * second },
+    { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500, closed: true },
+  ];
+  assert.equal(
+    saidOf(behind),
+    "about 4.2 s: c:1 has 2000 received transactions to apply before it can hand on what only it may hold",
+  );
+  const inStep = (second: number): [Had, Had] => {
+    const held = 1_000 + 1_000 * second;
+    return [{ held }, { held, unapplied: 3, closed: true }];
+  };
+  assert.equal(saidOf(inStep), "about 1.5 s");
+});
+
+Deno.test("a follower that has much to receive keeps the new leader waiting", () => {
+  const behind = (second: number): [Had, Had] => [
+    { held: 1_000 + 1_000 * second },
+    { held: 1_000 + 240 * second },
+  ];
+  assert.equal(saidOf(behind), "about 7.6 s: c:1 has 1780 transactions to receive");
+});
+
+Deno.test("an applier that stands still has no end", () => {
+  const stopped = (second: number): Had => ({
+    held: 1_000 + 1_000 * second,
+    unapplied: 1_000 * second + 9,
+  });
+  assert.equal(
+    saidOf((second) => [stopped(second), stopped(second)]),
+    "an hour or more: b:1 has 3009 received transactions to apply",
+  );
+});
+
+Deno.test("nothing is said where nobody could take over, or by others", () => {
+  const estimate = new DowntimeEstimator();
+  const state = leading(0, 1, [{ held: 1 }, { held: 1 }]);
+  assert.equal(estimate.now(config, { ...state, acks: {} } as unknown as State), null);
+  assert.equal(estimate.now(config, { ...state, role: "follower" } as unknown as State), null);
+});
+
+Deno.test("a follower tells how long it needs for what it has received, once it has shown its pace", () => {
+  const estimate = new DowntimeEstimator();
+  const follower = { role: "follower" } as unknown as State;
+  const after = (ms: number, unapplied: number) =>
+    estimate.seen(follower, { held: `${uuid}:1-10000`, unapplied }, ms);
+  assert.equal(after(0, 0), 0);
+  assert.equal(after(250, 5_000), 0, "it may be through in a moment");
+  assert.equal(after(750, 4_900), 0);
+  // 300 in 1500 ms.
+  assert.equal(after(1_750, 4_700), 23_500);
+  assert.equal(after(2_000, 0), 0);
+});

@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import type { Leader } from "../../raft/state.ts";
+import type { Config } from "../../raft/types.ts";
+import { failureTolerance } from "./tolerance.ts";
+
+/** What a member of these tests answers; null when it does not. */
+type Answer = {
+  unfit?: string;
+  unfitName?: string;
+  trouble?: string;
+  from?: string | null;
+  silent?: true;
+  witness?: true;
+} | null;
+
+const config = { id: "a", source: { host: "a", port: 3306 }, heartbeatMs: 50, leaseMs: 700 };
+
+/** What the leader `a` says of itself and these others. */
+function marginWith(others: Readonly<Record<string, Answer>>) {
+  const members = ["a", ...Object.keys(others)].map((id) => {
+    return { id, member: id, kind: others[id]?.witness ? "witness" : "voter" };
+  });
+  const replies = Object.entries(others).map(([id, answer]) => {
+    const receivingFrom = answer?.from === undefined ? "a:3306" : answer.from;
+    const acknowledges = answer?.silent !== true;
+    return [id, {
+      unfit: answer?.unfit ?? null,
+      unfitName: answer?.unfitName,
+      trouble: answer?.trouble ?? null,
+      receivingFrom,
+      acknowledges,
+    }];
+  });
+  const state = {
+    role: "leader",
+    stage: "leading",
+    why: null,
+    durable: { term: 1, pause: null, membership: { cluster: "c", epoch: 1, members } },
+    server: { health: "alive" },
+    heartbeatAt: 5_050,
+    acks: Object.fromEntries(
+      Object.entries(others).map(([id, answer]) => {
+        return [id, answer === null ? 1_000 : 5_000];
+      }),
+    ),
+    replies: Object.fromEntries(replies),
+  } as unknown as Leader;
+  return failureTolerance({ config: config as unknown as Config, state, facts: null });
+}
+
+const dead = { unfit: "the server is not running", from: null };
+const unfit = { unfit: "it is uncertain" };
+const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
+
+const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
+  "all are well": [{ b: {}, c: {} }, 1, "3 of 3 voters healthy, 1 more loss can be survived (q=2)"],
+  "one does not answer, whatever it said last": [
+    { b: {}, c: null },
+    0,
+    "2 of 3 voters healthy, one more loss and no lossless failover is possible (q=2)",
+  ],
+  "none could lead, and one of them acknowledges": [
+    { b: unfit, c: null },
+    0,
+    "1 of 3 voters healthy, no lossless failover is possible now (q=2)",
+  ],
+  "one of those that follow has a trouble": [
+    { b: { trouble: "applier_stopped" }, c: {} },
+    0,
+    "2 of 3 voters healthy, one more loss and no lossless failover is possible (q=2)",
+  ],
+  "too few of five could lead": [
+    { b: {}, c: unfit, d: null, e: null },
+    0,
+    "2 of 5 voters healthy, no lossless failover is possible now (q=3)",
+  ],
+  "one of two does not answer": [
+    { b: null },
+    0,
+    "ASYNC: two voters cannot wait for each other; " +
+    "1 of 2 voters healthy, no lossless failover is possible now (q=2)",
+  ],
+  "the only server of the others is dead, with the order to acknowledge": [
+    { b: dead, c: { witness: true, unfit: "a witness holds no data", from: null, silent: true } },
+    0,
+    "2 of 3 voters healthy, writes wait: they need 1 acknowledgement and 0 nodes can give one now (q=2)",
+  ],
+  "one is dead and the receiver of the other is broken": [
+    { b: dead, c: { from: null } },
+    0,
+    "2 of 3 voters healthy, writes wait: they need 1 acknowledgement and 0 nodes can give one now (q=2)",
+  ],
+  "one never takes writes, and another one does": [
+    { b: closed, c: {} },
+    1,
+    "3 of 3 voters healthy, 1 more loss can be survived (q=2)",
+  ],
+  "no other one takes writes": [
+    { b: closed, c: closed },
+    0,
+    "3 of 3 voters healthy, no other one takes writes (q=2)",
+  ],
+  "one other of five takes writes": [
+    { b: closed, c: closed, d: closed, e: {} },
+    1,
+    "5 of 5 voters healthy, 1 more loss can be survived (q=3)",
+  ],
+  "one reads from another server": [
+    { b: { from: "z:3306" }, c: {}, d: {}, e: null },
+    1,
+    "4 of 5 voters healthy, 1 more loss can be survived (q=3)",
+  ],
+  "one reads from another server, and too few are left": [
+    { b: { from: "z:3306" }, c: {}, d: { silent: true }, e: null },
+    0,
+    "4 of 5 voters healthy, writes wait: they need 2 acknowledgements and 1 node can give one now (q=3)",
+  ],
+};
+
+for (const [name, [others, losses, sentence]] of Object.entries(tellings)) {
+  Deno.test(`the margin of a leader where ${name}`, () => {
+    const margin = marginWith(others);
+    assert.deepEqual([margin.losses, margin.sentence], [losses, sentence]);
+  });
+}
+
+Deno.test("the margin names each voter that it does not count, and why", () => {
+  const others = { b: unfit, c: null, d: { trouble: "applier_stopped" }, e: {} };
+  assert.deepEqual(marginWith(others).reasons, [
+    { name: "server_unfit", node: "b" },
+    { name: "silent", node: "c" },
+    { name: "applier_stopped", node: "d" },
+  ]);
+  assert.deepEqual(marginWith({ b: {} }).reasons, [{ name: "asynchronous", node: null }]);
+  assert.deepEqual(marginWith({}).reasons, [{ name: "one_voter", node: null }]);
+  assert.deepEqual(marginWith({ b: {}, c: {} }).reasons, []);
+  assert.deepEqual(marginWith({ b: closed, c: {} }).reasons, []);
+  const names = marginWith({ b: closed, c: closed }).reasons.map(({ name }) => name);
+  assert.deepEqual(names, ["priority_zero", "priority_zero"]);
+});

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { FakeClock, settle } from "../../tests/fakes/clock.ts";
+import { type Place, refusalMs } from "./client_reset_commands.ts";
+import { FakeKernel } from "../../tests/fakes/kernel.ts";
+import { ClientReset } from "./client_reset.ts";
+
+const vip = { address: "192.0.2.9", prefix: 24, interface: "eth0:1", leaseMs: 2_000 };
+
+function createStage() {
+  const clock = new FakeClock();
+  const kernel = new FakeKernel(clock, vip);
+  const said: string[] = [];
+  const log = { write: (_: string, sentence: string) => void said.push(sentence) };
+  const wills: string[] = [];
+  const will = {
+    late: false,
+    renew(place: Place) {
+      wills.push(`on ${place.interface}`);
+      return this.late;
+    },
+    revoke: () => Promise.resolve(void wills.push("revoked")),
+  };
+  const moved = new ClientReset({ vip, clock, log, will, runCommand: kernel.run });
+  return { clock, kernel, said, will, wills, moved };
+}
+
+Deno.test("clients of an address that leaves are refused once, by the interface itself", async () => {
+  const { kernel, moved, said } = createStage();
+  await Promise.all([moved.refuse(), moved.refuse()]);
+  await moved.refuse();
+  assert.equal(kernel.count("reject with tcp reset"), 1);
+  assert.match(kernel.commands[0] ?? "", /iifname "eth0" ip daddr @gone/);
+  assert.deepEqual(said, []);
+});
+
+Deno.test("what is sent to other hosts behind the same interface is left alone", async () => {
+  const { kernel, moved } = createStage();
+  const seen = { address: vip.address, prefix: 32, validSeconds: 2 };
+  moved.found({ ...seen, interface: "br0", hardware: "02:00:00:00:00:07" });
+  await moved.refuse();
+  const rules = /iifname "br0" ether daddr 02:00:00:00:00:07 ip daddr @gone/g;
+  assert.equal(kernel.commands[0]?.match(rules)?.length, 2);
+});
+
+Deno.test("a refusal that would end too soon is lengthened", async () => {
+  const { clock, kernel, moved } = createStage();
+  await moved.refuse();
+  await clock.advance(refusalMs / 2);
+  await moved.refuse();
+  assert.equal(kernel.count("reject"), 2);
+});
+
+Deno.test("they are admitted before the address comes back, by a command only where one is needed", async () => {
+  const { clock, kernel, moved } = createStage();
+  await moved.admit();
+  assert.equal(kernel.commands.length, 0);
+  await moved.begin();
+  await moved.refuse();
+  await moved.admit();
+  assert.equal(kernel.count("nft delete table"), 2);
+  await moved.refuse();
+  await clock.advance(refusalMs);
+  await moved.admit();
+  assert.equal(kernel.count("nft delete table"), 2);
+});
+
+Deno.test("without nft they wait as ever, which is said once with the package that helps", async () => {
+  const { clock, kernel, moved, said } = createStage();
+  kernel.missing.add("nft");
+  await moved.begin();
+  await clock.advance(refusalMs);
+  await moved.refuse();
+  assert.equal(said.length, 1);
+  assert.match(said[0] ?? "", /wait a second longer as .*install the package nftables$/);
+});
+
+Deno.test("those who are connected are ended once new ones are refused", async () => {
+  const { kernel, moved } = createStage();
+  await moved.dismiss(0);
+  const [first, second = ""] = kernel.commands;
+  assert.match(first ?? "", /reject with tcp reset/);
+  assert.equal(second, "ss --no-header --numeric --tcp --kill src 192.0.2.9");
+});
+
+Deno.test("clients are admitted again where the last will was carried out and the leader goes on", async () => {
+  const { kernel, moved, will } = createStage();
+  moved.renewed(false);
+  assert.equal(kernel.commands.length, 0);
+  will.late = true;
+  moved.renewed(false);
+  await settle();
+  assert.equal(kernel.count("nft delete table"), 1);
+});
+
+Deno.test("the last will stands while the address is held, and not in a pause", async () => {
+  const { moved, wills } = createStage();
+  moved.renewed(false);
+  moved.renewed(true);
+  moved.renewed(false);
+  await moved.settled();
+  assert.deepEqual(wills, ["on eth0:1", "revoked", "on eth0:1", "revoked"]);
+});

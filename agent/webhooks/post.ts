@@ -1,0 +1,101 @@
+/** One HTTP request for one event. What goes wrong is told without the URL, which may hold a password. */
+import { messageOf } from "../../lib/message_of.ts";
+import { signedHeaders } from "./signature.ts";
+import type { Post } from "./webhooks.ts";
+import { readSecretFile } from "../credentials/secrets.ts";
+
+export interface WebhookPostOptions {
+  /** Null for no signature; read for each post, so that it can be changed at any time. */
+  readonly secretFile: () => string | null;
+  readonly version: string;
+  readonly deadlineMs?: number;
+}
+
+const deadlineMsUsual = 5_000;
+
+/** Authorities that this host trusts besides those known to everybody, such as one's own. */
+const authorityFiles = [
+  "/etc/ssl/certs/ca-certificates.crt",
+  "/etc/pki/tls/certs/ca-bundle.crt",
+];
+
+/** Posts by HTTP; never rejects. */
+export function createWebhookPost(
+  { secretFile, version, deadlineMs = deadlineMsUsual }: WebhookPostOptions,
+): Post {
+  return async (url, event, signal) => {
+    try {
+      const path = secretFile();
+      const secret = path === null ? null : await readSecretFile(path, "webhooks.secret-file");
+      const body = JSON.stringify(event);
+      const timestamp = Math.floor(Date.now() / 1000);
+      const headers = {
+        "content-type": "application/json",
+        "user-agent": `xenon/${version}`,
+        ...signedHeaders(secret, { id: event.id, timestamp, body }),
+      };
+      const limited = AbortSignal.any([signal, AbortSignal.timeout(deadlineMs)]);
+      return await send(url, { body, headers, signal: limited });
+    } catch (error) {
+      return whyNot(error, deadlineMs);
+    }
+  };
+}
+
+interface Sending {
+  readonly body: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal;
+}
+
+async function send(text: string, { body, headers, signal }: Sending): Promise<string | null> {
+  const url = new URL(text);
+  const { username, password } = url;
+  const login: Record<string, string> = username === "" && password === ""
+    ? {}
+    : { authorization: `Basic ${basic(username, password)}` };
+  url.username = "";
+  url.password = "";
+  using client = url.protocol === "https:"
+    ? Deno.createHttpClient({ caCerts: await authorities() })
+    : null;
+  const response = await fetch(url, {
+    method: "POST",
+    body,
+    headers: { ...headers, ...login },
+    // Elsewhere the signature and the login would reach somebody who was not named.
+    redirect: "manual",
+    signal,
+    ...(client === null ? {} : { client }),
+  });
+  await response.body?.cancel();
+  if (response.ok) return null;
+  const redirected = response.status >= 300 && response.status < 400;
+  return `it answers ${response.status}${redirected ? ", a redirect: name the final URL" : ""}`;
+}
+
+/** A URL has only ASCII in them, the rest as %XX. A "%" that begins no such thing means itself. */
+function basic(...login: readonly string[]): string {
+  const bytes = login.map((text) =>
+    text.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)))
+  );
+  return btoa(bytes.join(":"));
+}
+
+async function authorities(): Promise<string[]> {
+  const texts = await Promise.all(authorityFiles.map((path) =>
+    // A host has one of them.
+    Deno.readTextFile(path).catch(() => "")
+  ));
+  return texts.filter((text) => text !== "");
+}
+
+function whyNot(error: unknown, deadlineMs: number): string {
+  if (error instanceof DOMException && error.name === "TimeoutError") {
+    return `no answer within ${deadlineMs} ms`;
+  }
+  const { cause } = error as { readonly cause?: unknown };
+  if (!(cause instanceof Error)) return messageOf(error);
+  // "error sending request for url (URL): client error (Connect): why"
+  return /client error \([A-Za-z]+\): (.*)$/s.exec(cause.message)?.[1] ?? "it cannot be reached";
+}

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { decodeOffer } from "./offer.ts";
+import { scratchOptionFile } from "./scratch_options.ts";
+
+/** As the agent of an earlier version sends it. */
+const earlier = {
+  version: "8.0.40",
+  pageSize: 16_384,
+  dataFilePath: "ibdata1:12M:autoextend",
+  characterSet: "latin1",
+  collation: "latin1_swedish_ci",
+  libraries: ["semisync_master.so", "mysql_clone.so", "semisync_slave.so", "a.so\nuser=root"],
+  dataBytes: 0,
+};
+
+function lines(offer: unknown): readonly string[] {
+  const places = { folder: "/j", data: "/j/scratch", socket: "/j/s" };
+  const text = scratchOptionFile({
+    ...places,
+    uid: null,
+    offer: decodeOffer(offer),
+    donor: "b:3306",
+  });
+  return text.split("\n");
+}
+
+Deno.test("the receiving server has the donor's character set of file names", () => {
+  const set = (offer: unknown) => lines(offer).filter((line) => line.includes("filesystem"));
+  assert.deepEqual(set({ ...earlier, fileNameCharacterSet: "utf8mb4" }), [
+    "character_set_filesystem=utf8mb4",
+  ]);
+  assert.deepEqual(set(earlier), []);
+});
+
+Deno.test("the receiving server loads the donor's plugins, semi-sync by the names it has there", () => {
+  assert.deepEqual(lines(earlier).filter((line) => line.startsWith("plugin_load_add")), [
+    "plugin_load_add=mysql_clone.so",
+    "plugin_load_add=semisync_master.so",
+    "plugin_load_add=semisync_slave.so",
+  ]);
+});

@@ -1,0 +1,15 @@
+import assert from "node:assert/strict";
+import { makeDirectory } from "./directory.ts";
+
+Deno.test("makeFolder() never gives a folder that was there before", async () => {
+  const parent = Deno.makeTempDirSync({ prefix: "xenon-folder-" });
+  try {
+    const wanted = `${parent}/saved-job-1`;
+    assert.equal(await makeDirectory(wanted), wanted);
+    assert.equal(await makeDirectory(wanted), `${wanted}-2`);
+    assert.equal(await makeDirectory(wanted), `${wanted}-3`);
+    await assert.rejects(makeDirectory(`${parent}/absent/x`), Deno.errors.NotFound);
+  } finally {
+    Deno.removeSync(parent, { recursive: true });
+  }
+});

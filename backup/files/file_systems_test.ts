@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import type { CopyMethod, CopyMethodName } from "../copy_method.ts";
+import { memoryDirectories } from "../../tests/fakes/directories.ts";
+import {
+  FakeNode,
+  methodOf,
+  optionsOf,
+  rebuildRequest,
+  taskOf,
+} from "../../tests/fakes/rebuild_node.ts";
+import { whyNotAside } from "./file_systems.ts";
+import { rebuild } from "../rebuild/rebuild.ts";
+
+const files = {
+  "/db/data/ibdata1": "old",
+  "/db/data/shop/a.ibd": "old",
+  "/fast/undo/undo_001": "old",
+  "/fast/logs/binlog.000001": "old",
+  "/fast/logs/binlog.index": "old",
+};
+const variables = new Map([
+  ["datadir", "/db/data/"],
+  ["innodb_undo_directory", "/fast/undo"],
+  ["log_bin_basename", "/fast/logs/binlog"],
+  ["log_bin_index", "/fast/logs/binlog.index"],
+]);
+
+/** How a rebuild by this method ends where these are other file systems than that of the data. */
+async function endWith(mounts: readonly string[], name: CopyMethodName) {
+  const node = new FakeNode(files);
+  for (const mount of mounts) node.disk.mounts.add(mount);
+  const method = methodOf(node);
+  const copy: CopyMethod["copy"] = (asked, control) => {
+    const copied = {
+      "undo_001": "new",
+      "donor-bin.000007": "new",
+      "donor-bin.index": "/var/log/donor/donor-bin.000007\n",
+      "xtrabackup_binlog_info": "donor-bin.000007\t157\t\n",
+    };
+    for (const [file, text] of Object.entries(copied)) {
+      node.disk.files.set(`${asked.target}/${file}`, text);
+    }
+    return method.copy(asked, control);
+  };
+  const options = optionsOf(node, { ...method, name, copy });
+  const host = { ...options.host, variables: () => Promise.resolve(variables) };
+  const end = await rebuild({ ...options, host }, taskOf().task, rebuildRequest).catch(String);
+  return { end, calls: node.calls, files: node.disk.files };
+}
+
+Deno.test("a file system that is mounted in the data directory is refused", async () => {
+  const { end, calls } = await endWith(["/db/data/shop"], "clone");
+  assert.match(end, /nothing was touched: .*mounted in it.*shop/);
+  assert.ok(!calls.includes("stopServer"));
+});
+
+Deno.test("undo and binary logs of a copy reach their directories on other file systems", async () => {
+  const { end, files } = await endWith(["/fast/undo", "/fast/logs"], "xtrabackup");
+  assert.equal(end, "completed OK!");
+  assert.equal(files.get("/fast/undo/undo_001"), "new");
+  assert.deepEqual([...files.keys()].filter((path) => path.startsWith("/fast/logs/")).sort(), [
+    "/fast/logs/binlog.000007",
+    "/fast/logs/binlog.index",
+  ]);
+  assert.equal(files.get("/fast/logs/binlog.index"), "/fast/logs/binlog.000007\n");
+});
+
+Deno.test("an entry that a running server removes meanwhile is no other file system", async () => {
+  const disk = memoryDirectories(files);
+  const list = () => Promise.resolve(["ibdata1", "relay.~rec~", "shop"]);
+  const data = { role: "data", folder: "/db/data", names: null } as const;
+  assert.equal(await whyNotAside({ ...disk, list }, data), null);
+});

@@ -1,0 +1,101 @@
+/**
+ * Entries of a data directory that belong to the host and not to the data: TLS files, a keyring and its
+ * configuration, log files, ssh keys, scripts. A rebuild and a restore leave them where they are.
+ */
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { belongs, type DataLocation } from "./locations.ts";
+import type { Directories } from "../ports.ts";
+
+export interface HostFiles {
+  /** Names that stay in place. */
+  readonly kept: readonly string[];
+  /** Those of `kept` that are usual in a data directory, or that a server variable names. */
+  readonly expected: readonly string[];
+  /** Symbolic links to data. They are replaced by real files and directories. */
+  readonly links: readonly string[];
+}
+
+/** Files that hold data, or that describe one particular set of data files. */
+const dataFile = new RegExp(
+  [
+    /^(#|ib_|ibdata|ibtmp|undo_?\d|xtrabackup_|xb_doublewrite|mysql_upgrade_|mysqld-auto\.cnf)/,
+    /^(auto\.cnf|backup-my\.cnf|tc\.log|(master|relay-log|worker-relay-log)\.info.*)$/,
+    /\.(ib[dut]|isl|sdi|frm|opt|par|MY[DI]|MRG|CS[VM]|AR[ZM]|TR[GN]|sst|b?dblwr)$/,
+    /\.(\d{6,}|index|index_crash_safe|~rec~|pid|sock|sock\.lock)$/,
+  ].map(({ source }) => source).join("|"),
+);
+const usualFile = /^\.|keyring|\.(pem|crt|cer|key|my|cnf|err|log)$/;
+const pathVariable = /ssl_(ca|capath|cert|key|crl|crlpath)$|_key_path$|_file(_data)?$|tmpdir$/;
+const depthMax = 4;
+
+/** Classifies the entries of the data directory, which is the first place. */
+export async function findHostFiles(
+  folders: Directories,
+  places: readonly DataLocation[],
+  variables: ServerVariables,
+): Promise<HostFiles> {
+  const [data, ...others] = places;
+  if (data === undefined) return { kept: [], expected: [], links: [] };
+  const named = namedEntries(variables, data.folder);
+  const system = (variables.get("innodb_data_file_path") ?? "").split(/[;:]/);
+  const kept: string[] = [];
+  const links: string[] = [];
+  for (const name of await folders.list(data.folder) ?? []) {
+    if (!belongs(data, name)) continue;
+    const path = `${data.folder}/${name}`;
+    const real = await folders.realPath(path) ?? path;
+    const isLink = real !== path;
+    const isPlace = others.some(({ folder }) => `${folder}/`.startsWith(`${real}/`));
+    // The server reaches a log directory through such a link; its content is replaced separately.
+    const stays = isPlace ? isLink : !system.includes(name) && !dataFile.test(name) &&
+      await holdsHostFiles(folders, real, named.has(name));
+    if (stays) kept.push(name);
+    else if (isLink) links.push(`${path} -> ${real}`);
+    if (stays && isPlace) named.add(name);
+  }
+  return { kept, links, expected: kept.filter((name) => named.has(name) || usualFile.test(name)) };
+}
+
+/** The same places, with these entries of the data directory excluded from every move. */
+export function keeping(
+  places: readonly DataLocation[],
+  kept: readonly string[],
+): readonly DataLocation[] {
+  return places.map((place) => place.role === "data" ? { ...place, kept } : place);
+}
+
+/** An empty directory is a schema without tables, unless a variable names it. */
+async function holdsHostFiles(
+  folders: Directories,
+  path: string,
+  named: boolean,
+): Promise<boolean> {
+  if (await folders.device(path) === null) return true;
+  const names = await folders.list(path) ?? [];
+  return names.length === 0 ? named : !await holdsData(folders, path, depthMax);
+}
+
+async function holdsData(folders: Directories, directory: string, depth: number): Promise<boolean> {
+  const names = await folders.list(directory) ?? [];
+  if (names.some((name) => dataFile.test(name))) return true;
+  for (const name of depth === 0 ? [] : names) {
+    const path = `${directory}/${name}`;
+    const isDirectory = await folders.device(path) !== null;
+    if (isDirectory && await holdsData(folders, path, depth - 1)) return true;
+  }
+  return false;
+}
+
+/** The first path components below the data directory that server variables name. */
+function namedEntries(variables: ServerVariables, real: string): Set<string> {
+  const written = (variables.get("datadir") ?? real).replace(/\/+$/, "");
+  const names = new Set<string>();
+  for (const [variable, value] of variables) {
+    if (!pathVariable.test(variable) && !["secure_file_priv", "log_error"].includes(variable)) {
+      continue;
+    }
+    const root = [written, real, "."].find((one) => value.startsWith(`${one}/`));
+    names.add(value.slice(root === undefined ? 0 : root.length + 1).split("/")[0] ?? "");
+  }
+  return names;
+}

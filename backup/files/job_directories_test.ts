@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { memoryDirectories } from "../../tests/fakes/directories.ts";
+import {
+  FakeNode,
+  oldFiles,
+  optionsOf,
+  rebuildRequest,
+  taskOf,
+} from "../../tests/fakes/rebuild_node.ts";
+import { jobDirectories } from "./job_directories.ts";
+import { rebuild } from "../rebuild/rebuild.ts";
+
+Deno.test("jobFolders() steps over a number that any place has had", async () => {
+  const places = [
+    { role: "data", folder: "/db/data", names: null },
+    { role: "redo", folder: "/fast/redo", names: ["#innodb_redo"] },
+  ] as const;
+  const disk = memoryDirectories({
+    "/db/data/.xenon-old-1/ibdata1": "kept",
+    "/fast/redo/.xenon-job-2/x": "left",
+  });
+  assert.deepEqual(await jobDirectories(disk, places, 1), {
+    aside: ".xenon-old-3",
+    work: ".xenon-job-3",
+  });
+  assert.deepEqual(await jobDirectories(disk, places, 7), {
+    aside: ".xenon-old-7",
+    work: ".xenon-job-7",
+  });
+});
+
+Deno.test("old data that an earlier job of this number kept is neither mixed with nor removed", async () => {
+  const kept = { "/db/data/.xenon-old-7/ibdata1": "kept", "/db/data/.xenon-old-7/a/b.ibd": "kept" };
+  for (const fails of [false, true]) {
+    const node = new FakeNode({ ...oldFiles, ...kept });
+    const { task, lines } = taskOf();
+    const say = (line: string) => {
+      task.say(line);
+      if (fails && line.startsWith("S11 ")) node.failing = "forgetSource";
+    };
+    const end = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
+    assert.equal(node.data, fails ? "old" : "new", end);
+    for (const [path, text] of Object.entries(kept)) assert.equal(node.disk.files.get(path), text);
+    assert.ok(lines.includes("S8 old data moved aside to /db/data/.xenon-old-8"));
+  }
+});

@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import type { ServerDirectories } from "../../mysql/server/server_variables.ts";
+import {
+  belongs,
+  contentProblem,
+  locationFor,
+  locationsOf,
+  pathProblem,
+  separateLocations,
+} from "./locations.ts";
+
+const data = "/var/lib/mysql";
+const plain: ServerDirectories = {
+  data,
+  redo: data,
+  undo: data,
+  system: data,
+  systemFiles: ["ibdata1"],
+  binaryLog: { folder: data, base: "binlog", index: `${data}/binlog.index` },
+  relayLog: { folder: data, base: "relay", index: `${data}/relay.index` },
+};
+
+Deno.test("placesOf() knows one place where everything is in the data folder", () => {
+  const places = locationsOf(plain);
+  assert.deepEqual(places.map(({ role }) => role), ["data"]);
+  assert.equal(locationFor(places, "undo_001").folder, data);
+});
+
+Deno.test("placesOf() sends each file of a copy to the folder that the server reads it from", () => {
+  const places = locationsOf({
+    ...plain,
+    redo: "/fast/redo",
+    undo: `${data}/undo`,
+    binaryLog: { folder: "/logs", base: "bin.log", index: "/index/bin.index" },
+  });
+  assert.equal(locationFor(places, "#innodb_redo").folder, "/fast/redo");
+  assert.equal(locationFor(places, "undo_002").folder, `${data}/undo`);
+  assert.equal(locationFor(places, "undo001").folder, `${data}/undo`, "MySQL 5.7");
+  assert.equal(locationFor(places, "bin.log.000042").folder, "/logs");
+  assert.equal(locationFor(places, "bin.index").folder, "/index");
+  assert.equal(locationFor(places, "mysql.ibd").folder, data);
+  assert.deepEqual(separateLocations(places).map(({ folder }) => folder), [
+    data,
+    "/fast/redo",
+    "/logs",
+    "/index",
+  ]);
+});
+
+Deno.test("belongs() leaves alone what a shared folder holds of others, and folders of our own", () => {
+  const logs = locationsOf({
+    ...plain,
+    binaryLog: { folder: "/logs", base: "bin", index: "/logs/bin.index" },
+  }).find(({ role }) => role === "binaryLog");
+  assert.ok(logs !== undefined);
+  const names = ["bin.000001", "bin.index", "bin.000001.gz", "xbin.000001", "syslog", "bin.1"];
+  assert.deepEqual(names.filter((name) => belongs(logs, name)), ["bin.000001", "bin.index"]);
+  const [all] = locationsOf(plain);
+  assert.ok(all !== undefined);
+  assert.equal(belongs(all, "shop"), true);
+  assert.equal(belongs(all, ".xenon-old-3"), false);
+  assert.equal(belongs(all, "lost+found"), false);
+});
+
+Deno.test("pathProblem() refuses every path that could be somebody else's", () => {
+  for (
+    const path of ["/", "/var", "var/lib/mysql", "/var/../etc/x", "/usr/lib/mysql", "/a//b", ""]
+  ) {
+    assert.notEqual(pathProblem(path), null, path);
+  }
+  for (
+    const path of [data, "/usr/local/mysql/data", "/srv/mysql/data", "/tmp/xenon-1/mysql1/data"]
+  ) {
+    assert.equal(pathProblem(path), null, path);
+  }
+  assert.equal(pathProblem("/binlogs", "binaryLog"), null);
+});
+
+Deno.test("contentProblem() takes a server's folder and an empty one, and nothing else", () => {
+  assert.equal(contentProblem(data, []), null);
+  assert.equal(contentProblem(data, ["lost+found", ".xenon-old-1"]), null);
+  assert.equal(contentProblem(data, ["ibdata1", "shop"]), null);
+  assert.equal(contentProblem(data, ["undo001"]), null, "undo logs of MySQL 5.7");
+  assert.equal(contentProblem(data, ["#clone", "#ib_16384_0.dblwr"]), null, "a half made copy");
+  assert.match(contentProblem("/home/ann", ["letters", "photos"]) ?? "", /none of a MySQL server/);
+});

@@ -1,0 +1,88 @@
+/**
+ * Tablespace files outside the data directory. A clone writes them straight to the paths that they have on the
+ * donor, so the old ones must be moved aside before it begins. Old files that the donor does not have must go
+ * too: InnoDB refuses to start if it finds a tablespace ID twice.
+ */
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { directoryOf } from "../inventory.ts";
+import type { DataLocation } from "./locations.ts";
+import type { Directories } from "../ports.ts";
+
+const tablespaceFile = ".*\\.ib[du]";
+
+/** The directories with old or new external tablespaces, and why a file of the donor has no place here. */
+export async function tablespaceLocations(
+  folders: Directories,
+  { variables, data, donorFiles }: {
+    readonly variables: ServerVariables;
+    /** Real path of the data directory. */
+    readonly data: string;
+    readonly donorFiles: readonly string[];
+  },
+): Promise<{ readonly places: readonly DataLocation[]; readonly problems: readonly string[] }> {
+  const roots = tablespaceRoots(variables);
+  const realRoots = await Promise.all(roots.map((root) => realPathOf(folders, root)));
+  const found = new Set<string>();
+  for (const root of realRoots) {
+    for (const directory of await withTablespaces(folders, root, data)) found.add(directory);
+  }
+  const problems: string[] = [];
+  for (const file of donorFiles) {
+    const directory = await realPathOf(folders, directoryOf(file));
+    if (!isWithin(directory, data) && realRoots.some((root) => isWithin(directory, root))) {
+      found.add(directory);
+    } else {
+      problems.push(
+        `The donor has the tablespace "${file}", and this server does not look for tablespaces ` +
+          "there: give it the donor's innodb_directories, restart it, and create that directory",
+      );
+    }
+  }
+  const places = [...found].map((folder): DataLocation => ({
+    role: "tablespace",
+    folder,
+    names: [tablespaceFile],
+  }));
+  return { places, problems };
+}
+
+/** The directories in which a server with these variables looks for tablespaces, besides its data directory. */
+export function tablespaceRoots(variables: ServerVariables): readonly string[] {
+  return ["innodb_directories", "innodb_data_home_dir", "innodb_undo_directory"]
+    .flatMap((name) => (variables.get(name) ?? "").split(";"))
+    .filter((path) => path.startsWith("/")).map((path) => path.replace(/\/+$/, ""));
+}
+
+/** Does the rebuild replace tablespaces outside the data directory? */
+export function hasTablespaces({ places }: { readonly places: readonly DataLocation[] }): boolean {
+  return places.some(({ role }) => role === "tablespace");
+}
+
+/** Where a path is, or will be when it is created: a link above it may lead elsewhere. */
+export async function realPathOf(folders: Directories, path: string): Promise<string> {
+  const real = await folders.realPath(path);
+  if (real !== null || path === "") return real ?? path;
+  const slash = path.lastIndexOf("/");
+  return `${await realPathOf(folders, path.slice(0, slash))}${path.slice(slash)}`;
+}
+
+/** InnoDB searches recursively and skips hidden directories. */
+async function withTablespaces(
+  folders: Directories,
+  directory: string,
+  data: string,
+): Promise<readonly string[]> {
+  if (isWithin(directory, data) || await folders.device(directory) === null) return [];
+  const names = await folders.list(directory) ?? [];
+  const isTablespace = (name: string) => new RegExp(`^${tablespaceFile}$`).test(name);
+  const found = names.some(isTablespace) ? [directory] : [];
+  for (const name of names) {
+    if (name.startsWith(".") || name === "lost+found" || isTablespace(name)) continue;
+    found.push(...await withTablespaces(folders, `${directory}/${name}`, data));
+  }
+  return found;
+}
+
+function isWithin(path: string, directory: string): boolean {
+  return `${path}/`.startsWith(`${directory}/`);
+}

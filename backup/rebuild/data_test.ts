@@ -1,0 +1,72 @@
+/** What a rebuild checks about the data of its copy, on a node in memory. */
+import assert from "node:assert/strict";
+import type { CopyMethod } from "../copy_method.ts";
+import {
+  FakeNode,
+  methodOf,
+  oldFiles,
+  optionsOf,
+  others,
+  rebuildRequest,
+  taskOf,
+} from "../../tests/fakes/rebuild_node.ts";
+import { plainInventory } from "../inventory.ts";
+import { rebuild } from "./rebuild.ts";
+
+const myisam = { ...plainInventory, tables: [{ schema: "shop", name: "a`b", engine: "MyISAM" }] };
+
+Deno.test("neither --force nor an automatic rebuild copies a MyISAM table by clone", async () => {
+  for (const change of [{ force: true }, { automatic: true }]) {
+    const node = new FakeNode();
+    node.donorInventory = myisam;
+    await assert.rejects(
+      rebuild(optionsOf(node), taskOf().task, { ...rebuildRequest, ...change }),
+      /nothing was touched: clone: .*"ALTER TABLE `shop`\.`a``b` ENGINE=InnoDB"/,
+    );
+    assert.ok(!node.calls.includes("stopServer"));
+  }
+});
+
+Deno.test("the copy of a donor with an older agent is checked, and rolled back", async () => {
+  for (
+    const [inspection, said] of [
+      [{ inventory: myisam, unreadable: [] }, /shop\.a`b \(MyISAM\)/],
+      [{ inventory: plainInventory, unreadable: ["shop.s"] }, /shop\.s cannot be read/],
+      [{ inventory: { ...plainInventory, missingGrant: "GRANT x" }, unreadable: [] }, /"GRANT x"/],
+    ] as const
+  ) {
+    const node = new FakeNode();
+    node.donorInventory = null;
+    node.inspection = inspection;
+    await assert.rejects(rebuild(optionsOf(node), taskOf().task, rebuildRequest), said);
+    assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
+  }
+});
+
+Deno.test("the position of xtrabackup extends the server's GTID set and never shrinks it", async () => {
+  for (const [last, set] of [[7, []], [12, [`setPurged ${others}:1-12`]]] as const) {
+    const node = new FakeNode();
+    const method = methodOf(node);
+    const copy: CopyMethod["copy"] = async (...asked) => ({
+      ...await method.copy(...asked),
+      gtids: `${others}:1-${last}`,
+    });
+    await rebuild(optionsOf(node, { ...method, copy }), taskOf().task, rebuildRequest);
+    assert.deepEqual(node.calls.filter((call) => call.startsWith("setPurged")), set);
+  }
+});
+
+Deno.test("files of the host stay in place, and stale server files go", async () => {
+  const kept = { "/db/data/server-key.pem": "key", "/db/data/keys/ring": "ring" };
+  const stale = { "/db/data/old-bin.000003": "old", "/db/data/gone/t_7.sdi": "old" };
+  const node = new FakeNode({ ...oldFiles, ...kept, ...stale });
+  await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
+  const { "/db/data/mysqld-auto.cnf": _, ...files } = Object.fromEntries(node.disk.files);
+  assert.deepEqual(files, { ...kept, "/db/data/ibdata1": "new" });
+});
+
+Deno.test("a new host may hold TLS files before its first rebuild", async () => {
+  const node = new FakeNode({ "/db/data/ca.pem": "ca" });
+  assert.equal(await rebuild(optionsOf(node), taskOf().task, rebuildRequest), "completed OK!");
+  assert.equal(node.disk.files.get("/db/data/ca.pem"), "ca");
+});

@@ -1,0 +1,97 @@
+/** Finds the directories that a rebuild replaces on this host. Nothing is touched. */
+import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
+import { whyNotAside } from "../files/file_systems.ts";
+import { findHostFiles, keeping } from "../files/host_files.ts";
+import {
+  belongs,
+  contentProblem,
+  type DataLocation,
+  locationsOf,
+  mayHoldData,
+  pathProblem,
+} from "../files/locations.ts";
+import type { Directories, Host, Owner } from "../ports.ts";
+import { realPathOf } from "../files/tablespaces.ts";
+
+export interface FoundLocations {
+  readonly places: readonly DataLocation[];
+  /** Folders that hold something of the server. */
+  readonly oldData: readonly string[];
+  /** False when no transaction can be in any of them. */
+  readonly holdsData: boolean;
+  /** Symbolic links in the data directory that the copy replaces. */
+  readonly links: readonly string[];
+  readonly owner: Owner;
+  readonly variables: ServerVariables;
+  readonly problems: readonly string[];
+}
+
+/** Where the server's files are; every path is what it says, after all links. */
+export async function findLocations(
+  { host, folders, configuredFolder }: {
+    readonly host: Pick<Host, "variables">;
+    readonly folders: Directories;
+    readonly configuredFolder: string | null;
+  },
+): Promise<FoundLocations> {
+  const variables = await host.variables().catch((error) => error as Error);
+  if (variables instanceof Error) return noPlaces(variables.message);
+  const owner = await folders.ownerNamed(variables.get("user"));
+  const named = directoriesOf(variables);
+  if (named === null) {
+    return noPlaces("The data folder is not known: write datadir into the server's option file");
+  }
+  const real = await realLocations(folders, locationsOf(named));
+  const data = real[0]?.folder ?? named.data;
+  const problems: (string | null)[] = [];
+  if (configuredFolder !== null && await realPathOf(folders, configuredFolder) !== data) {
+    problems.push(
+      `backup.backupdir is "${configuredFolder}" but the server's data folder is "${named.data}": ` +
+        "correct the one that is wrong",
+    );
+  }
+  const { kept, expected, links } = await findHostFiles(folders, real, variables);
+  const places = keeping(real, kept);
+  const oldData: string[] = [];
+  let holdsData = false;
+  for (const place of places) {
+    const { folder, role } = place;
+    const names = await folders.list(folder) ?? [];
+    problems.push(
+      pathProblem(folder, role),
+      role === "data"
+        ? contentProblem(folder, names.filter((one) => !expected.includes(one)))
+        : null,
+      await whyNotAside(folders, place),
+    );
+    if (names.some((name) => belongs(place, name))) oldData.push(folder);
+    holdsData ||= names.some((name) => mayHoldData(place, name));
+  }
+  return {
+    places,
+    oldData,
+    holdsData,
+    links,
+    variables,
+    problems: problems.filter((problem) => problem !== null),
+    owner: await folders.owner(data) ?? owner,
+  };
+}
+
+/** The places after all links. One that turns out to be the data directory is part of it. */
+export async function realLocations(
+  folders: Directories,
+  places: readonly DataLocation[],
+): Promise<readonly DataLocation[]> {
+  const real: DataLocation[] = [];
+  for (const place of places) {
+    const folder = await realPathOf(folders, place.folder);
+    if (folder !== real[0]?.folder) real.push({ ...place, folder });
+  }
+  return real;
+}
+
+function noPlaces(problem: string): FoundLocations {
+  const none = { places: [], oldData: [], holdsData: false, links: [] };
+  return { ...none, owner: { uid: 0, gid: 0 }, variables: new Map(), problems: [problem] };
+}

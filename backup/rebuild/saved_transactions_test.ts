@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import type { Connection } from "../../mysql/client/client.ts";
+import { parse } from "../../mysql/gtid.ts";
+import { saveTransactions } from "./saved_transactions.ts";
+
+const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
+
+Deno.test("transactions are saved as whole binary logs where there is no mysqlbinlog", async () => {
+  const folder = Deno.makeTempDirSync({ prefix: "xenon-saved-" });
+  try {
+    Deno.writeTextFileSync(`${folder}/binlog.000001`, "old");
+    Deno.writeTextFileSync(`${folder}/binlog.000002`, "new");
+    const answers: readonly (readonly [RegExp, readonly Record<string, string>[]])[] = [
+      [/gtid_executed/, [{ value: `${uuid}:1-7` }]],
+      [/gtid_purged/, [{ value: "" }]],
+      [/log_bin_basename/, [{ value: `${folder}/binlog` }]],
+      [/SHOW BINARY LOGS/, [{ Log_name: "binlog.000001" }, { Log_name: "binlog.000002" }]],
+      [/000002/, [{ Event_type: "Previous_gtids", Info: `${uuid}:1-6` }]],
+      [/000001/, [{ Event_type: "Previous_gtids", Info: "" }]],
+    ];
+    const query = (sql: string) =>
+      Promise.resolve(answers.find(([pattern]) => pattern.test(sql))?.[1] ?? []);
+    const saved = await saveTransactions({
+      connection: { query } as unknown as Connection,
+      gtids: parse(`${uuid}:7`),
+      folder: `${folder}/saved`,
+      tools: [`${folder}/mysqlbinlog`],
+    });
+    const what = "1 of 1 transaction in binlog.000002 " +
+      "(whole binary logs, as no mysqlbinlog here reads them)";
+    assert.deepEqual(saved, { folder: `${folder}/saved`, what, complete: true });
+    assert.equal(Deno.readTextFileSync(`${saved.folder}/binlog.000002`), "new");
+    assert.match(
+      Deno.readTextFileSync(`${saved.folder}/README`),
+      /--include-gtids=\S+:7 binlog\.000002$/m,
+    );
+  } finally {
+    Deno.removeSync(folder, { recursive: true });
+  }
+});

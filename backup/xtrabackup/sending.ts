@@ -1,0 +1,217 @@
+/** The donor's tools: its xtrabackup, its login at another host, and one private folder a copy. */
+import { removeSoon } from "../files/directory.ts";
+import { Connection } from "../../mysql/client/client.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { flag, rowsOf, text } from "../../mysql/sql/rows.ts";
+import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
+import { parseVersion } from "../../mysql/version.ts";
+import { sendPrefix } from "./cleanup.ts";
+import {
+  explainSsh,
+  sshCommand,
+  type SshIdentity,
+  type SshTarget,
+  sshTargetProblem,
+} from "./ssh.ts";
+import { sendCopy } from "./stream.ts";
+import { missingGrants } from "./grants.ts";
+import {
+  backupCommand,
+  locksGlobally,
+  optionFile,
+  readToolVersion,
+  receiveCommand,
+  type ServerLocation,
+} from "./commands.ts";
+
+export interface SendingSettings {
+  /** Folder of xtrabackup on this host. */
+  readonly toolFolder: string;
+  readonly identity: SshIdentity;
+  readonly server: ServerLocation;
+  /** Gives the server's password. It is written only into a file that goes with the copy. */
+  readonly password: () => string;
+  /** How the tool reaches the server; it prefers TLS unless it is told. */
+  readonly transport?: SourceTransport;
+  /** The option file of the server. */
+  readonly defaultsFile: string;
+  /** A folder of this agent; each copy makes one of its own in it. */
+  readonly parentFolder: string;
+}
+
+/** A login and the folder of xbstream behind it. */
+export interface SendDestination extends SshTarget {
+  readonly toolFolder: string;
+}
+
+export interface SendOrder {
+  readonly destination: SendDestination;
+  readonly target: string;
+  readonly parallel: number;
+  readonly throttle: number;
+}
+
+const versionMs = 15_000;
+const helpBytesMax = 1024 ** 2;
+const loginMs = 20_000;
+const askMs = 5_000;
+/** A copy of many terabytes. */
+const sendMs = 14 * 24 * 3_600_000;
+/** The tool may wait long for its lock, and says nothing meanwhile. */
+const silenceMs = 600_000;
+
+/** The sending half of a copy: what speaks against it, and the stream over ssh. */
+export class Sending {
+  readonly #settings: SendingSettings;
+
+  constructor(settings: SendingSettings) {
+    this.#settings = settings;
+  }
+
+  /** Problems of this host and of the login, each with its next step. */
+  async check(destination: SendDestination): Promise<{
+    readonly problems: readonly string[];
+    readonly toolVersion: string | null;
+  }> {
+    const place = sshTargetProblem(destination);
+    if (place !== null) return { problems: [place], toolVersion: null };
+    const { toolFolder } = this.#settings;
+    const [toolVersion, login, grants] = await Promise.all([
+      toolVersionIn(toolFolder),
+      this.#whyNoLogin(destination),
+      this.#whyNotGranted(),
+    ]);
+    const tool = toolVersion === null
+      ? [`xtrabackup is not in "${toolFolder}": install Percona XtraBackup`]
+      : [];
+    return { problems: [...tool, ...grants, ...login === null ? [] : [login]], toolVersion };
+  }
+
+  /** Sends one copy. Nothing of it stays on this host, the password least of all. */
+  async send(
+    order: SendOrder,
+    control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
+  ): Promise<{ readonly because: string | null; readonly bytes: number }> {
+    const { destination, target, parallel, throttle } = order;
+    const { toolFolder, identity, server, password, transport } = this.#settings;
+    const { defaultsFile, parentFolder } = this.#settings;
+    const wrong = sshTargetProblem(destination);
+    if (wrong !== null) return { because: wrong, bytes: 0 };
+    const workFolder = Deno.makeTempDirSync({ dir: parentFolder, prefix: sendPrefix });
+    try {
+      await using applier = await this.#applierAtRisk();
+      const options = `${workFolder}/options.cnf`;
+      const text = optionFile(defaultsFile, password(), transport);
+      Deno.writeTextFileSync(options, text, { mode: 0o600, createNew: true });
+      const wish = {
+        ...{ toolFolder, optionFile: options, server, workFolder, parallel, throttle },
+        hasVersionCheck: await hasVersionCheck(toolFolder),
+        stopsApplier: applier !== null,
+      };
+      const receive = receiveCommand({
+        toolFolder: destination.toolFolder,
+        folder: target,
+        parallel,
+      });
+      return await sendCopy({
+        source: backupCommand(wish),
+        sink: sshCommand(destination, identity, receive),
+        place: destination,
+        identity,
+        workFolder,
+      }, { deadlineMs: sendMs, silenceMs, ...control });
+    } catch (error) {
+      return { because: messageOf(error), bytes: 0 };
+    } finally {
+      // The password goes first. What cannot be removed now goes with the next start of the agent.
+      await removeSoon(`${workFolder}/options.cnf`);
+      await removeSoon(workFolder);
+    }
+  }
+
+  /**
+   * Null unless the tool's global read lock could deadlock with a running applier. Disposing of the result starts
+   * that applier again, because a tool that fails or is canceled leaves it stopped.
+   */
+  async #applierAtRisk(): Promise<AsyncDisposable | null> {
+    await using connection = await this.#connect();
+    const first = async (sql: string) =>
+      rowsOf(await connection.query(sql, { deadlineMs: askMs }))[0] ?? {};
+    const read = parseVersion(text(await first("SELECT VERSION() AS version"), "version"));
+    if (!read.ok || !locksGlobally(read.version)) return null;
+    const dialect = dialectOf(read.version);
+    const running = text(await first(dialect.showReplicaStatus), "Slave_SQL_Running", "") === "Yes";
+    const ordered = "SELECT @@slave_parallel_workers > 0 AND @@slave_preserve_commit_order AS yes";
+    if (!running || !flag(await first(ordered), "yes")) return null;
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await using again = await this.#connect();
+        const [status] = rowsOf(
+          await again.query(dialect.showReplicaStatus, { deadlineMs: askMs }),
+        );
+        // A donor that was promoted meanwhile has no applier, and one that failed is left to the agent.
+        if (status === undefined || text(status, "Last_SQL_Errno") !== "0") return;
+        await again.query(dialect.startApplier, { deadlineMs: loginMs });
+      },
+    };
+  }
+
+  #connect(): Promise<Connection> {
+    const { user, host, port, socket } = this.#settings.server;
+    return Connection.connect({
+      user,
+      password: this.#settings.password(),
+      ...socket === null ? { host, port } : { socketPath: socket },
+      connectMs: askMs,
+      programName: "xenon-job",
+    });
+  }
+
+  /** The tool would find out in the middle of its work, one after the other. */
+  async #whyNotGranted(): Promise<readonly string[]> {
+    const { user } = this.#settings.server;
+    try {
+      await using connection = await this.#connect();
+      const ask = (sql: string) => connection.query(sql, { deadlineMs: askMs });
+      const lines = rowsOf(await ask("SHOW GRANTS")).flatMap((row) => Object.values(row));
+      const [row = {}] = rowsOf(
+        await ask("SELECT CURRENT_USER() AS account, VERSION() AS version"),
+      );
+      const read = parseVersion(text(row, "version"));
+      if (!read.ok) return [read.because];
+      const account = text(row, "account");
+      return missingGrants({ grants: lines.map(String), account, version: read.version });
+    } catch (error) {
+      const because = messageOf(error);
+      return [`MySQL does not say what ${user} is granted: ${because}`];
+    }
+  }
+
+  async #whyNoLogin(destination: SendDestination): Promise<string | null> {
+    const { identity } = this.#settings;
+    const command = sshCommand(destination, identity, [
+      `${destination.toolFolder}/xbstream`,
+      "--help",
+    ]);
+    const result = await run(command, { deadlineMs: loginMs, ownSession: true });
+    if (succeeded(result)) return null;
+    const said = result.stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
+    return explainSsh(result.stderrTail, destination, identity) ??
+      `ssh to ${destination.host} failed: ${said || "it said nothing"}`;
+  }
+}
+
+/** The check is a build option, and newer releases deprecate it. */
+async function hasVersionCheck(toolFolder: string): Promise<boolean> {
+  const limits = { deadlineMs: versionMs, stdoutBytesMax: helpBytesMax };
+  const result = await run([`${toolFolder}/xtrabackup`, "--no-defaults", "--help"], limits);
+  return !succeeded(result) || result.stdoutTail.includes("--no-version-check");
+}
+
+/** The version of the xtrabackup in a folder, or null. */
+export async function toolVersionIn(toolFolder: string): Promise<string | null> {
+  const result = await run([`${toolFolder}/xtrabackup`, "--version"], { deadlineMs: versionMs });
+  return readToolVersion(`${result.stdoutTail}\n${result.stderrTail}`) ?? null;
+}

@@ -1,0 +1,246 @@
+/**
+ * Three servers in a tuned Group Replication on this machine: what the same faults cost without xenon. The tuning
+ * is for speed: a member that is silent is expelled as soon as the group notices it, after five seconds.
+ */
+import { poll } from "../lab/lab.ts";
+import { Locator, type Target } from "../lab/locator.ts";
+import { type Account, tableName } from "../lab/workload.ts";
+import type { Connection } from "../mysql/client/client.ts";
+import { DatabaseError } from "../mysql/client/client_error.ts";
+import {
+  connectAsRoot,
+  createSandbox,
+  findFreePorts,
+  openForWrites,
+  removeSandbox,
+  type Sandbox,
+  startSandbox,
+} from "../lab/sandbox.ts";
+import { pause } from "../lib/time_left.ts";
+import { papersTable } from "./heavy_load.ts";
+
+const memberCount = 3;
+const startMs = 60_000;
+const joinMs = 60_000;
+const statementMs = 5_000;
+const answerMs = 200;
+const askEveryMs = 10;
+
+export interface GroupOptions {
+  readonly mysqld: string;
+  readonly cacheFolder: string;
+}
+
+/** A group with one primary, and a table to write to. */
+export class GroupLab implements AsyncDisposable {
+  readonly account: Account = {
+    user: "writer",
+    password: crypto.getRandomValues(new Uint8Array(16)).toHex(),
+  };
+  readonly #folder = Deno.makeTempDirSync({ prefix: "xenon-group-" });
+  readonly #members: Sandbox[] = [];
+
+  static async open(options: GroupOptions): Promise<GroupLab> {
+    const lab = new GroupLab();
+    try {
+      await lab.#open(options);
+      return lab;
+    } catch (error) {
+      await lab[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  get members(): readonly Sandbox[] {
+    return this.#members;
+  }
+
+  /** The one that takes writes; fails when there is none in time. */
+  async primary(): Promise<Sandbox> {
+    const found = await poll(joinMs, async () => {
+      const open = await Promise.all(this.#members.map(takesWrites));
+      return this.#members.find((_, index) => open[index]) ?? null;
+    });
+    if (found === undefined) throw new Error("Cannot find a primary of the group");
+    return found;
+  }
+
+  /** Hands over to another member, as an operator would. */
+  async handOver(): Promise<void> {
+    const primary = await this.primary();
+    const next = this.#members.find((member) => member !== primary);
+    if (next === undefined) return;
+    const uuid = await ask(next, "SELECT @@GLOBAL.server_uuid AS said");
+    await ask(primary, `SELECT group_replication_set_as_primary('${uuid}') AS said`, joinMs);
+  }
+
+  /** Starts those that are dead, and waits until all members are in the group. */
+  async heal(): Promise<void> {
+    const primary = await this.primary();
+    for (const member of this.#members) {
+      if (await member.server.identify() === null) {
+        await startSandbox(member, { deadlineMs: startMs });
+      }
+    }
+    const whole = await poll(joinMs, async () => {
+      const sql = "SELECT COUNT(*) AS said FROM performance_schema.replication_group_members " +
+        "WHERE MEMBER_STATE = 'ONLINE'";
+      if (await ask(primary, sql) === String(memberCount)) return true;
+      for (const member of this.#members) if (member !== primary) await rejoin(member);
+      return null;
+    });
+    if (whole !== true) throw new Error("The group is not whole again");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#members.map(removeSandbox));
+    Deno.removeSync(this.#folder, { recursive: true });
+  }
+
+  async #open({ mysqld, cacheFolder }: GroupOptions): Promise<void> {
+    const ports = findFreePorts(2 * memberCount);
+    const seeds = ports.slice(memberCount).map((port) => `127.0.0.1:${port}`);
+    const group = crypto.randomUUID();
+    for (const [index, address] of seeds.entries()) {
+      const member = await createSandbox({
+        mysqld,
+        folder: `${this.#folder}/${index + 1}`,
+        cacheFolder,
+        serverId: index + 1,
+        port: ports[index] ?? 0,
+        extraLines: groupLines(group, address, seeds),
+      });
+      this.#members.push(member);
+      await startSandbox(member, { deadlineMs: startMs });
+      await openForWrites(member);
+      await tell(member, [
+        "SET sql_log_bin=0",
+        "CREATE USER joiner@'%' IDENTIFIED BY 'joins'",
+        "GRANT REPLICATION SLAVE, CONNECTION_ADMIN, BACKUP_ADMIN, GROUP_REPLICATION_STREAM " +
+        "ON *.* TO joiner@'%'",
+        "CHANGE REPLICATION SOURCE TO SOURCE_USER='joiner', SOURCE_PASSWORD='joins' " +
+        "FOR CHANNEL 'group_replication_recovery'",
+        ...index === 0 ? ["SET GLOBAL group_replication_bootstrap_group=ON"] : [],
+        "START GROUP_REPLICATION",
+        "SET GLOBAL group_replication_bootstrap_group=OFF",
+      ], joinMs);
+      if (index === 0) await this.#createTables(member);
+    }
+    await this.heal();
+  }
+
+  async #createTables(primary: Sandbox): Promise<void> {
+    await this.primary();
+    const { user, password } = this.account;
+    await tell(primary, [
+      `CREATE DATABASE ${tableName.replace(/\..*/, "")}`,
+      `CREATE TABLE ${tableName} (number BIGINT NOT NULL PRIMARY KEY)`,
+      papersTable,
+      `CREATE USER ${user} IDENTIFIED BY '${password}'`,
+      `GRANT SELECT, INSERT ON xenon_demo.* TO ${user}`,
+    ]);
+  }
+}
+
+/** Asks every member whether it takes writes, as a router in front of a group does. */
+export class GroupLocator extends Locator {
+  readonly #members: readonly Sandbox[];
+  readonly #asking: Promise<void>[] = [];
+  #target: Target | null = null;
+  #stopped = false;
+
+  constructor(members: readonly Sandbox[]) {
+    super([]);
+    this.#members = members;
+  }
+
+  override start(): void {
+    this.#asking.push(...this.#members.map((member) => this.#watch(member)));
+  }
+
+  override best(): Target | null {
+    return this.#target;
+  }
+
+  override async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopped = true;
+    await Promise.all(this.#asking);
+  }
+
+  /** The member that opened last is the one to write to: a former primary may not know yet. */
+  async #watch(member: Sandbox): Promise<void> {
+    const name = `127.0.0.1:${member.port}`;
+    let [connection, wasOpen]: [Connection | null, boolean] = [null, false];
+    while (!this.#stopped) {
+      let open = false;
+      try {
+        connection ??= await connectAsRoot(member, answerMs);
+        open = await isOpen(connection);
+      } catch (error) {
+        if (!(error instanceof DatabaseError)) throw error;
+        connection?.destroy();
+        connection = null;
+      }
+      if (open && !wasOpen) this.#target = { host: "127.0.0.1", port: member.port, name };
+      wasOpen = open;
+      await pause(askEveryMs);
+    }
+    await connection?.close();
+  }
+}
+
+function groupLines(group: string, address: string, seeds: readonly string[]): readonly string[] {
+  return [
+    "plugin_load_add=group_replication.so",
+    "report_host=127.0.0.1",
+    `group_replication_group_name=${group}`,
+    `group_replication_local_address=${address}`,
+    `group_replication_group_seeds=${seeds.join(",")}`,
+    "group_replication_start_on_boot=OFF",
+    "group_replication_ip_allowlist=127.0.0.1",
+    "group_replication_recovery_get_public_key=ON",
+    "group_replication_member_expel_timeout=0",
+    "group_replication_consistency=BEFORE_ON_PRIMARY_FAILOVER",
+  ];
+}
+
+/** A member that was expelled, or whose server was started anew, joins by a start. */
+async function rejoin(member: Sandbox): Promise<void> {
+  const sql = "SELECT MEMBER_STATE AS said FROM performance_schema.replication_group_members " +
+    "WHERE MEMBER_ID = @@GLOBAL.server_uuid";
+  const state = await ask(member, sql);
+  if (state === "ONLINE" || state === "RECOVERING") return;
+  await tell(member, ["STOP GROUP_REPLICATION", "START GROUP_REPLICATION"], joinMs);
+}
+
+async function takesWrites(member: Sandbox): Promise<boolean> {
+  try {
+    await using connection = await connectAsRoot(member, answerMs);
+    return await isOpen(connection);
+  } catch (error) {
+    // Dead or frozen: it takes none.
+    if (error instanceof DatabaseError) return false;
+    throw error;
+  }
+}
+
+async function isOpen(connection: Connection): Promise<boolean> {
+  const sql = "SELECT @@GLOBAL.super_read_only AS closed";
+  const [row] = await connection.query(sql, { deadlineMs: answerMs });
+  return Number(row?.["closed"]) === 0;
+}
+
+async function ask(member: Sandbox, sql: string, deadlineMs = statementMs): Promise<string> {
+  await using connection = await connectAsRoot(member, statementMs);
+  const [row] = await connection.query(sql, { deadlineMs });
+  return String(row?.["said"]);
+}
+
+async function tell(
+  member: Sandbox,
+  statements: readonly string[],
+  deadlineMs = statementMs,
+): Promise<void> {
+  await using connection = await connectAsRoot(member, statementMs);
+  for (const sql of statements) await connection.query(sql, { deadlineMs });
+}

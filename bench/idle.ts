@@ -1,0 +1,146 @@
+/**
+ * Measures what agents need in a healthy cluster where nobody writes: processor, wake-ups, memory. Clusters of
+ * three and of nine, of this program and, with `--commit`, of an earlier one, which is built for that.
+ *
+ *     deno run -A bench/idle.ts [--commit 4012f69] [--program dist/xenon] [--voters 3,9] [--seconds 60]
+ */
+import { parseArgs } from "node:util";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { Lab } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { median } from "../lab/ledger.ts";
+import { createWorld } from "../cmd/real/world.ts";
+import { pause } from "../lib/time_left.ts";
+import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
+
+const root = new URL("../", import.meta.url).pathname;
+const wholeMs = 120_000;
+/** What a young agent does once is over by then, such as its proofs of logins. */
+const settledMs = 30_000;
+const sampleMs = 1_000;
+const roundsMax = 3;
+
+if (import.meta.main) await main(Deno.args);
+
+async function main(words: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...words],
+    options: {
+      program: { type: "string", default: `${root}dist/xenon` },
+      commit: { type: "string" },
+      voters: { type: "string", default: "3,9" },
+      seconds: { type: "string", default: "60" },
+      settle: { type: "string", default: String(settledMs / 1_000) },
+    },
+  });
+  using earlier = values.commit === undefined ? null : buildCommit(values.commit);
+  const programs = [{ name: "now", path: Deno.realPathSync(values.program) }];
+  if (earlier !== null) programs.push(earlier);
+  print("program  voters  agent     % of a core  wake-ups/s   MB");
+  for (const voters of values.voters.split(",").map(Number)) {
+    for (const program of programs) {
+      const options = { voters, settleMs: 1_000 * Number(values.settle) };
+      await measure(program, { ...options, seconds: Number(values.seconds) });
+    }
+  }
+}
+
+interface Program {
+  readonly name: string;
+  readonly path: string;
+}
+
+/** The executable of an earlier commit, made with the runtime of this one. */
+function buildCommit(commit: string): Program & Disposable {
+  const folder = Deno.makeTempDirSync({ prefix: "xenon-commit-" });
+  const sources = `${folder}/sources`;
+  const remove = () => {
+    git("worktree", "remove", "--force", sources);
+    Deno.removeSync(folder, { recursive: true });
+  };
+  git("worktree", "add", "--quiet", "--detach", sources, commit);
+  try {
+    for (const name of ["node_modules", ".cache"]) {
+      Deno.symlinkSync(Deno.realPathSync(`${root}${name}`), `${sources}/${name}`);
+    }
+    const path = `${folder}/xenon`;
+    command([`${sources}/packaging/build.sh`, path]);
+    return { name: commit, path, [Symbol.dispose]: remove };
+  } catch (error) {
+    remove();
+    throw error;
+  }
+}
+
+function git(...words: readonly string[]): void {
+  command(["git", "-C", root, ...words]);
+}
+
+function command([program = "", ...args]: readonly string[]): void {
+  const { success } = new Deno.Command(program, { args: [...args] }).outputSync();
+  if (!success) throw new Error(`Cannot run ${program} ${args.join(" ")}`);
+}
+
+async function measure(
+  program: Program,
+  { voters, seconds, settleMs }: {
+    readonly voters: number;
+    readonly seconds: number;
+    readonly settleMs: number;
+  },
+): Promise<void> {
+  const world = createWorld("bench");
+  await using lab = new Lab({
+    mysqld: await findMysqld(undefined, world),
+    cacheFolder: templateFolder(world),
+    program: [program.path],
+    timing: "default",
+    voters,
+    say: () => {},
+  });
+  await lab.open();
+  if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster is not whole");
+  await pause(settleMs);
+  for (let round = 0; round < roundsMax; round++) {
+    const leader = await lab.waitForLeader(wholeMs);
+    const meters = await metersOf(lab, seconds);
+    // On a busy machine a leader may change: that was no rest.
+    if (leader === null || await lab.waitForLeader(wholeMs) !== leader) continue;
+    const uses = (wanted: (node: LabNode) => boolean) =>
+      [...meters].filter(([node]) => wanted(node)).map(([, seen]) => useOf(seen));
+    const place = `${program.name.padEnd(9)}${String(voters).padEnd(8)}`;
+    print(place + describe("leader", uses((node) => node === leader)));
+    print(place + describe("follower", uses((node) => node !== leader)));
+    return;
+  }
+  throw new Error(`The leader changed each time in ${roundsMax} rounds`);
+}
+
+async function metersOf(lab: Lab, seconds: number): Promise<ReadonlyMap<LabNode, Meter[]>> {
+  const meters = new Map(lab.nodes.map((node) => [node, [meterOf(node)]]));
+  for (let second = 0; second < seconds; second++) {
+    await pause(sampleMs);
+    for (const [node, seen] of meters) seen.push(meterOf(node));
+  }
+  return meters;
+}
+
+function meterOf({ agentPid }: LabNode): Meter {
+  if (agentPid === null) throw new Error("An agent was not started");
+  return readMeter(agentPid);
+}
+
+/** Of several agents the one in the middle. */
+function describe(role: string, uses: readonly Use[]): string {
+  const middle = (part: (use: Use) => number) => median(uses.map(part));
+  return [
+    role.padEnd(8),
+    middle((use) => use.processorPercent).toFixed(2).padStart(11),
+    middle((use) => use.wakeUpsPerSecond).toFixed(0).padStart(10),
+    middle((use) => use.residentMb).toFixed(0).padStart(3),
+  ].join("  ");
+}
+
+function print(line: string): void {
+  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
+}

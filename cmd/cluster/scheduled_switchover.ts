@@ -1,0 +1,110 @@
+/** `xenon cluster switchover --at` and `--cancel`: an order that the leader's agent keeps. */
+import * as v from "valibot";
+import type { SuccessorsAnswer } from "../../agent/operations/wire_successors.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
+import { changeDeadlineMs } from "../calls/open.ts";
+import { CommandError, exitCodes, type Outcome } from "../exit.ts";
+import { timeOf } from "../history/show.ts";
+import type { CommonOptions, FactsForm } from "../options.ts";
+import { printFacts } from "../output/facts.ts";
+import type { Answer, Cluster, World } from "../ports.ts";
+import { resolveAhead, type When } from "../when.ts";
+import { oneLine } from "./node_tables.ts";
+
+interface How {
+  readonly form: FactsForm;
+  readonly common: CommonOptions;
+  readonly world: World;
+}
+
+interface Order extends How {
+  readonly leader: string;
+  /** Null leaves the choice to the leader, at that time. */
+  readonly to: string | null;
+  readonly at: When;
+  readonly successors: SuccessorsAnswer["successors"];
+}
+
+const orderSchema = v.nullable(v.object({ at: v.string(), to: v.nullable(v.string()) }));
+const orderedSchema = v.object({ date: v.number(), order: orderSchema });
+const cancelledSchema = v.object({ cancelled: orderSchema });
+
+/** Clocks that differ by less are the same to people. */
+const agreedMs = 5_000;
+
+/** Lets the leader's agent do it later. */
+export async function scheduleSwitchover(cluster: Cluster, order: Order): Promise<Outcome> {
+  const { leader, to, at, successors, form, world, common } = order;
+  const now = world.date();
+  const atMs = resolveAhead(at, now);
+  const time = timeOf(new Date(atMs).toISOString());
+  if (atMs <= now) {
+    throw new CommandError(`Cannot switch over at ${time}, as that is over`, {
+      code: exitCodes.usage,
+      next: `name a time to come: it is ${timeOf(new Date(now).toISOString())}`,
+    });
+  }
+  const params = { at: atMs, to };
+  const deadlineMs = changeDeadlineMs(common);
+  const answer = await cluster.call(leader, {
+    method: "raft.orderSwitchover",
+    params,
+    deadlineMs,
+  });
+  const { date } = understood(leader, answer, orderedSchema);
+  const whom = to === null ? "the best node then" : to;
+  const aheadMs = date - world.date();
+  const differs = Math.abs(aheadMs) > agreedMs
+    ? `, which is ${formatDuration(Math.abs(aheadMs))} ${
+      aheadMs > 0 ? "ahead of" : "behind"
+    } this one`
+    : "";
+  const sentence = `${leader} hands over to ${whom} at ${time}, in ${formatDuration(atMs - date)}`;
+  const refused = successors.find(({ id }) => id === to)?.refused ?? null;
+  const lines = [
+    sentence,
+    `The clock of ${leader} counts${differs}`,
+    ...refused === null ? [] : [`Now it could not: ${oneLine(refused.sentence)}`],
+    "A change of leadership before that ends the order, and so does xenon cluster switchover --cancel",
+  ];
+  return printFacts({
+    text: lines.map((line) => `${line}\n`).join(""),
+    table: {
+      header: ["Leader", "To", "At", "Sentence"],
+      rows: [[leader, to ?? "", time, sentence]],
+    },
+    value: { leader, to, at: new Date(atMs).toISOString(), done: false },
+  }, { form, world });
+}
+
+/** Ends the order; there may be none. */
+export async function cancelSwitchover(
+  cluster: Cluster,
+  leader: string,
+  { form, common, world }: How,
+): Promise<Outcome> {
+  const deadlineMs = changeDeadlineMs(common);
+  const question = { method: "raft.cancelSwitchover", params: {}, deadlineMs };
+  const { cancelled } = understood(leader, await cluster.call(leader, question), cancelledSchema);
+  const sentence = cancelled === null
+    ? "No switch over was ordered"
+    : `The switch over of ${timeOf(cancelled.at)} will not happen: ${leader} goes on leading`;
+  return printFacts({
+    text: `${sentence}\n`,
+    table: { header: ["Leader", "Sentence"], rows: [[leader, sentence]] },
+    value: { leader, cancelled },
+  }, { form, world });
+}
+
+function understood<Result>(
+  leader: string,
+  answer: Answer,
+  schema: v.GenericSchema<unknown, Result>,
+): Result {
+  const read = answer.kind === "answered" ? v.safeParse(schema, answer.result) : null;
+  if (read?.success === true) return read.output;
+  const because = answer.kind === "answered" ? "its answer cannot be read" : answer.because;
+  throw new CommandError(`Cannot order or take back a switch over at ${leader}: ${because}`, {
+    next: "correct what is named, or update its agent if it is of an earlier version",
+  });
+}

@@ -1,0 +1,20 @@
+import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expect_commands.ts";
+
+const usual = {
+  group: "doctor",
+  all: false,
+  here: false,
+  fix: false,
+  yes: false,
+  form: "usual",
+} as const;
+
+Deno.test("the words of xenon doctor are understood", () => {
+  expectCommands({
+    "doctor": { ...usual, common: nothing },
+    "doctor -v -o json": { ...usual, all: true, form: "json", common: nothing },
+    "doctor --here": { ...usual, here: true, common: nothing },
+    "doctor --fix --yes": { ...usual, fix: true, yes: true, common: nothing },
+  });
+  expectRefusals({ "doctor 10.0.0.2": /too many arguments|is unknown/ });
+});

@@ -1,0 +1,13 @@
+import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expect_commands.ts";
+
+const group = "jobs";
+
+Deno.test("the words of xenon jobs are understood", () => {
+  expectCommands({
+    "jobs": { group, kind: "list", form: "usual", common: nothing },
+    "jobs list -o json": { group, kind: "list", form: "json", common: nothing },
+    "jobs follow": { group, kind: "follow", number: null, common: nothing },
+    "jobs cancel 3": { group, kind: "cancel", number: 3, common: nothing },
+  });
+  expectRefusals({ "jobs follow x": /whole number/ });
+});

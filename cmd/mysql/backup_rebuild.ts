@@ -1,0 +1,83 @@
+/** `mysql backup`, `cancelbackup`, `restore` and `rebuildme`: asks the agent of this host and follows it. */
+import { decodeJobList } from "../../agent/rpc/wire_jobs.ts";
+import { CommandError, type Outcome } from "../exit.ts";
+import { askJobs, cancelJob, submitJob } from "../jobs/run.ts";
+import { factsDeadlineMs, openCluster } from "../calls/open.ts";
+import type { Cluster, Programs, Surroundings } from "../ports.ts";
+import type { BackupCommand, RebuildCommand } from "./backup_rebuild_command.ts";
+import { askLocal } from "../calls/gather.ts";
+
+/** The agent does the work; a lost terminal ends nothing. */
+export async function mysqlBackup(
+  cluster: Cluster,
+  command: BackupCommand,
+  around: Surroundings,
+): Promise<Outcome> {
+  const deadlineMs = factsDeadlineMs(command.common);
+  const absolute = (path: string) => absolutePath(path, around.world.workingFolder);
+  switch (command.kind) {
+    case "backup": {
+      const { to, from, method } = command;
+      const wish = { to: absolute(to), from, method };
+      return await submitJob(cluster, { kind: "backup", wish }, { around, deadlineMs });
+    }
+    case "restore": {
+      const wish = { from: absolute(command.from), force: command.force };
+      return await submitJob(cluster, { kind: "restore", wish }, { around, deadlineMs });
+    }
+    case "cancelbackup": {
+      const jobs = decodeJobList(
+        await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs }),
+      );
+      const running = jobs.find(({ state }) => state === "running");
+      if (running?.kind === "backup") return await cancelJob(cluster, running.number, deadlineMs);
+      const why = running === undefined ? "" : `: job ${running.number} is a ${running.kind}`;
+      throw new CommandError(`Cannot cancel a backup as none runs on this host${why}`, {
+        next: "see all jobs of this host with xenon jobs",
+      });
+    }
+  }
+}
+
+/** The folder as the agent needs it, which runs elsewhere than the operator's shell. */
+function absolutePath(path: string, workingFolder: string): string {
+  const parts: string[] = [];
+  for (const part of (path.startsWith("/") ? path : `${workingFolder}/${path}`).split("/")) {
+    if (part === "..") parts.pop();
+    else if (part !== "" && part !== ".") parts.push(part);
+  }
+  return `/${parts.join("/")}`;
+}
+
+/** The agent does the work; a lost terminal ends nothing. */
+export async function mysqlRebuild(
+  command: RebuildCommand,
+  around: Surroundings,
+): Promise<Outcome> {
+  const { from, method, force, dryRun, yes, common } = command;
+  const cluster = await openCluster(common, around);
+  const wish = { from, method, force, dryRun };
+  const deadlineMs = factsDeadlineMs(common);
+  if (!force && !dryRun && !yes) await confirmHealthy(cluster, around.programs, deadlineMs);
+  return await submitJob(cluster, { kind: "rebuild", wish }, { around, deadlineMs });
+}
+
+/** Somebody at a terminal may be on the wrong host. A script meant what it says. */
+async function confirmHealthy(
+  cluster: Cluster,
+  programs: Programs,
+  deadlineMs: number,
+): Promise<void> {
+  const { interactive, ask } = await programs.openSetup();
+  if (!interactive) return;
+  const { id, role, leader, mysql, troubles } = await askLocal(cluster, deadlineMs);
+  const replicates = mysql.state === "ALIVE" && mysql.receiverRunning && mysql.applierRunning;
+  if (role !== "FOLLOWER" || !replicates || troubles.length > 0) return;
+  const question =
+    `${id} is healthy and follows ${leader}: replace its data all the same? (yes/no)`;
+  const answer = await ask(question).catch(() => "no");
+  if (/^y(es)?$/i.test(answer)) return;
+  throw new CommandError(`Nothing was changed: ${id} keeps its data`, {
+    next: "see which node needs a new copy with xenon cluster status, or say --yes",
+  });
+}

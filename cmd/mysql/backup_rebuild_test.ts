@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { exitCodes } from "../exit.ts";
+import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { createFakeScreen } from "../../tests/fakes/screen.ts";
+import { createFakeWorld } from "../../tests/fakes/world.ts";
+import type { Programs } from "../ports.ts";
+import { run } from "../run.ts";
+
+const [follower = ""] = guideNodes;
+
+/** Runs a command on a follower; `answer` is what somebody at a terminal says. */
+async function xenon(line: string, answer?: string, changes: Partial<NodeStatus> = {}) {
+  const status = statusOf(follower, changes);
+  const cluster = createFakeCluster({
+    [follower]: { kind: "up", status, answers: { "jobs.submit": { number: 1 } } },
+  });
+  const questions: string[] = [];
+  const ask = (question: string) => {
+    questions.push(question);
+    return answer === "" ? Promise.reject(new Error("Ctrl-D")) : Promise.resolve(answer ?? "");
+  };
+  const programs = {
+    openCluster: () => Promise.resolve(cluster),
+    openSetup: () => Promise.resolve({ interactive: answer !== undefined, ask }),
+    openScreen: () => Promise.resolve({ ...createFakeScreen(), detached: true }),
+  } as unknown as Programs;
+  const world = createFakeWorld({ readText: () => Promise.resolve("[server]") });
+  const { result } = await cluster.finish(run(line.split(" "), { world, programs }));
+  const submitted = cluster.calls.filter(({ method }) => method === "jobs.submit");
+  return { ...result, questions, wish: submitted[0]?.params["wish"] };
+}
+
+Deno.test("rebuildme asks somebody at a terminal before a healthy copy goes", async () => {
+  for (const answer of ["no", "", "rebuild"]) {
+    const kept = await xenon("mysql rebuildme", answer);
+    assert.equal(kept.code, exitCodes.failed);
+    assert.match(kept.stderr, /Nothing was changed: 192\.168\.0\.109:8801 keeps its data; next/);
+    assert.match(
+      kept.questions.join(),
+      /is healthy and follows 192.*: replace its data all the same/,
+    );
+    assert.equal(kept.wish, undefined);
+  }
+  assert.ok((await xenon("mysql rebuildme", "yes")).wish);
+});
+
+Deno.test("rebuildme asks no script, nobody who said so, and not about a copy that is ill", async () => {
+  for (const option of ["", " --yes", " --force", " --dry-run"]) {
+    const answer = option === "" ? undefined : "no";
+    const { questions, wish } = await xenon(`mysql rebuildme${option}`, answer);
+    assert.deepEqual([questions, typeof wish], [[], "object"], option);
+  }
+  assert.deepEqual((await xenon("mysql rebuildme", "no", { role: "INVALID" })).questions, []);
+});
+
+Deno.test("a folder of backups is named from where the command is typed", async () => {
+  const folderOf = async (line: string, key: string) =>
+    ((await xenon(line)).wish as Readonly<Record<string, unknown>>)[key];
+  assert.equal(await folderOf("mysql backup --to=backup", "to"), "/home/op/backup");
+  assert.equal(await folderOf("mysql backup --to=../backup/", "to"), "/home/backup");
+  assert.equal(await folderOf("mysql restore --from=./a//b", "from"), "/home/op/a/b");
+});

@@ -1,0 +1,54 @@
+/** The state of this host's agent while that does not run: for `xenon cluster leave` and `readdress`. */
+import { applyAddresses } from "../../agent/members/readdress.ts";
+import { read, writeDurably } from "../../agent/host/files.ts";
+import { lockDirectory } from "../../agent/state/lock.ts";
+import { replaceInPlace } from "../../agent/host/replace_in_place.ts";
+import { Store } from "../../agent/state/store.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { CommandError } from "../exit.ts";
+import type { FoundConfig, IdleState } from "../ports.ts";
+import { readConfig } from "./cluster.ts";
+
+/** Keeps the agent from starting until it is disposed of; an agent that runs is an error. */
+export async function openIdleState(found: FoundConfig): Promise<IdleState> {
+  const { metaFolder } = readConfig(found).raft;
+  const lock = await lockDirectory(metaFolder).catch((cause: unknown) => {
+    throw new CommandError(
+      `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
+      {
+        next:
+          "stop it, which makes its server read-only (systemctl stop xenon), then run this again",
+        cause,
+      },
+    );
+  });
+  try {
+    const path = `${metaFolder}/state.json`;
+    const files = { read, writeDurably };
+    const store = await Store.open(files, path, { member: crypto.randomUUID() });
+    const { membership } = store.current.durable;
+    return {
+      cluster: membership?.cluster ?? null,
+      members: membership?.members.map(({ id }) => id) ?? [],
+      async forget() {
+        const kept = `${path}.left-${new Date().toISOString().replaceAll(/[:.]/g, "-")}`;
+        await Deno.rename(path, kept);
+        return kept;
+      },
+      async readdress(addresses, configText) {
+        // The command can be repeated after an interruption between any two of these.
+        if (configText !== found.text) await replaceInPlace(found.path, configText);
+        const { durable, memory } = applyAddresses(store.current, addresses);
+        const { uid, gid } = await Deno.stat(path);
+        await store.remember(memory);
+        await store.saveDurable(durable);
+        // The agent may run as another user than this command.
+        if (Deno.uid() === 0) await Deno.chown(path, uid, gid);
+      },
+      [Symbol.dispose]: () => lock[Symbol.dispose](),
+    };
+  } catch (error) {
+    lock[Symbol.dispose]();
+    throw error;
+  }
+}

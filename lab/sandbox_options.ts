@@ -1,0 +1,89 @@
+/**
+ * The option file of a throwaway server: what a node of a cluster needs, in little memory. Places are named
+ * because many servers share one machine; names are resolved, and the relay log has the host's name, as on
+ * any host.
+ */
+
+import { has } from "../mysql/capabilities.ts";
+import type { Version } from "../mysql/version.ts";
+
+export interface SandboxOptions {
+  readonly version: Version;
+  readonly serverId: number;
+  readonly port: number;
+  readonly bindAddress: string;
+  readonly socket: string;
+  readonly dataFolder: string;
+  readonly pidFile: string;
+  readonly errorLog: string;
+  /** True when the server is to run as root, which it refuses unless it is told so. */
+  readonly asRoot: boolean;
+  /** Lines for the group [mysqld] that go after all others, and so override them. */
+  readonly extraLines: readonly string[];
+}
+
+/** Writes the text of a my.cnf. No plugin is named, as in no package's file. */
+export function sandboxOptionFile(options: SandboxOptions): string {
+  const { version } = options;
+  return [
+    "[mysqld]",
+    ...(options.asRoot ? ["user=root"] : []),
+    ...placeLines(options),
+    // The folder that a package makes for it is not there, and no server starts without it.
+    "secure_file_priv=",
+    "loose_mysqlx=0",
+    ...replicationLines(version),
+    // Small, because a demo or a test starts several of them on one machine.
+    "performance_schema=ON",
+    // Nothing reads these tables, and to allocate them takes 140 MB and a third of a start.
+    "loose_performance_schema_digests_size=100",
+    "loose_performance_schema_error_size=0",
+    ...["waits", "stages", "statements", "transactions"].map((events) =>
+      `loose_performance_schema_events_${events}_history_long_size=0`
+    ),
+    "innodb_buffer_pool_size=64M",
+    redoLogLine(version),
+    "max_connections=200",
+    ...options.extraLines,
+    "",
+  ].join("\n");
+}
+
+/** A small redo log, because every new server is a copy of a whole data folder. */
+export function redoLogLine(version: Version): string {
+  return has(version, "the variable innodb_redo_log_capacity")
+    ? "innodb_redo_log_capacity=32M"
+    : "innodb_log_file_size=16M";
+}
+
+function placeLines(options: SandboxOptions): readonly string[] {
+  return [
+    `server_id=${options.serverId}`,
+    `port=${options.port}`,
+    `bind_address=${options.bindAddress}`,
+    `socket="${options.socket}"`,
+    `datadir="${options.dataFolder}"`,
+    `pid_file="${options.pidFile}"`,
+    `log_error="${options.errorLog}"`,
+  ];
+}
+
+/** What the promise of no lost write needs from a server. */
+function replicationLines(version: Version): readonly string[] {
+  const renamed = has(version, "variables with replica and source");
+  const ordered = has(version, "appliers that keep the order of commits by themselves");
+  return [
+    "log_bin=binlog",
+    "gtid_mode=ON",
+    "enforce_gtid_consistency=ON",
+    renamed ? "log_replica_updates=ON" : "log_slave_updates=ON",
+    "sync_binlog=1",
+    "innodb_flush_log_at_trx_commit=1",
+    // A restart of the server alone must not forget what it acknowledged.
+    "relay_log_recovery=OFF",
+    renamed ? "replica_parallel_workers=16" : "slave_parallel_workers=16",
+    ...(ordered ? [] : ["slave_parallel_type=LOGICAL_CLOCK"]),
+    renamed ? "replica_preserve_commit_order=ON" : "slave_preserve_commit_order=ON",
+    renamed ? "replica_net_timeout=10" : "slave_net_timeout=10",
+  ];
+}

@@ -1,0 +1,50 @@
+/** Where a server takes logins. */
+
+import { type Row, text } from "../sql/rows.ts";
+import { has } from "../capabilities.ts";
+import { quoteString } from "../sql/quote.ts";
+import { parseVersion } from "../version.ts";
+
+/** Where a server takes logins, by its own words, and the option files that say so. */
+export interface ListenAddress {
+  readonly port: number;
+  readonly bindAddress: string;
+  readonly skipNetworking: boolean;
+  /** Paths by the name of the setting; nothing where it stands in no file. */
+  readonly files: Readonly<Record<string, string>>;
+}
+
+const settings = ["bind_address", "port", "skip_networking"];
+
+/** `ask` runs one query. */
+export async function readListenAddress(
+  ask: (sql: string) => Promise<readonly Row[]>,
+): Promise<ListenAddress> {
+  const [row = {}] = await ask(
+    "SELECT @@GLOBAL.port AS port, @@GLOBAL.bind_address AS bind_address, " +
+      "@@GLOBAL.skip_networking AS skip_networking, @@version AS version",
+  );
+  const read = parseVersion(text(row, "version", ""));
+  const knowsFiles = read.ok && has(read.version, "the table variables_info");
+  return {
+    port: Number(text(row, "port")),
+    bindAddress: text(row, "bind_address", ""),
+    skipNetworking: Number(text(row, "skip_networking")) === 1,
+    files: knowsFiles ? await filesOf(ask) : {},
+  };
+}
+
+async function filesOf(
+  ask: (sql: string) => Promise<readonly Row[]>,
+): Promise<Readonly<Record<string, string>>> {
+  const names = settings.map(quoteString).join(", ");
+  const sql = "SELECT VARIABLE_NAME AS name, VARIABLE_PATH AS path " +
+    `FROM performance_schema.variables_info WHERE VARIABLE_NAME IN (${names})`;
+  try {
+    const rows = (await ask(sql)).map((row) => [text(row, "name"), text(row, "path", "")]);
+    return Object.fromEntries(rows.filter(([, path]) => path !== ""));
+  } catch {
+    // The path only makes an advice more exact.
+    return {};
+  }
+}

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { cannotConnect } from "./client_error.ts";
+import { loginAdvice, refusalOf, unreachableReason } from "./login_advice.ts";
+
+function answered(errno: number) {
+  const error = Object.assign(new Error("no"), { code: "ER_X", errno, sqlState: "HY000" });
+  return cannotConnect("db:3306", error);
+}
+
+Deno.test("whatever number a server answers a login with, it keeps the agent out and is not silent", () => {
+  for (const errno of [1040, 1045, 1129, 1130, 1226, 1862, 3118, 3159, 3955, 4151, 9999]) {
+    const refusal = answered(errno);
+    assert.equal(refusal.kind, "denied");
+    const said = `Cannot connect to db:3306: no (error ${errno}): `;
+    assert.ok(refusalOf(refusal).startsWith(said), refusalOf(refusal));
+  }
+  assert.equal(answered(1053).kind, "lost", "it goes down");
+});
+
+Deno.test("a refusal has its cure", () => {
+  assert.match(
+    loginAdvice(answered(3955)),
+    /correct mysql\.passwd, then ALTER USER .* ACCOUNT UNLOCK/,
+  );
+  assert.match(loginAdvice(answered(1045)), /check mysql\.admin and mysql\.passwd/);
+  const denied = (host: string) => {
+    const text = `Access denied for user 'root'@'${host}' (using password: YES)`;
+    const error = Object.assign(new Error(text), { code: "ER_X", errno: 1045, sqlState: "28000" });
+    return refusalOf(cannotConnect("db:3306", error));
+  };
+  assert.match(denied("10.0.0.1"), /takes the agent for 'root'@'10\.0\.0\.1', .* mysql\.socket$/);
+  assert.match(denied("localhost"), /check mysql\.admin and mysql\.passwd$/);
+  assert.match(loginAdvice({ errno: 0, code: "HANDSHAKE_SSL_ERROR" }), /mysql\.ssl-ca/);
+});
+
+Deno.test("a socket without a file has its cure, and a cut cable none", () => {
+  const missing = Object.assign(new Error("connect ENOENT /run/s"), { code: "ENOENT", errno: -2 });
+  assert.match(
+    unreachableReason(cannotConnect("/run/s", missing)),
+    /correct mysql\.socket or restart MySQL/,
+  );
+  const cut = Object.assign(new Error("connect EHOSTUNREACH db"), { code: "EHOSTUNREACH" });
+  assert.equal(
+    unreachableReason(cannotConnect("db", cut)),
+    "Cannot connect to db: connect EHOSTUNREACH db",
+  );
+});

@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { DatabaseError } from "../client/client_error.ts";
+import { largeTransaction } from "./large_transaction.ts";
+
+const asked = (answer: () => Promise<never[] | Record<string, unknown>[]>) =>
+  largeTransaction({ query: answer } as never, 1_000);
+
+Deno.test("a large transaction is named with its session, its rows and what ends it", async () => {
+  const row = { id: 25, user: "app", host: "web1", changed: 300_000 };
+  const said = await asked(() => Promise.resolve([row]));
+  assert.match(said ?? "", /^a transaction of app@web1 has changed 300000 rows .* KILL 25$/);
+  assert.equal(await asked(() => Promise.resolve([])), null);
+});
+
+Deno.test("an account that may not ask does not keep a server from being closed", async () => {
+  const refused = new DatabaseError("SELECT command denied", {
+    kind: "sql",
+    code: "",
+    errno: 1142,
+  });
+  assert.equal(await asked(() => Promise.reject(refused)), null);
+  const broken = new DatabaseError("the connection is gone", { kind: "lost", code: "", errno: 0 });
+  await assert.rejects(asked(() => Promise.reject(broken)), /is gone/);
+});

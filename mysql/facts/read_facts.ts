@@ -1,0 +1,169 @@
+/** Looks at a server: the whole of its facts, and the few that a freeze is in a hurry for. */
+
+import type { BinaryLogEnd } from "../binary_log/end.ts";
+import type { Connection, QueryOptions, Row } from "../client/client.ts";
+import { DatabaseError } from "../client/client_error.ts";
+import { type Dialect, dialectOf } from "../sql/dialect.ts";
+import type { Sessions } from "../client/sessions.ts";
+import { applierHasFailed, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
+import { factQueries, namedSemiSyncQuery, shortPoll } from "./queries.ts";
+import { parse } from "../gtid.ts";
+import { flag, rowsOf, text } from "../sql/rows.ts";
+import { parseVersion } from "../version.ts";
+
+/** A connection leads to one version of a server for as long as it lives. */
+const dialects = new WeakMap<Connection, Dialect>();
+/** How the settings of semi-sync are asked for by name; only where both halves were seen. */
+const namedQueries = new WeakMap<Connection, string>();
+
+/** Over what a look is taken. */
+export interface PollContext {
+  readonly connection: Connection;
+  readonly log: BinaryLogEnd;
+  /** Left out where nobody asks how the applier is. */
+  readonly sessions?: Pick<Sessions, "endedAppliers" | "threads">;
+}
+
+/** Reads all facts. The end of the binary log is null where the server is late with it or refuses it. */
+export async function pollServer(
+  { connection, log, sessions }: PollContext,
+  deadlineMs: number,
+): Promise<ServerFacts> {
+  const dialect = dialects.get(connection) ?? await askDialect(connection, deadlineMs);
+  const queries = factQueries(dialect);
+  const limits = { deadlineMs };
+  const mark = sessions?.threads?.mark ?? 0;
+  // The connection runs them one after the other, without a pause between them.
+  const rest = Promise.all([
+    connection.query(queries.settings, limits),
+    askSemiSync(connection, { all: queries.semiSync, limits }),
+    connection.query(queries.replication, limits),
+  ]);
+  const [[settings, semiSync, replication], binaryLog] = await Promise.all([
+    rest,
+    log.rows(queries.binaryLog, rest),
+  ]);
+  const read = readFacts({ settings, semiSync, replication, binaryLog });
+  const named = namedSemiSyncQuery(read);
+  if (named !== null) namedQueries.set(connection, named);
+  const told = sessions?.endedAppliers.told(read) ?? read;
+  const facts = await withWorker(
+    sessions?.threads?.observe(told, mark) ?? told,
+    (sql) => connection.query(sql, limits),
+  );
+  if (!facts.logBin || facts.binlogEnd !== null) return facts;
+  return { ...facts, binlogHeld: await log.held(text(settings[0] ?? {}, "log_bin_basename", "")) };
+}
+
+/** To find them by a pattern, the server looks at all its variables, which takes longer than the rest of a look. */
+async function askSemiSync(
+  connection: Connection,
+  { all, limits }: { readonly all: string; readonly limits: QueryOptions },
+): Promise<readonly Row[]> {
+  const named = namedQueries.get(connection);
+  if (named === undefined) return await connection.query(all, limits);
+  try {
+    return await connection.query(named, limits);
+  } catch (error) {
+    if (!isUnknownVariable(error)) throw error;
+    namedQueries.delete(connection);
+    return await connection.query(all, limits);
+  }
+}
+
+/** A plugin was removed. */
+function isUnknownVariable(error: unknown): boolean {
+  return error instanceof DatabaseError && error.errno === 1193;
+}
+
+const workerQuery = "SELECT LAST_ERROR_MESSAGE AS message FROM " +
+  "performance_schema.replication_applier_status_by_worker WHERE CHANNEL_NAME = '' AND " +
+  "LAST_ERROR_NUMBER <> 0 ORDER BY LAST_ERROR_NUMBER LIMIT 1";
+
+/** The status of a stopped applier only says that a worker failed; the worker knows why. */
+async function withWorker(
+  facts: ServerFacts,
+  query: (sql: string) => Promise<readonly unknown[]>,
+): Promise<ServerFacts> {
+  const { replication } = facts;
+  if (replication === null || !applierHasFailed(replication)) return facts;
+  const [row] = rowsOf(await query(workerQuery));
+  const workerError = row === undefined ? "" : text(row, "message", "");
+  return { ...facts, replication: { ...replication, workerError } };
+}
+
+/** What a look that was given up is told as. */
+export function latePoll(deadlineMs: number): DatabaseError {
+  const sentence = `Cannot look at the server: no answer within ${deadlineMs} ms`;
+  return new DatabaseError(sentence, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
+}
+
+/** Reads all facts once, of a server that nobody manages yet. */
+export async function firstPoll(connection: Connection, deadlineMs: number): Promise<ServerFacts> {
+  const queries = factQueries(await askDialect(connection, deadlineMs));
+  const ask = (sql: string) => connection.query(sql, { deadlineMs });
+  return readFacts({
+    settings: await ask(queries.settings),
+    semiSync: await ask(queries.semiSync),
+    replication: await ask(queries.replication),
+    binaryLog: await ask(queries.binaryLog),
+  });
+}
+
+async function askDialect(connection: Connection, deadlineMs: number): Promise<Dialect> {
+  const sql = "SELECT CONCAT(@@version, ' ', @@version_comment) AS version";
+  const [row] = await connection.query(sql, { deadlineMs });
+  const read = parseVersion(row === undefined ? "" : text(row, "version"));
+  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
+  const dialect = dialectOf(read.version);
+  dialects.set(connection, dialect);
+  return dialect;
+}
+
+const receiverWords = { ON: "running", CONNECTING: "connecting", OFF: "stopped" } as const;
+
+/**
+ * Brings the parts of `base` up to date that a freeze decides by: closed, positions, receiver. It takes a
+ * quarter of the time of a whole look. Where `base` does not fit, as the server was pointed at a source or
+ * forgot it since, or commits may wait for acknowledgements, it looks anew.
+ */
+export async function refresh(
+  from: PollContext,
+  base: ServerFacts,
+  deadlineMs: number,
+): Promise<ServerFacts> {
+  const rows = await from.connection.query(shortPoll(base), { deadlineMs }).catch((error) => {
+    if (isUnknownVariable(error)) return null;
+    throw error;
+  });
+  if (rows === null) return await pollServer(from, deadlineMs);
+  const [row] = rows;
+  if (row === undefined) throw new SyntaxError("Cannot read facts: no row of positions");
+  const owned = ownedOf(text(row, "gtid_owned"));
+  const state = receiverWords[text(row, "receiver", "OFF") as keyof typeof receiverWords];
+  const fits = flag(row, "configured") === (base.replication !== null);
+  // The applier of a busy follower always has commits under way, and none of them waits.
+  const mayWait = owned !== "" && flag(row, "commits_may_wait");
+  if (mayWait || state === undefined || !fits) return await pollServer(from, deadlineMs);
+  const received = text(row, "received", "");
+  const executed = text(row, "gtid_executed");
+  for (const set of [received, executed]) parse(set);
+  return {
+    ...base,
+    superReadOnly: flag(row, "super_read_only"),
+    readOnly: flag(row, "read_only"),
+    executed,
+    owned,
+    received,
+    semiSyncSource: { ...base.semiSyncSource, waitSessions: 0 },
+    replication: base.replication === null ? null : { ...base.replication, receiver: state },
+  };
+}
+
+/**
+ * What a look at a server shows while its agent itself changes something there: plugins and accounts need
+ * super_read_only off for a moment. With read_only on clients stay out, and nobody has to close the server.
+ */
+export function isReadOnlyForClients(facts: ServerFacts): ServerFacts {
+  return facts.readOnly && !facts.superReadOnly ? { ...facts, superReadOnly: true } : facts;
+}

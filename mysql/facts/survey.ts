@@ -1,0 +1,93 @@
+/** Everything that is worth knowing of a server before it becomes a member: one login, a few queries. */
+
+import type { Connection } from "../client/client.ts";
+import { type ListenAddress, readListenAddress } from "../client/listen_address.ts";
+import { type EngineTable, outsideInnodb } from "./engines.ts";
+import type { ServerFacts } from "./facts.ts";
+import { missingPrivileges } from "../accounts/privileges.ts";
+import { rowsOf, text } from "../sql/rows.ts";
+import type { ServerVariables } from "../server/server_variables.ts";
+import { has } from "../capabilities.ts";
+import type { Version } from "../version.ts";
+import { firstPoll } from "./read_facts.ts";
+
+export interface Survey {
+  readonly facts: ServerFacts;
+  /** As SHOW GLOBAL VARIABLES has them. */
+  readonly variables: ServerVariables;
+  readonly door: ListenAddress;
+  /** Variables that nobody ever set; empty where the version does not tell. */
+  readonly untouched: ReadonlySet<string>;
+  /** Variables that the server remembers by itself. */
+  readonly persisted: ReadonlySet<string>;
+  /** Accounts that are known by the name of their host, such as 'app'@'web1.example'. */
+  readonly namedAccounts: readonly string[];
+  /** Some tables without a primary or unique key, such as shop.log. */
+  readonly keylessTables: readonly string[];
+  /** Some tables of applications outside InnoDB. */
+  readonly otherEngines: readonly EngineTable[];
+  /** Who we are there, as user@host. */
+  readonly account: string;
+}
+
+const accountsMax = 5;
+/** Names have letters, and addresses of IPv6 have colons beside them. */
+const namedAccountsQuery =
+  "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user WHERE " +
+  `Host REGEXP '[a-z]' AND Host NOT LIKE '%:%' AND Host <> 'localhost' LIMIT ${accountsMax}`;
+
+const tablesMax = 5;
+/** Of the applications. */
+const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name " +
+  "FROM information_schema.TABLES t LEFT JOIN information_schema.TABLE_CONSTRAINTS c " +
+  "ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME " +
+  "AND c.CONSTRAINT_TYPE IN ('PRIMARY KEY', 'UNIQUE') " +
+  "WHERE t.TABLE_TYPE = 'BASE TABLE' AND c.CONSTRAINT_NAME IS NULL AND t.TABLE_SCHEMA NOT IN " +
+  `('mysql', 'sys', 'performance_schema', 'information_schema') LIMIT ${tablesMax}`;
+
+/** Before 8.0 the system tables are MyISAM. */
+const otherEnginesQuery = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +
+  `FROM information_schema.TABLES WHERE TABLE_SCHEMA <> 'mysql' AND ${outsideInnodb} LIMIT ${tablesMax}`;
+
+/** Null where the server does not tell how its variables were set. */
+export function originsQuery(version: Version): string | null {
+  if (!has(version, "the table variables_info")) return null;
+  return "SELECT VARIABLE_NAME AS name, VARIABLE_SOURCE AS source FROM " +
+    "performance_schema.variables_info WHERE VARIABLE_SOURCE IN ('COMPILED', 'PERSISTED')";
+}
+
+/** Changes nothing. */
+export async function survey(connection: Connection, deadlineMs: number): Promise<Survey> {
+  const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs }));
+  const facts = await firstPoll(connection, deadlineMs);
+  const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
+  const variables = (await ask("SHOW GLOBAL VARIABLES")).map((row) =>
+    [text(row, "Variable_name").toLowerCase(), text(row, "Value", "")] as const
+  );
+  const query = originsQuery(facts.version);
+  const origins = query === null ? [] : await ask(query);
+  const from = (source: string) => {
+    const own = origins.filter((row) => text(row, "source") === source);
+    return new Set(own.map((row) => text(row, "name")));
+  };
+  const [self = {}] = await ask("SELECT CURRENT_USER() AS account");
+  return {
+    facts: { ...facts, privileges: missingPrivileges(grants, facts.version) },
+    variables: new Map(variables),
+    door: await readListenAddress(ask),
+    untouched: from("COMPILED"),
+    persisted: from("PERSISTED"),
+    // An account without the right to see others has other troubles first.
+    namedAccounts: (await ask(namedAccountsQuery).catch(() => [])).map((row) =>
+      text(row, "account")
+    ),
+    // Before 8.0 it opens every table, which may take too long.
+    keylessTables: (await ask(keylessTablesQuery).catch(() => [])).map((row) => text(row, "name")),
+    otherEngines: (await ask(otherEnginesQuery).catch(() => [])).map((row) => ({
+      schema: text(row, "db"),
+      name: text(row, "name"),
+      engine: text(row, "engine"),
+    })),
+    account: text(self, "account"),
+  };
+}

@@ -1,0 +1,141 @@
+/** What an adoption does on a replica: it ends no session, and restarts the receiver once. */
+import type { Logins } from "../client/logins.ts";
+import type { Sessions } from "../client/sessions.ts";
+import type { Following, Round } from "../database_types.ts";
+import { changeSource, type SourceAddress, sourceKeyword } from "../sql/dialect.ts";
+import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
+import { statement } from "../plans/plan.ts";
+import { flag, integer, rowsOf, text } from "../sql/rows.ts";
+import { pause, TimeLeft } from "../../lib/time_left.ts";
+import type { TemporaryAccountsParts } from "../accounts/temporary_accounts.ts";
+
+export interface AdoptingReplicaParts
+  extends Pick<TemporaryAccountsParts, "changed" | "statementMs"> {
+  readonly sessions: Pick<Sessions, "get">;
+  readonly facts: () => Promise<ServerFacts>;
+  readonly follow: (following: Following, facts: ServerFacts) => Promise<Round>;
+  readonly logins: Pick<Logins, "replica">;
+}
+
+type Attachment = Following & { readonly source: NonNullable<Following["source"]> };
+
+const connectMs = 10_000;
+const pollMs = 20;
+const thread = { deadline: "thread" } as const;
+
+const sourceQuery = "SELECT Host AS host, Port AS port, User_name AS user, " +
+  "User_password AS password, Enabled_ssl AS tls FROM mysql.slave_master_info " +
+  "WHERE Channel_name = ''";
+const tablesQuery = "SELECT TABLE_SCHEMA AS name, COUNT(*) AS tables " +
+  "FROM information_schema.TABLES WHERE TABLE_SCHEMA NOT IN " +
+  "('mysql', 'sys', 'performance_schema', 'information_schema') GROUP BY TABLE_SCHEMA";
+/** Listing the tables of a large server takes a while. */
+const tablesMs = 15_000;
+
+/** Each step can be repeated. All of them throw an Error with the reason if they fail. */
+export class AdoptingReplica {
+  readonly #parts: AdoptingReplicaParts;
+
+  constructor(parts: AdoptingReplicaParts) {
+    this.#parts = parts;
+  }
+
+  /** Waits for running writes, unlike a fence, which kills their sessions. */
+  async setReadOnly(): Promise<void> {
+    const set = statement("SET GLOBAL super_read_only = ON", "set super_read_only");
+    await this.#parts.changed(
+      "set super_read_only",
+      (runner, { superReadOnly, readOnly }) => runner.run(superReadOnly && readOnly ? [] : [set]),
+    );
+  }
+
+  /** Points the receiver at the primary, with its own account. If it cannot connect, the old source is restored. */
+  async attach(following: Attachment): Promise<void> {
+    const login = await this.#parts.logins.replica({ ...following, user: null });
+    if (login.kind === "failed") {
+      throw new Error(`its replication account cannot log in at the primary: ${login.because}`);
+    }
+    const former = await this.#formerSource();
+    try {
+      await this.#useAutoPosition();
+      await this.#untilConnected(following);
+    } catch (error) {
+      if (former !== null) await this.#pointAt(former);
+      throw error;
+    }
+  }
+
+  /** After an `attach` that was interrupted. */
+  async startThreads(): Promise<void> {
+    await this.#parts.changed("start replication", (runner, facts) => {
+      const start = statement(dialectOfFacts(facts).startReplica, "start replication", thread);
+      return runner.run(facts.replication === null ? [] : [start]);
+    });
+  }
+
+  /** The number of tables and views in each user schema. */
+  async countTables(): Promise<Record<string, number>> {
+    const work = await this.#parts.sessions.get("work");
+    const rows = rowsOf(await work.query(tablesQuery, { deadlineMs: tablesMs }));
+    return Object.fromEntries(rows.map((row) => [text(row, "name"), integer(row, "tables")]));
+  }
+
+  /** MySQL discards the relay log, and the source sends it again. Waiting for a lagging applier would take longer. */
+  async #useAutoPosition(): Promise<void> {
+    await this.#parts.changed("turn auto-position on", async (runner, facts) => {
+      if (facts.replication?.autoPosition !== false) return;
+      const { stopReplica, startReplica } = dialectOfFacts(facts);
+      const word = sourceKeyword(facts.version);
+      const change = `CHANGE ${word === "SOURCE" ? "REPLICATION SOURCE" : word} TO ` +
+        `${word}_AUTO_POSITION = 1 FOR CHANNEL ''`;
+      await runner.run([
+        statement(stopReplica, "stop replication", thread),
+        statement(change, "turn auto-position on", thread),
+        statement(startReplica, "start replication", thread),
+      ]);
+    });
+  }
+
+  async #untilConnected(following: Attachment): Promise<void> {
+    const time = new TimeLeft(connectMs);
+    while (true) {
+      const facts = await this.#parts.facts();
+      const { settled, because } = await this.#parts.follow(following, facts);
+      if (settled && facts.replication?.receiver === "running") return;
+      if (time.over) {
+        const why = facts.replication?.receiverError || because || "no error is reported";
+        throw new Error(`its receiver does not connect to the primary: ${why}`);
+      }
+      if (facts.replication?.receiver !== "stopped" || because !== null) await pause(pollMs);
+    }
+  }
+
+  /** Null without a channel, and with master_info_repository=FILE. */
+  async #formerSource(): Promise<SourceAddress | null> {
+    const { sessions, statementMs } = this.#parts;
+    const work = await sessions.get("work");
+    const [row] = rowsOf(await work.query(sourceQuery, { deadlineMs: statementMs() }));
+    if (row === undefined || text(row, "user", "") === "") return null;
+    return {
+      host: text(row, "host"),
+      port: integer(row, "port"),
+      user: text(row, "user"),
+      password: text(row, "password", ""),
+      ssl: flag(row, "tls"),
+    };
+  }
+
+  async #pointAt(source: SourceAddress): Promise<void> {
+    await this.#parts.changed("restore the former source", (runner, facts) => {
+      const dialect = dialectOfFacts(facts);
+      return runner.run([
+        statement(dialect.stopReceiver, "stop the receiver", thread),
+        statement(changeSource(dialect, source), "restore the former source", {
+          ...thread,
+          secret: true,
+        }),
+        statement(dialect.startReplica, "start replication", thread),
+      ]);
+    });
+  }
+}

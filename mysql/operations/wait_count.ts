@@ -1,0 +1,45 @@
+/** Changes whose acknowledgements the commits of an open leader need, and proves it by a commit. */
+
+import type { Connection } from "../client/client.ts";
+import { type ReplicaRevocation, revokeReplica } from "../accounts/revoke_replica.ts";
+import type { DatabaseSettings } from "../database_types.ts";
+import { emptyTransaction } from "../sql/empty_transaction.ts";
+import type { ServerFacts } from "../facts/facts.ts";
+import { lastOf, parse, union } from "../gtid.ts";
+import type { Statement } from "../plans/plan.ts";
+import { reconcilePrimary } from "../plans/plan_wait_count.ts";
+import { purposeUuid } from "../sql/purpose_uuid.ts";
+import type { StatementRunner } from "./statement_runner.ts";
+
+export interface WaitCountParts extends Pick<DatabaseSettings, "statementMs" | "replication"> {
+  readonly runner: StatementRunner;
+  readonly work: Connection;
+  readonly facts: ServerFacts;
+}
+
+/** How many acknowledgements commits need, and whose no longer count. */
+export interface WaitCountChange {
+  readonly k: number;
+  readonly cutOff: ReplicaRevocation | null;
+}
+
+/** Ends when a commit was acknowledged in the new way. */
+export async function changeWaitCount(
+  { runner, work, facts, statementMs, replication: { user } }: WaitCountParts,
+  { k, cutOff: whom }: WaitCountChange,
+): Promise<void> {
+  const plan = reconcilePrimary(facts, k);
+  if (plan.kind === "refuse") throw new Error(`Cannot arrange: ${plan.because}`);
+  if (whom !== null) {
+    const run = (statements: readonly Statement[]) => runner.run(statements);
+    const parts = { connection: work, user, k, deadlineMs: statementMs, run };
+    await runner.guarded(work, {
+      what: "shut a replica out",
+      run: () => revokeReplica(parts, whom),
+    });
+  }
+  if (plan.kind === "run") await runner.run(plan.statements);
+  const purpose = purposeUuid(facts.serverUuid);
+  const number = lastOf(union(parse(facts.executed), parse(facts.owned)), purpose) + 1n;
+  await runner.run(emptyTransaction(purpose, number, "prove that commits are acknowledged"));
+}

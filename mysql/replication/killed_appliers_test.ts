@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { KilledAppliers } from "./killed_appliers.ts";
+import { applierHasFailed } from "../facts/facts.ts";
+import { followerFacts, followerWith } from "../../tests/fakes/mysql_server.ts";
+
+const torn = followerWith({ replication: { applier: "stopped", applierErrorNumber: 13121 } });
+const running = followerWith({ replication: { applier: "running" } });
+
+function gaveUp(facts: typeof torn): boolean {
+  return facts.replication !== null && applierHasFailed(facts.replication);
+}
+
+Deno.test("an applier that the agent ended in half a transaction is no trouble until it runs again", () => {
+  const ended = new KilledAppliers();
+  assert.equal(gaveUp(ended.told(torn)), true, "nobody ended it");
+  ended.note(0);
+  assert.equal(gaveUp(ended.told(torn)), true);
+  ended.note(2);
+  // A look that began before the end.
+  ended.told(running);
+  assert.equal(gaveUp(ended.told(torn)), false);
+  assert.equal(gaveUp(ended.told(torn)), false);
+  ended.told(running);
+  assert.equal(gaveUp(ended.told(torn)), true, "another run of the applier");
+});
+
+Deno.test("an applier that left something received unapplied is one, whoever ended it", () => {
+  const ended = new KilledAppliers();
+  ended.note(1);
+  const received = followerFacts.executed.replace("-10", "-11");
+  assert.equal(gaveUp(ended.told({ ...torn, received })), true);
+});

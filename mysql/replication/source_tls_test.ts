@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
+import { SourceTls } from "./source_tls.ts";
+import type { SslMode } from "../client/transport.ts";
+
+const source = { host: "10.0.0.2", port: 3306 };
+
+function refusedWith(receiverErrorNumber: number) {
+  return followerWith({ replication: { receiverErrorNumber, receiver: "connecting" } });
+}
+
+Deno.test("a receiver is told what its own server offers, and corrected once by its error", () => {
+  const tls = new SourceTls({ mode: "PREFERRED", caFile: null });
+  assert.deepEqual(tls.options(source, false), { ssl: false });
+  assert.deepEqual(tls.options(source, true), { ssl: true });
+  assert.equal(tls.renews(refusedWith(0), source), false, "one that works is left alone");
+
+  tls.told({ ...source, ssl: true });
+  assert.equal(tls.renews(refusedWith(2026), source), true);
+  assert.deepEqual(tls.options(source, true), { ssl: false });
+  tls.told({ ...source, ssl: false });
+  assert.equal(tls.renews(refusedWith(2026), source), false, "the error is from before");
+
+  assert.equal(tls.renews(refusedWith(3159), source), true);
+  assert.deepEqual(tls.options(source, false), { ssl: true });
+  assert.deepEqual(tls.options({ ...source, port: 1 }, false), { ssl: false }, "another source");
+});
+
+Deno.test("a channel that another agent made is corrected too", () => {
+  const tls = new SourceTls({ mode: "PREFERRED", caFile: null });
+  assert.equal(tls.renews(refusedWith(3159), source), true);
+});
+
+Deno.test("what the user demands is told once after each start, whatever the receiver does", () => {
+  const options = (mode: SslMode) => {
+    const tls = new SourceTls({ mode, caFile: "/ca.pem" });
+    assert.equal(tls.renews(refusedWith(0), source), true);
+    const said = tls.options(source, false);
+    tls.told({ ...source, ...said });
+    assert.equal(tls.renews(refusedWith(2026), source), false);
+    return said;
+  };
+  assert.deepEqual(options("DISABLED"), { ssl: false });
+  assert.deepEqual(options("REQUIRED"), { ssl: true, sslCa: "", sslVerifyName: false });
+  assert.deepEqual(options("VERIFY_CA"), { ssl: true, sslCa: "/ca.pem", sslVerifyName: false });
+  assert.equal(options("VERIFY_IDENTITY").sslVerifyName, true);
+});

@@ -1,0 +1,235 @@
+/**
+ * Tells a replication thread that an operator stopped from one that the agent, an error or a server restart
+ * stopped. MySQL does not record who stopped a thread, so every START and STOP of the agent is tracked here: a
+ * thread that was running, and is stopped without an error in the same server run, was stopped by an operator.
+ */
+import { DatabaseError } from "../client/client_error.ts";
+import type { OperatorHolds, ReplicationFacts, ServerFacts } from "../facts/facts.ts";
+
+export type ThreadName = "receiver" | "applier";
+
+/** "operator" lasts until the thread runs again without an UNTIL, or is released; the agent may start a "stopped" one. */
+export type ThreadState = "running" | "stopped" | "operator";
+
+/** What survives a restart of the agent. */
+export interface ThreadRecord {
+  /** UUID of the server. A rebuilt server inherits only the delay. */
+  readonly server: string;
+  /** Start time of the server run in which the threads were last seen. */
+  readonly startedAt: number;
+  readonly receiver: ThreadState;
+  readonly applier: ThreadState;
+  /** SOURCE_DELAY, which RESET REPLICA and a rebuild remove from the server. */
+  readonly delaySeconds: number;
+}
+
+/** Where the record is kept, and what else the agent knows. */
+export interface ThreadMemory {
+  readonly read: () => ThreadRecord | null;
+  /** The next `read` returns it at once; it reaches the disk in the background. */
+  readonly write: (record: ThreadRecord) => void;
+  /** The hold of "xenon mysql hold" while it lasts. */
+  readonly hold: () => OperatorHolds["hold"];
+  readonly isMember: () => boolean;
+  readonly log: (level: "info" | "warning", message: string) => void;
+}
+
+/** How logs and status name the threads. */
+export const threadLabels: Readonly<Record<ThreadName, string>> = {
+  receiver: "receiver (IO thread)",
+  applier: "applier (SQL thread)",
+};
+
+const threadNames = ["receiver", "applier"] as const;
+const threadStatement = /^(START|STOP) (?:REPLICA|SLAVE)(?: (IO|SQL)_THREAD)?\b/;
+/** A receiver retries after a failed connection without limit, so this error never ends it. */
+const cannotConnect = 2003;
+/** The coordinator reports this after a KILL of one of its workers. */
+const workerKilled = 1756;
+/** A thread that fails at every start is restarted several times a second; one line stands for so many. */
+const startsPerLine = 240;
+
+/** The replication threads of one server. */
+export class ReplicationThreads {
+  readonly #memory: ThreadMemory;
+  /** Grows when a START or STOP begins or ends: a poll that overlaps one proves nothing. */
+  #changes = 0;
+  #active = 0;
+  /** The agent sent a STOP whose end it has not seen. */
+  readonly #stopping = new Set<ThreadName>();
+  readonly #stoppedBy = new Map<ThreadName, string>();
+  readonly #failures = new Map<ThreadName, { readonly cause: string; readonly count: number }>();
+  #last: ReplicationFacts | null = null;
+
+  constructor(memory: ThreadMemory) {
+    this.#memory = memory;
+  }
+
+  /** Taken before a poll, and given to `observe` with its result. */
+  get mark(): number {
+    return this.#changes;
+  }
+
+  /** Updates the record from a poll, and adds what operators hold to its facts. */
+  observe(facts: ServerFacts, mark: number): ServerFacts {
+    if (mark === this.#changes && this.#active === 0) this.#update(facts);
+    this.#last = facts.replication;
+    const record = this.#memory.read();
+    const operator: OperatorHolds = {
+      receiver: record?.receiver === "operator",
+      applier: record?.applier === "operator",
+      hold: this.#memory.hold(),
+      delaySeconds: record?.delaySeconds ?? 0,
+    };
+    return { ...facts, operator };
+  }
+
+  /** Runs a statement of the agent, and tracks it if it starts or stops threads. */
+  async track(sql: string, send: () => Promise<void>): Promise<void> {
+    const [, verb, which] = threadStatement.exec(sql) ?? [];
+    if (verb === undefined) return await send();
+    const threads = threadNames.filter((name) =>
+      which === undefined || (which === "IO") === (name === "receiver")
+    );
+    this.#changes++;
+    this.#active++;
+    try {
+      await (verb === "STOP" ? this.#stop(threads, send) : this.#start(threads, send));
+    } finally {
+      this.#active--;
+      this.#changes++;
+    }
+  }
+
+  /** A promotion ended the applier with KILL. */
+  applierKilled(): void {
+    this.#stopping.add("applier");
+    this.#set(["applier"], "stopped");
+  }
+
+  async #stop(threads: readonly ThreadName[], send: () => Promise<void>): Promise<void> {
+    const running = threads.filter((name) => this.#memory.read()?.[name] === "running");
+    for (const name of running) this.#stoppedBy.set(name, "the agent had stopped it");
+    for (const name of threads) this.#stopping.add(name);
+    this.#set(running, "stopped");
+    try {
+      await send();
+    } catch (error) {
+      // A statement that timed out may still take effect; one that the server refused will not.
+      const refused = error instanceof DatabaseError && error.kind === "sql";
+      if (refused) { for (const name of threads) this.#stopping.delete(name); }
+      throw error;
+    }
+    for (const name of threads) this.#stopping.delete(name);
+  }
+
+  async #start(threads: readonly ThreadName[], send: () => Promise<void>): Promise<void> {
+    const stopped = threads.filter((name) => this.#memory.read()?.[name] !== "running");
+    await send();
+    for (const name of stopped) this.#logStart(name);
+    for (const name of threads) this.#stopping.delete(name);
+    this.#set(threads, "running");
+  }
+
+  #logStart(name: ThreadName): void {
+    const error = this.#last === null ? 0 : errorOf(this.#last, name);
+    const stoppedBy = this.#stoppedBy.get(name);
+    this.#stoppedBy.delete(name);
+    const started = `Started the replication ${threadLabels[name]}`;
+    if (stoppedBy !== undefined || error === 0) {
+      this.#failures.delete(name);
+      return this.#memory.log("info", `${started}: ${stoppedBy ?? "it was not running"}`);
+    }
+    const cause = `it had stopped with error ${error}`;
+    const before = this.#failures.get(name);
+    const count = before?.cause === cause ? before.count + 1 : 1;
+    this.#failures.set(name, { cause, count });
+    if (count > 3 && count % startsPerLine !== 0) return;
+    this.#memory.log("warning", `${started}: ${cause} (restart ${count} for this error)`);
+  }
+
+  #update(facts: ServerFacts): void {
+    const before = this.#memory.read();
+    const next = nextRecord(before, facts, this.#memory.isMember());
+    const states = threadNames.map((name) => {
+      const pending = this.#stopping.has(name) && before?.[name] !== "operator";
+      if (next[name] !== "running") this.#stopping.delete(name);
+      return [name, pending ? "stopped" : next[name]] as const;
+    });
+    const record = { ...next, ...Object.fromEntries(states) };
+    for (const name of threadNames) this.#logChange(name, before, record);
+    this.#write(record);
+  }
+
+  #logChange(name: ThreadName, before: ThreadRecord | null, now: ThreadRecord): void {
+    const thread = `the replication ${threadLabels[name]}`;
+    if (before?.[name] === "running" && before.startedAt !== now.startedAt) {
+      this.#stoppedBy.set(name, "the server was restarted");
+    }
+    if (now[name] !== "stopped") this.#stoppedBy.delete(name);
+    if (before?.[name] !== "operator" && now[name] === "operator") {
+      this.#memory.log("warning", `An operator stopped ${thread}: the agent will not start it`);
+    } else if (before?.[name] === "operator" && now[name] === "running") {
+      this.#memory.log("info", `An operator started ${thread} again`);
+    }
+  }
+
+  #set(threads: readonly ThreadName[], state: ThreadState): void {
+    const record = this.#memory.read();
+    if (record === null) return;
+    this.#write({ ...record, ...Object.fromEntries(threads.map((name) => [name, state])) });
+  }
+
+  #write(record: ThreadRecord): void {
+    const before = this.#memory.read();
+    const keys = Object.keys(record) as (keyof ThreadRecord)[];
+    if (keys.some((key) => before?.[key] !== record[key])) this.#memory.write(record);
+  }
+}
+
+/** The record after a poll that overlapped no START or STOP of the agent. */
+function nextRecord(
+  before: ThreadRecord | null,
+  facts: ServerFacts,
+  isMember: boolean,
+): ThreadRecord {
+  const { replication, serverUuid: server, startedAt = 0 } = facts;
+  const idle = { server, startedAt, receiver: "stopped", applier: "stopped" } as const;
+  // A primary, or a server outside of a cluster, that has no source is no replica at all.
+  if (replication === null && (!isMember || !facts.readOnly)) return { ...idle, delaySeconds: 0 };
+  const known = before?.server === server ? before : null;
+  const rebuilt = before !== null && known === null && isMember;
+  // The channel of a rebuilt server is its donor's until it is reset.
+  if (rebuilt && replication !== null && replication.receiver === "stopped") {
+    return { ...before, receiver: "stopped", applier: "stopped" };
+  }
+  const sameRun = known?.startedAt === startedAt;
+  const stateOf = (name: ThreadName): ThreadState => {
+    // A restart of the server forgets an UNTIL, and the applier must not run past it then.
+    if (name === "applier" && replication?.until !== undefined) return "operator";
+    if (replication !== null && replication[name] !== "stopped") return "running";
+    if (known?.[name] === "operator") return "operator";
+    if (replication !== null && hasFailed(replication, name)) return "stopped";
+    if (sameRun) return known?.[name] === "running" ? "operator" : "stopped";
+    // A server start leaves both threads in the same state, and the agent polls before it starts one.
+    const alone = name === "applier" && replication !== null && replication.receiver !== "stopped";
+    return alone ? "operator" : "stopped";
+  };
+  const delaySeconds = replication?.delaySeconds ?? before?.delaySeconds ?? 0;
+  return { ...idle, receiver: stateOf("receiver"), applier: stateOf("applier"), delaySeconds };
+}
+
+/** An adoption found these threads stopped, and has promised to leave them so. */
+export function withStoppedHeld(record: ThreadRecord | null): ThreadRecord | null {
+  const held = (state: ThreadState) => state === "stopped" ? "operator" : state;
+  return record && { ...record, receiver: held(record.receiver), applier: held(record.applier) };
+}
+
+function hasFailed(replication: ReplicationFacts, name: ThreadName): boolean {
+  const error = errorOf(replication, name);
+  return error !== 0 && error !== (name === "receiver" ? cannotConnect : workerKilled);
+}
+
+function errorOf(replication: ReplicationFacts, name: ThreadName): number {
+  return name === "receiver" ? replication.receiverErrorNumber : replication.applierErrorNumber;
+}

@@ -1,0 +1,92 @@
+/** Who stopped a replication thread, and what following does about it. */
+import assert from "node:assert/strict";
+import { DatabaseError } from "../client/client_error.ts";
+import type { ReplicationFacts } from "../facts/facts.ts";
+import { followerWith } from "../../tests/fakes/mysql_server.ts";
+import { isApplierHeld, isReceiverHeld } from "./operator_holds.ts";
+import { follow } from "../plans/plan_follow.ts";
+import { ReplicationThreads, type ThreadRecord } from "./threads.ts";
+
+const stopped = { receiver: "stopped", applier: "stopped" } as const;
+
+class Replica {
+  readonly lines: string[] = [];
+  record: ThreadRecord | null = null;
+  threads = this.newAgent();
+
+  newAgent(): ReplicationThreads {
+    return new ReplicationThreads({
+      read: () => this.record,
+      write: (record) => void (this.record = record),
+      hold: () => null,
+      isMember: () => true,
+      log: (_, line) => void this.lines.push(line),
+    });
+  }
+
+  poll(replication: Partial<ReplicationFacts> = {}, startedAt = 100, mark = this.threads.mark) {
+    return this.threads.observe({ ...followerWith({ replication }), startedAt }, mark);
+  }
+}
+
+function running(): Replica {
+  const replica = new Replica();
+  replica.poll();
+  return replica;
+}
+
+Deno.test("a thread that stops without an error in the same server run is held", () => {
+  const replica = running();
+  replica.threads = replica.newAgent();
+  assert.ok(isApplierHeld(replica.poll(stopped)));
+  assert.ok(isReceiverHeld(replica.poll(stopped, 200)));
+  assert.ok(!isApplierHeld(replica.poll({}, 200)));
+});
+
+Deno.test("threads that a server restart or an error stopped are not held", () => {
+  assert.ok(!isApplierHeld(running().poll(stopped, 200)));
+  assert.ok(!isApplierHeld(running().poll({ applier: "stopped", applierErrorNumber: 1205 })));
+  assert.ok(!isReceiverHeld(running().poll({ receiver: "stopped", receiverErrorNumber: 13114 })));
+});
+
+Deno.test("an applier with an UNTIL stays held after a server restart", () => {
+  const replica = running();
+  replica.poll({ until: "SQL_BEFORE_GTIDS" });
+  assert.ok(isApplierHeld(replica.poll(stopped, 200)));
+});
+
+Deno.test("an applier that is first seen stopped beside a running receiver is held", () => {
+  assert.ok(isApplierHeld(new Replica().poll({ applier: "stopped" })));
+  assert.ok(!isApplierHeld(new Replica().poll(stopped)));
+});
+
+Deno.test("a STOP of the agent that takes effect late is not taken for an operator's", async () => {
+  const replica = running();
+  const late = new DatabaseError("late", { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
+  await assert.rejects(replica.threads.track("STOP REPLICA IO_THREAD", () => Promise.reject(late)));
+  replica.poll();
+  assert.ok(!isReceiverHeld(replica.poll({ receiver: "stopped" })));
+});
+
+Deno.test("a poll that began before a START of the agent proves no stop", async () => {
+  const replica = running();
+  replica.poll(stopped, 200);
+  const { mark } = replica.threads;
+  await replica.threads.track("START SLAVE FOR CHANNEL ''", () => Promise.resolve());
+  assert.ok(!isApplierHeld(replica.poll(stopped, 200, mark)));
+  assert.deepEqual(replica.lines, [
+    "Started the replication receiver (IO thread): the server was restarted",
+    "Started the replication applier (SQL thread): the server was restarted",
+  ]);
+});
+
+Deno.test("a recreated channel gets the delay that the replica had", () => {
+  const replica = running();
+  const delayed = replica.poll({ delaySeconds: 3600 });
+  const rebuilt = { ...delayed, serverUuid: "another", startedAt: 200, replication: null };
+  const source = { host: "b", port: 3306, user: "repl", password: "secret" };
+  const facts = replica.threads.observe(rebuilt, replica.threads.mark);
+  const plan = follow(facts, { source, acknowledge: true });
+  assert.ok(plan.kind === "run");
+  assert.ok(plan.statements.some(({ sql }) => sql.includes("SOURCE_DELAY = 3600")));
+});

@@ -1,0 +1,343 @@
+/** A message came in: is it from this cluster, and what does the present role make of it? */
+import type { Effect } from "./effect.ts";
+import type { Event } from "./event.ts";
+import type {
+  Envelope,
+  Heartbeat,
+  Message,
+  OverrideRequest,
+  PreVote,
+  Survey,
+  Vote,
+} from "./message.ts";
+import type { Candidate, State } from "./state.ts";
+import type { Config } from "./types.ts";
+import { hasPreVoteQuorum, preVoteAnswered, voteAnswered, yieldToRival } from "./candidate.ts";
+import { committedField } from "./committed.ts";
+import { finishRequest, refuseVote, type Step, verdict } from "./common.ts";
+import { onLeaderResigned, onTransferGrant } from "./follower.ts";
+import { isBootstrapped, onBootstrapMessage } from "./bootstrap.ts";
+import { beginTransfer } from "./transfer.ts";
+import { followerHeartbeat, heartbeatReply } from "./heartbeat.ts";
+import { fenceServer, heartbeatAnswered } from "./leader.ts";
+import { onSuccessorReady } from "./operator.ts";
+import { onForcedQuorum, survey } from "./forced_quorum.ts";
+import { onPauseNotice, pauseField } from "./pause.ts";
+import { comparePreference, policyField } from "./priority.ts";
+import { memberOf } from "./quorum.ts";
+import type { Reason } from "./reason.ts";
+import { reportedRefusal } from "./reason_messages.ts";
+import { asVoter, isDiverged } from "./diverged.ts";
+import { resignAnswered } from "./succession.ts";
+import { dataRefusal } from "./vote.ts";
+import { answerPreVote, campaignSoonIfAhead, followerVote } from "./voting.ts";
+import { isNewer } from "./list_version.ts";
+
+type Received = Event & { readonly kind: "received" };
+type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Survey | OverrideRequest | Request>;
+type Request = Message & {
+  readonly kind: "resign" | "consent" | "takeover" | `founding${string}`;
+};
+
+/** The next state and the answer, if one was waited for. */
+export function onMessage(config: Config, state: State, event: Received): Step {
+  const stranger = strangerRefusal(config, state, event.envelope);
+  if (stranger !== null) {
+    const why = { name: "stranger_refused", node: event.envelope.from, because: stranger } as const;
+    return [{ ...state, why }, reply(event, verdict(state, stranger))];
+  }
+  const { message } = event.envelope;
+  const word = "pause" in message ? message.pause : undefined;
+  const fromLeader = message.kind === "heartbeat" && message.term >= state.durable.term;
+  const [known, told] = onPauseNotice(config, state, { word, at: event.at, fromLeader });
+  const [next, effects] = understood(config, known, event);
+  return [next, [...told, ...effects]];
+}
+
+function understood(config: Config, state: State, event: Received): Step {
+  const { message } = event.envelope;
+  switch (message.kind) {
+    case "heartbeat":
+      return heartbeat(config, state, { event, message });
+    case "preVote":
+      return preVote(config, state, { event, message });
+    case "vote":
+      return vote(config, state, { event, message });
+    case "resign":
+    case "consent":
+    case "takeover":
+    case "foundingPromise":
+    case "foundingRelease":
+    case "foundingStore":
+    case "foundingGo":
+      return request(config, state, { event, message });
+    case "survey":
+      return [state, reply(event, survey(config, state, event.at))];
+    case "override":
+      return override(config, state, { event, message });
+    default:
+      return answered(config, state, { event, message });
+  }
+}
+
+/** Another cluster, another life of a node, or a node without a cluster: what may not be listened to. */
+function strangerRefusal(config: Config, state: State, envelope: Envelope): Reason | null {
+  const { message } = envelope;
+  const mine = state.durable.membership;
+  if (message.kind.startsWith("founding") || message.kind === "verdict") return null;
+  if (mine !== null) {
+    if (envelope.cluster === mine.cluster) return null;
+    return { name: "other_cluster", cluster: mine.cluster, theirs: envelope.cluster };
+  }
+  const invited = message.kind === "heartbeat" &&
+    memberOf(message.membership, config.id) !== undefined;
+  return invited ? null : { name: "no_cluster" };
+}
+
+function heartbeat(
+  config: Config,
+  state: State,
+  heard: { readonly event: Received; readonly message: Heartbeat },
+): Step {
+  const { event, message } = heard;
+  const { request, at } = event;
+  const from = event.envelope.from;
+  const beat = { heartbeat: message, from, request, at };
+  const refuse = (refused: Reason): readonly Effect[] =>
+    request === null ? [] : [heartbeatReply(config, state, { ...beat, request, refused })];
+  if (message.term < state.durable.term) {
+    return [state, refuse({ name: "term_passed", term: state.durable.term })];
+  }
+  switch (state.role) {
+    case "follower": {
+      return afterHeartbeat(config, followerHeartbeat(config, state, beat), message);
+    }
+    case "candidate": {
+      const why = { name: "later_leader", node: from, term: message.term } as const;
+      const [follower, answers] = yieldToRival(config, state, { at, why });
+      const [next, effects] = followerHeartbeat(config, follower, beat);
+      return [next, [...answers, ...effects]];
+    }
+    case "leader": {
+      if (message.term === state.durable.term) {
+        return [state, refuse({ name: "leading", term: message.term })];
+      }
+      const why = { name: "later_leader", node: from, term: message.term } as const;
+      const [next, effects] = fenceServer(state, why);
+      return [next, [...effects, ...refuse({ name: "server_closing" })]];
+    }
+    case "fencing":
+      return [state, refuse({ name: "server_closing" })];
+  }
+}
+
+/** Somebody else leads and is open: who waited for that hears it. */
+function afterHeartbeat(
+  config: Config,
+  heard: Step,
+  message: Heartbeat,
+): Step {
+  const [state, effects] = heard;
+  if (!message.opened || state.durable.resigned === message.term) return heard;
+  const [next, answers] = onSuccessorReady(config, state);
+  return [next, [...effects, ...answers]];
+}
+
+/**
+ * A pre-vote. Two that ask at the same time settle it here, before anything is promised: the one with
+ * the newer member list goes on, then the one with more data, with equal data the one that has less of
+ * it to apply, then the lower id. A follower that is further stands itself.
+ */
+function preVote(
+  config: Config,
+  state: State,
+  heard: { readonly event: Received; readonly message: PreVote },
+): Step {
+  const { event, message } = heard;
+  const { at, envelope: { from } } = event;
+  const [asked, answers] = givesWay(config, state, heard)
+    ? yieldToRival(config, state as Candidate, { at, why: { name: "rival_asking", node: from } })
+    : [state, []];
+  const refused = preVoteRefusal(config, asked, heard);
+  const { term } = message;
+  const { term: termOfVoter, membership: mine } = state.durable;
+  const membership = mine !== null && isNewer(mine, message.membership) ? mine : null;
+  const replied = reply(event, {
+    kind: "preVoteReply",
+    term,
+    ...reportedRefusal(refused),
+    termOfVoter,
+    membership,
+    ...committedField(state),
+    ...pauseField(state, event.at),
+  });
+  if (refused === null) return [asked, [...answers, ...replied]];
+  return [campaignSoonIfAhead(config, state, { held: message.held, at }), replied];
+}
+
+function givesWay(
+  config: Config,
+  state: State,
+  heard: { readonly event: Received; readonly message: PreVote },
+): boolean {
+  const { event: { envelope }, message } = heard;
+  if (state.role !== "candidate" || state.phase !== "asking" || message.term < state.term) {
+    return false;
+  }
+  // Whoever has the older member list cannot win, whatever data it holds.
+  const list = state.durable.membership;
+  if (isNewer(message.membership, list)) return true;
+  if (list !== null && isNewer(list, message.membership)) return false;
+  const cluster = envelope.cluster ?? "";
+  const mine = state.server.held;
+  const own = asVoter(config, state.durable, mine);
+  if (isDiverged(config, cluster, { copy: message, sound: own })) return false;
+  if (isDiverged(config, cluster, { copy: own, sound: message })) return true;
+  if (dataRefusal(config, cluster, { candidate: mine, promised: message.held }) !== null) {
+    return true;
+  }
+  const behind = dataRefusal(config, cluster, { candidate: message.held, promised: mine }) !== null;
+  // A rival that deferred on purpose, such as an uncertain one, must not overtake during that wait.
+  if (behind || hasPreVoteQuorum(state)) return false;
+  const mineIs = { ...policyField(config), unapplied: state.unapplied };
+  return (comparePreference(message, mineIs) || (envelope.from < config.id ? -1 : 1)) < 0;
+}
+
+function preVoteRefusal(
+  config: Config,
+  state: State,
+  heard: { readonly event: Received; readonly message: PreVote },
+): Reason | null {
+  const { event: { envelope, at }, message: ask } = heard;
+  if (state.role === "leader") return { name: "leading", term: state.durable.term };
+  if (state.role === "fencing") return { name: "server_closing" };
+  if (state.role === "candidate" && ask.term <= state.term) {
+    return { name: "standing", term: state.term };
+  }
+  return answerPreVote(config, state, { envelope, ask, at });
+}
+
+function vote(
+  config: Config,
+  state: State,
+  heard: { readonly event: Received; readonly message: Vote },
+): Step {
+  const { event, message } = heard;
+  const { request, at, envelope } = event;
+  if (request === null) return [state, []];
+  const refuse = (refused: Reason) => refuseVote(state, { request, term: message.term, refused });
+  switch (state.role) {
+    case "follower":
+      return followerVote(config, state, { envelope, vote: message, request, at });
+    case "candidate": {
+      if (message.term <= state.durable.term) {
+        return [state, [refuse({ name: "standing", term: state.durable.term })]];
+      }
+      const why = { name: "rival_standing", node: envelope.from, term: message.term } as const;
+      const [follower, answers] = yieldToRival(config, state, { at, why });
+      const [next, effects] = followerVote(config, follower, {
+        envelope,
+        vote: message,
+        request,
+        at,
+      });
+      return [next, [...answers, ...effects]];
+    }
+    case "leader":
+      return [state, [refuse({ name: "leading", term: state.durable.term })]];
+    case "fencing":
+      return [state, [refuse({ name: "server_closing" })]];
+  }
+}
+
+/** Without a majority a node stands again and again: that ends here. */
+function override(
+  config: Config,
+  state: State,
+  { event, message }: { readonly event: Received; readonly message: OverrideRequest },
+): Step {
+  const { at, request } = event;
+  if (state.role === "leader" || state.role === "fencing") {
+    return [state, reply(event, verdict(state, { name: "busy", role: state.role }))];
+  }
+  const why = { name: "majority_given_up" } as const;
+  const [follower, answers] = state.role === "candidate"
+    ? yieldToRival(config, state, { at, why })
+    : [state, []];
+  const [next, effects] = onForcedQuorum(config, follower, { wish: message, request, at });
+  return [next, [...answers, ...effects]];
+}
+
+/** Requests that end in a verdict, or in a resign reply. */
+function request(
+  config: Config,
+  state: State,
+  { event, message }: { readonly event: Received; readonly message: Request },
+): Step {
+  const { envelope: { from }, request, at } = event;
+  const refuse = (because: Reason): Step => [state, reply(event, verdict(state, because))];
+  if (message.kind === "takeover") {
+    if (state.role !== "leader") return refuse({ name: "not_leading", role: state.role });
+    return beginTransfer(config, state, { candidate: from, takeover: request, at });
+  }
+  if (state.role !== "follower") {
+    const done = isBootstrapped(state.durable, message);
+    return done
+      ? [state, reply(event, verdict(state, null))]
+      : refuse({ name: "busy", role: state.role });
+  }
+  switch (message.kind) {
+    case "resign": {
+      const follows = state.leader?.id === from && state.leader.term === message.term;
+      if (!follows || request === null) return refuse({ name: "not_following", node: from });
+      return onLeaderResigned(config, state, { term: message.term, request, at });
+    }
+    case "consent":
+      return onTransferGrant(config, state, { consent: message, from, request, at });
+    case "foundingPromise":
+    case "foundingRelease":
+    case "foundingStore":
+    case "foundingGo":
+      return onBootstrapMessage(config, state, { message, from, request, at });
+  }
+}
+
+/** Answers to this node's own questions. Those of an earlier role or term fall through. */
+function answered(
+  config: Config,
+  state: State,
+  { event, message }: { readonly event: Received; readonly message: Answer },
+): Step {
+  const { envelope: { from, member }, at } = event;
+  switch (message.kind) {
+    case "heartbeatReply":
+      if (state.role !== "leader") return [state, []];
+      return heartbeatAnswered(config, state, { from, member, reply: message, at });
+    case "preVoteReply":
+      if (state.role !== "candidate") return [state, []];
+      return preVoteAnswered(config, state, { from, reply: message, at });
+    case "voteReply":
+      if (state.role !== "candidate") return [state, []];
+      return voteAnswered(config, state, { from, member, reply: message, at });
+    case "surveyReply":
+      return [state, []];
+    case "resignReply":
+      return resignAnswered(config, state, { from, reply: message, at });
+    case "verdict":
+      // The leader refused a takeover; an accepted one ends with this node leading.
+      return message.refused === null || state.role !== "follower"
+        ? [state, []]
+        : finishRequest(state, {
+          kind: "stand",
+          refused: {
+            name: "takeover_refused",
+            because: message.refused,
+            reason: message.refusedName ?? null,
+          },
+        });
+  }
+}
+
+function reply(event: Received, message: Message): readonly Effect[] {
+  return event.request === null ? [] : [{ kind: "reply", request: event.request, message }];
+}

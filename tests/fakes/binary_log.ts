@@ -1,0 +1,109 @@
+/** Binary log files as a server writes them, for tests: built of the events that matter to xenon. */
+import { eventType, headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
+import { LogScan } from "../../mysql/binary_log/scan.ts";
+import { type LogEnd, TailReader } from "../../mysql/binary_log/tail.ts";
+
+export interface FakeTransaction {
+  /** `uuid:number`. */
+  readonly gtid: string;
+  /**
+   * How it ends: by InnoDB, by an engine that cannot undo, with nothing changed, as a statement of either
+   * kind, or not at all.
+   */
+  readonly ends: "innodb" | "firm" | "empty" | "ddl" | "firmDdl" | "torn";
+}
+
+const checksumBytes = 4;
+const rowsEvent = 30;
+
+/** The bytes of one file. */
+export function fakeBinaryLog(
+  { version = "9.7.4", before = [], transactions, closed = false, inUse = !closed }: {
+    readonly version?: string;
+    /** `uuid:first-last` of the files before. */
+    readonly before?: readonly string[];
+    readonly transactions: readonly FakeTransaction[];
+    readonly closed?: boolean;
+    /** Crash recovery clears this flag and appends no event. */
+    readonly inUse?: boolean;
+  },
+): Uint8Array {
+  const format = event(eventType.formatDescription, [
+    ...bytesOf(4, 2),
+    ...text(version, 50),
+    ...bytesOf(0, 40),
+  ]);
+  format[headerBytes - 2] = Number(inUse);
+  const parts = [
+    magic,
+    format,
+    event(eventType.previousGtids, [...bytesOf(before.length, 8), ...before.flatMap(intervalOf)]),
+    ...transactions.flatMap(eventsOf),
+    ...(closed ? [event(eventType.stop, [])] : []),
+  ];
+  return Uint8Array.from(parts.flatMap((part) => [...part]));
+}
+
+/** How such a file ends, as the agent reads it. */
+export function endOfLog(bytes: Uint8Array, transactions = Infinity): LogEnd {
+  const scan = new LogScan();
+  while (scan.read(bytes.subarray(scan.at), bytes.length));
+  const reader = new TailReader();
+  for (let at = scan.beginOf(transactions); at < scan.at;) {
+    const header = readHeader(bytes.subarray(at));
+    reader.read(header, bytes.subarray(at + headerBytes, at + header.bytes), at);
+    at += header.bytes;
+  }
+  return { last: reader.last, closed: scan.closed };
+}
+
+function eventsOf({ gtid, ends }: FakeTransaction): readonly Uint8Array[] {
+  const [uuid = "", number = ""] = gtid.split(":");
+  const named = event(eventType.gtid, [0, ...uuidBytes(uuid), ...bytesOf(Number(number), 8)]);
+  const begun = [named, query("BEGIN", false)];
+  switch (ends) {
+    case "innodb":
+      return [...begun, event(eventType.xid, bytesOf(7, 8))];
+    case "firm":
+      return [...begun, event(rowsEvent, []), query("COMMIT", false)];
+    case "empty":
+      return [...begun, query("COMMIT", false)];
+    case "torn":
+      return begun;
+    case "ddl":
+    case "firmDdl":
+      return [named, query("CREATE TABLE t (a INT)", ends === "ddl")];
+  }
+}
+
+function query(sql: string, undoable: boolean): Uint8Array {
+  const status = [0, ...bytesOf(0, 4), ...(undoable ? [17, ...bytesOf(9, 8)] : [])];
+  const fixed = [...bytesOf(0, 8), 0, ...bytesOf(0, 2), ...bytesOf(status.length, 2)];
+  return event(eventType.query, [...fixed, ...status, 0, ...text(sql, sql.length)]);
+}
+
+function event(type: number, body: readonly number[]): Uint8Array {
+  const bytes = headerBytes + body.length + checksumBytes;
+  const header = [...bytesOf(0, 4), type, ...bytesOf(1, 4), ...bytesOf(bytes, 4), ...bytesOf(0, 6)];
+  return Uint8Array.from([...header, ...body, ...bytesOf(0, checksumBytes)]);
+}
+
+function intervalOf(range: string): readonly number[] {
+  const [uuid = "", numbers = ""] = range.split(":");
+  const [first = 0, last = 0] = numbers.split("-").map(Number);
+  return [...uuidBytes(uuid), ...bytesOf(1, 8), ...bytesOf(first, 8), ...bytesOf(last + 1, 8)];
+}
+
+function uuidBytes(uuid: string): readonly number[] {
+  return [...Uint8Array.fromHex(uuid.replaceAll("-", ""))];
+}
+
+/** The lowest byte first. */
+function bytesOf(value: number, count: number): readonly number[] {
+  return Array.from({ length: count }, (_, index) => Math.floor(value / 256 ** index) % 256);
+}
+
+function text(value: string, count: number): readonly number[] {
+  const bytes = [...new TextEncoder().encode(value)];
+  return [...bytes, ...bytesOf(0, count - bytes.length)];
+}

@@ -1,0 +1,85 @@
+/** A host on which nothing is wrong, for the tests of the checks: each changes what it is about. */
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { followerWith } from "./mysql_server.ts";
+import { parseConfig } from "../../agent/config/config.ts";
+import type { Config } from "../../agent/config/config_shape.ts";
+import type { HostFacts, LoginFacts } from "../../agent/doctor/host_checks.ts";
+import type { OptionPlace } from "../../agent/doctor/setting_fixes.ts";
+import type { ServerSettingFacts } from "../../agent/doctor/server_settings.ts";
+
+export function configOf(text = ""): Config {
+  const result = parseConfig(`[server]\nendpoint = "10.0.0.1:8801"\n${text}`);
+  if (result.kind === "config") return result.config;
+  throw new Error(result.problems.map(({ sentence }) => sentence).join("; "));
+}
+
+/** Facts of the server, then anything else that is seen there. */
+export function serverWith(
+  facts: Parameters<typeof followerWith>[0] = {},
+  changes: Partial<ServerSettingFacts> = {},
+): ServerSettingFacts {
+  const durability = { ...followerWith({}).durability, syncRelayLog: 1 };
+  const seen: ServerFacts = followerWith({ durability, ...facts });
+  const word = seen.version.major < 8 ? "slave" : "replica";
+  const variables = new Map([
+    ["skip_name_resolve", "ON"],
+    ["binlog_format", "ROW"],
+    [`${word}_parallel_workers`, "16"],
+  ]);
+  return {
+    facts: seen,
+    variables,
+    door: { port: 3306, bindAddress: "*", skipNetworking: false, files: {} },
+    untouched: new Set(),
+    persisted: new Set(),
+    namedAccounts: [],
+    keylessTables: [],
+    otherEngines: [],
+    account: "root@localhost",
+    knownByName: false,
+    startsClosed: true,
+    address: "10.0.0.1",
+    followerSets: new Set(),
+    ...changes,
+  };
+}
+
+export const ownFile = "/etc/mysql/mysql.conf.d/zz-xenon.cnf";
+
+export function placeWith(changes: Partial<OptionPlace> = {}): OptionPlace {
+  return {
+    file: "/etc/mysql/my.cnf",
+    ownFile,
+    ownLines: [],
+    written: new Map(),
+    persisted: new Set(),
+    ...changes,
+  };
+}
+
+export function loginWith(server = serverWith(), options = placeWith()): LoginFacts {
+  return { kind: "in", greetingMs: 2, server, options };
+}
+
+export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
+  return {
+    config: configOf(),
+    login: loginWith(),
+    reachable: true,
+    semiSync: true,
+    copies: { clone: true, xtrabackup: null, ssh: false, xbstream: false },
+    scarceFolder: null,
+    addresses: [{ interface: "eth0", address: "10.0.0.1", prefix: 24, validSeconds: Infinity }],
+    addressPrograms: [],
+    refusesClients: true,
+    clockKept: true,
+    port: null,
+    unit: { after: ["network-online.target", "mysql.service"], user: "", capabilities: [] },
+    service: "mysql",
+    ownStart: null,
+    rewind: null,
+    stopHook: null,
+    closedFolders: [],
+    ...changes,
+  };
+}

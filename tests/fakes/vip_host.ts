@@ -1,0 +1,76 @@
+/** A host with the virtual address, its quorum and its kernel, for tests. */
+import assert from "node:assert/strict";
+import { FakeClock, settle } from "./clock.ts";
+import type { Claim } from "../../agent/vip/vip.ts";
+import { VipLease } from "../../agent/vip/lease.ts";
+import { FakeKernel } from "./kernel.ts";
+
+export const vip = { address: "192.0.2.9", prefix: 24, interface: "eth0", leaseMs: 2_000 };
+const leadershipMs = 1_500;
+
+/** A host whose quorum answers whenever `confirm` is called. */
+export class VipTestHost {
+  readonly clock = new FakeClock();
+  readonly kernel = new FakeKernel(this.clock, vip);
+  readonly warnings: string[] = [];
+  readonly news: string[] = [];
+  readonly leadership = new AbortController();
+  confirmedAt = this.clock.now();
+  paused = false;
+  readonly address = new VipLease({
+    vip,
+    will: { renew: () => false, revoke: () => Promise.resolve() },
+    clock: this.clock,
+    log: {
+      write: (level, sentence) => {
+        (level === "info" ? this.news : this.warnings).push(sentence);
+      },
+    },
+    leadershipMs,
+    confirmedAt: () => this.confirmedAt,
+    paused: () => this.paused,
+    runCommand: this.kernel.run,
+    kernel: this.kernel,
+  });
+
+  confirm(): void {
+    this.confirmedAt = this.clock.now();
+    this.address.renew();
+  }
+
+  claim(changes: Partial<Claim> = {}): Claim {
+    const { signal } = this.leadership;
+    return {
+      oldLeaderSilentMs: 60_000,
+      released: true,
+      sincePauseMs: null,
+      opened: Promise.resolve(),
+      signal,
+      ...changes,
+    };
+  }
+
+  /** Time in which the quorum answers every 100 ms. */
+  async lead(ms: number): Promise<void> {
+    for (let passed = 0; passed < ms; passed += 100) {
+      await this.clock.advance(100);
+      this.confirm();
+    }
+    await settle();
+  }
+
+  async taken(): Promise<void> {
+    await this.address.take(this.claim());
+    assert.ok(this.kernel.present && this.address.holds());
+  }
+
+  /** The address is held, and its renewal is under way until the result is called. */
+  async renewing(): Promise<() => void> {
+    await this.taken();
+    const gate = Promise.withResolvers<void>();
+    this.kernel.gate = gate.promise;
+    await this.clock.advance(300);
+    this.confirm();
+    return gate.resolve;
+  }
+}

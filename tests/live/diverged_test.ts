@@ -1,0 +1,90 @@
+/**
+ * Five servers. A follower without its agent keeps a commit that the former leader takes back, and gets the next
+ * leader's writes through that one. It has more than anybody else, and must not lead: see raft/diverged.ts.
+ */
+import assert from "node:assert/strict";
+import { poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertSafe } from "./safety.ts";
+
+const patienceMs = 60_000;
+const patient = { deadlineMs: patienceMs } as const;
+
+Deno.test("a commit that was taken back does not return over a later one", async () => {
+  await using lab = await openAgents(patienceMs, { voters: 5 });
+  const first = await lab.waitForLeader(patienceMs);
+  const [stray, ...others] = lab.nodes.filter((node) => node !== first);
+  assert.ok(first && stray);
+  await tell(first, [
+    "CREATE DATABASE shop",
+    "CREATE TABLE shop.price (id INT PRIMARY KEY, is_now TEXT)",
+    "INSERT INTO shop.price VALUES (1, 'old')",
+  ]);
+
+  assert.ok(await lab.waitApplied(patienceMs));
+
+  // One acknowledgement is not enough among five.
+  stray.signalAgent("SIGKILL");
+  await stray.agentGone();
+  await shutOut(first, others);
+  const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'taken back'"]));
+  await shows(stray, "taken back");
+  await first.signalServer("SIGKILL");
+  await unanswered;
+
+  const second = await lab.waitForLeader(patienceMs, [first]);
+  assert.ok(second, await sentencesOf(lab));
+  await tell(second, ["UPDATE shop.price SET is_now = 'acknowledged'"]);
+  await shows(stray, "acknowledged");
+
+  // The three that are left need the vote of the stray, whose agent never heard the second leader.
+  for (const node of [first, second]) node.signalAgent("SIGKILL");
+  for (const node of [first, second]) await node.signalServer("SIGKILL");
+  await stray.startAgent();
+  const sound = others.filter((node) => node !== second);
+  const elected = await poll(patienceMs, async () => {
+    const leader = (await stray.status())?.leader;
+    return lab.nodes.find(({ id }) => id === leader) ?? null;
+  });
+  assert.ok(elected && sound.includes(elected), await sentencesOf(lab));
+
+  // Commits need two servers that follow.
+  await second.startAgent();
+  const third = await lab.waitForLeader(patienceMs);
+  assert.ok(third, await sentencesOf(lab));
+  for (const node of sound) {
+    assertSafe(await priceOn(node) === "acknowledged", `${node.id} lost an acknowledged write`);
+  }
+  assert.equal((await stray.status())?.role, "INVALID");
+});
+
+async function tell(node: LabNode, statements: readonly string[]): Promise<void> {
+  await using root = await node.root(patienceMs);
+  for (const sql of statements) await root.query(sql, patient);
+}
+
+/** Their accounts are locked on the leader alone, and their sessions ended. */
+async function shutOut(leader: LabNode, followers: readonly LabNode[]): Promise<void> {
+  await using root = await leader.root(patienceMs);
+  await root.query("SET sql_log_bin = 0", patient);
+  for (const follower of followers) {
+    await using there = await follower.root(patienceMs);
+    const [replica] = await there.query("SHOW REPLICA STATUS", patient);
+    const user = { ...patient, values: [String(replica?.["Source_User"])] };
+    await root.query("ALTER USER ?@'%' ACCOUNT LOCK", user);
+    const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = ?";
+    for (const { id } of await root.query(sql, user)) await root.query(`KILL ${id}`, patient);
+  }
+}
+
+async function priceOn(node: LabNode): Promise<unknown> {
+  await using root = await node.root(patienceMs);
+  const [row] = await root.query("SELECT is_now FROM shop.price", patient);
+  return row?.["is_now"];
+}
+
+async function shows(node: LabNode, price: string): Promise<void> {
+  const seen = await poll(patienceMs, async () => await priceOn(node) === price ? true : null);
+  assert.ok(seen, `${node.id} never showed ${price}`);
+}

@@ -1,0 +1,98 @@
+/** Clusters that replicate well and would fail at the next failover: real servers and agents say so before. */
+import assert from "node:assert/strict";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import { openAgents, sentencesOf } from "./agents_lab.ts";
+
+/** A busy machine is slow. */
+const patienceMs = 60_000;
+const quick = { deadlineMs: 20_000 } as const;
+const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
+
+Deno.test("what would spoil the next failover is named while the leader lives", async (test) => {
+  await using lab = await openAgents(patienceMs);
+  const leader = await lab.leader();
+  assert.ok(leader !== null);
+  const [one, other] = lab.nodes.filter((node) => node !== leader);
+  assert.ok(one !== undefined && other !== undefined);
+  await changePassword(leader, one);
+  await run(one, "SET GLOBAL server_id = 1");
+  await run(leader, "SET GLOBAL server_id = 1");
+
+  await test.step("a dump that was loaded past the binary log, and nobody without it takes over", async () => {
+    await run(leader, `SET GLOBAL gtid_purged = '+${dump}'`);
+    const sentence = await named(lab, leader, "transactions_out_of_reach");
+    assert.match(sentence, new RegExp(`can never get ${dump} .* rebuildme --from=${leader.id}`));
+    const result = await lab.xenon(other, ["raft", "trytoleader"]);
+    assert.ok(!succeeded(result), describeResult(result));
+    assert.match(describeResult(result), new RegExp(`${other.id} lacks ${dump}`));
+  });
+
+  await test.step("one server_id on two servers, before any receiver connects anew", async () => {
+    const sentence = await named(lab, one, "server_id_twice");
+    assert.match(sentence, /both have server_id 1: write another number/);
+    assert.ok((await one.status())?.mysql.receiverRunning);
+  });
+
+  await test.step("a follower whose binary logs were reset", async () => {
+    await run(one, "RESET BINARY LOGS AND GTIDS");
+    assert.match(await named(lab, one, "history_forgotten"), /its binary logs were reset/);
+  });
+
+  await test.step("a table that was made past the binary log stops the appliers", async () => {
+    const unlogged = ["SET sql_log_bin = 0", "CREATE DATABASE shop", "CREATE TABLE shop.t (i INT)"];
+    await run(leader, ...unlogged);
+    await run(leader, "INSERT INTO shop.t VALUES (1)");
+    const sentence = await named(lab, other, "applier_stopped");
+    assert.match(
+      sentence,
+      /\(1049: .*Unknown database 'shop'.*sql_log_bin=0.*xenon mysql rebuildme/,
+    );
+    const margin = await poll(patienceMs, async () => {
+      const said = (await leader.status())?.margin;
+      return said?.losses === 0 ? said.sentence : null;
+    });
+    assert.match(margin ?? "", /^1 of 3 voters healthy, no lossless failover is possible now/);
+  });
+
+  await test.step("a password that is refused to new logins, while the receiver still runs", async () => {
+    const sentence = await named(lab, one, "replica_login_failed");
+    assert.match(sentence, /refuses replication\.passwd of this node \(1045: Access denied/);
+    assert.ok((await one.status())?.mysql.receiverRunning);
+    await run(one, "STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD");
+    assert.match(
+      await named(lab, one, "receiver_refused"),
+      /1045: Access denied.*replication\.passwd/,
+    );
+  });
+
+  await test.step("each of them stands in the log once, as a warning", async () => {
+    const lines = (await Deno.readTextFile(other.logPath)).split("\n");
+    const told = lines.filter((line) => line.includes('"applier_stopped"'));
+    assert.equal(told.length, 1, told.join("\n"));
+    assert.match(told[0] ?? "", /"WARNING"/);
+  });
+});
+
+/** The leader has another password for the replica on this node, whose agent knows nothing of it. */
+async function changePassword(leader: LabNode, node: LabNode): Promise<void> {
+  await using root = await node.root(patienceMs);
+  const [row] = await root.query("SHOW REPLICA STATUS", quick);
+  await run(leader, `ALTER USER '${row?.["Source_User"]}'@'%' IDENTIFIED BY 'another'`);
+}
+
+async function run(node: LabNode, ...statements: readonly string[]): Promise<void> {
+  await using root = await node.root(patienceMs);
+  for (const sql of statements) await root.query(sql, quick);
+}
+
+/** The sentence of this trouble, as soon as the node has it. */
+async function named(lab: Lab, node: LabNode, name: string): Promise<string> {
+  const sentence = await poll(patienceMs, async () => {
+    const status = await node.status();
+    return status?.troubles.find((trouble) => trouble.name === name)?.sentence ?? null;
+  });
+  assert.ok(sentence !== undefined, `${name} is not named:\n${await sentencesOf(lab)}`);
+  return sentence;
+}

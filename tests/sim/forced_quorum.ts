@@ -1,0 +1,150 @@
+/**
+ * A majority that never comes back, and an operator who gives it up on one of the nodes that are left, as
+ * `agent/members/failover_steps.ts` does it. Later the others return all the same, with all that they had.
+ */
+import { assess, listWithout, type SurveyResult } from "../../raft/forced_quorum.ts";
+import type { Message, SurveyReply } from "../../raft/message.ts";
+import { quorumOf, wasEvicted } from "../../raft/quorum.ts";
+import { hasMarker } from "../../raft/stage.ts";
+import type { Config, NodeId } from "../../raft/types.ts";
+import type { SimAgent } from "./agent.ts";
+import { ask, type AskingWorld } from "./asking.ts";
+import { type Checkers, Violation } from "./checkers.ts";
+import { Random } from "./random.ts";
+import type { FakeServer } from "./fake_mysql.ts";
+import type { Hosts } from "./hosts.ts";
+import type { Shape } from "./shape.ts";
+import { compactPositions } from "./transactions.ts";
+import { nameOf } from "./view.ts";
+
+export interface GivenUpWorld extends AskingWorld {
+  readonly servers: readonly FakeServer[];
+  readonly checkers: Checkers;
+  readonly hosts: Hosts;
+}
+
+const roundMs = 400;
+const againMs = 900;
+const returnMs = 500;
+/** Requests of operators are numbered from 1. */
+const firstRequest = 1_000_000;
+const givenUpPart = 0.1;
+const config: Pick<Config, "positions"> = { positions: compactPositions };
+
+/** The hosts that are lost for good: too many for an election, but for one server at least. */
+export function drawMajority(seed: number, shape: Shape, wanted?: boolean): readonly number[] {
+  const dice = Random.aside(seed, 19);
+  const { founders, witness, lateWitnesses, lost, fresh, changes, rivals } = shape;
+  const plain = lost.length === 0 && lateWitnesses.length === 0 && !fresh && !changes && !rivals;
+  const drawn = dice.chance(givenUpPart) && plain;
+  if (!(wanted ?? drawn)) return [];
+  const first = dice.below(founders);
+  const order = Array.from({ length: founders }, (_, place) => (first + place) % founders);
+  const survivor = order.find((index) => index !== witness);
+  const others = order.filter((index) => index !== survivor);
+  const { n, q } = quorumOf(founders);
+  return others.slice(0, n - 1 - dice.below(q - 1));
+}
+
+/** An operator on one node after the other, until somebody leads. */
+export class GivenUp {
+  readonly #world: GivenUpWorld;
+  readonly #lost: readonly number[];
+  #requests = firstRequest;
+  #returned = false;
+
+  constructor(world: GivenUpWorld, lost: readonly number[]) {
+    this.#world = world;
+    this.#lost = lost;
+    world.hosts.onGivenUp = (at) => this.say(at, () => {});
+  }
+
+  /** Looks again and again; begins on the node `at`. */
+  run(at: number): void {
+    const { clock, agents, hosts } = this.#world;
+    clock.after(againMs, () => {
+      const left = agents.filter(({ index, disk }) =>
+        !this.#lost.includes(index) && disk.membership !== null
+      );
+      const leads = left.some(({ state }) => state?.role === "leader" && hasMarker(state));
+      if (leads && !this.#returned) {
+        this.#returned = true;
+        clock.after(returnMs, () => hosts.returnLost());
+      }
+      const own = agents[at] as SimAgent;
+      const next = left[(left.indexOf(own) + 1) % left.length] ?? own;
+      if (leads || !own.alive) return this.run(next.index);
+      hosts.startServers();
+      this.say(at, (better) => this.run(better ?? next.index));
+    });
+  }
+
+  /** "cluster failover --allow-data-loss" on this node. Ends with the one that should be named instead. */
+  say(at: number, then: (better: number | null) => void): void {
+    const own = this.#world.agents[at] as SimAgent;
+    const { membership } = own.disk;
+    if (membership === null) return then(null);
+    const members = membership.members.map(({ id }) => id);
+    this.#askEach(at, { members, message: { kind: "survey" } }, (answers) => {
+      const surveyed: SurveyResult = new Map(
+        [...answers].filter((entry): entry is [NodeId, SurveyReply] =>
+          entry[1].kind === "surveyReply"
+        ),
+      );
+      const id = nameOf(at) as NodeId;
+      const found = assess(config, id, surveyed);
+      if (found === null) return then(null);
+      const { refused } = found;
+      if (refused !== null) {
+        return then(refused.name === "survivor_ahead" ? indexOf(refused.node) : null);
+      }
+      const list = listWithout(id, found, surveyed);
+      const { term = 0, epoch } = found.membership;
+      const message = { kind: "override", membership: list, before: { term, epoch } } as const;
+      const { checkers, servers } = this.#world;
+      checkers.givenUp([...surveyed.keys()].map((one) => servers[indexOf(one)] as FakeServer));
+      const left = list.members.map((member) => member.id);
+      this.#askEach(at, { members: left, message }, (verdicts) => {
+        const stored = left.every((one) => {
+          const verdict = verdicts.get(one);
+          return verdict?.kind === "verdict" && verdict.refused === null;
+        });
+        if (stored) own.happens({ kind: "stand", request: ++this.#requests });
+        then(at);
+      });
+    });
+  }
+
+  /** Whoever came back knows that the cluster went on without it. */
+  demandKnown(): void {
+    const { agents } = this.#world;
+    for (const index of this.#lost) {
+      const knows = ({ disk }: SimAgent) => wasEvicted(disk.membership, nameOf(index) as NodeId);
+      // A leader of two goes on alone, and then nobody was given up.
+      if (knows(agents[index] as SimAgent) || !agents.some(knows)) continue;
+      throw new Violation("liveness", `${nameOf(index)} was left out and does not know it`);
+    }
+  }
+
+  #askEach(
+    at: number,
+    what: { readonly members: readonly NodeId[]; readonly message: Message },
+    then: (answers: ReadonlyMap<NodeId, Message>) => void,
+  ): void {
+    const { clock, agents } = this.#world;
+    const own = agents[at] as SimAgent;
+    const { run, disk } = own;
+    const cluster = disk.membership?.cluster ?? null;
+    const answers = new Map<NodeId, Message>();
+    for (const id of what.members) {
+      ask(this.#world, { at, to: indexOf(id), cluster, message: what.message }, (answer) => {
+        answers.set(id, answer);
+      });
+    }
+    clock.after(roundMs, () => then(own.run === run ? answers : new Map()));
+  }
+}
+
+function indexOf(id: NodeId): number {
+  return id.charCodeAt(0) - "a".charCodeAt(0);
+}

@@ -1,0 +1,67 @@
+/** Planted bugs of a lost majority that an operator gives up, and the faults that show them. */
+import type { Message } from "../../raft/message.ts";
+import { wasEvicted } from "../../raft/quorum.ts";
+import { type Core, realCore } from "./core.ts";
+import type { Random } from "./random.ts";
+import type { Fault } from "./faults.ts";
+import type { PlantedBug } from "./injected.ts";
+import { withState } from "./injected_core.ts";
+import { threeVoters } from "./shape.ts";
+
+export const plantedGivenUp: readonly PlantedBug[] = [
+  {
+    name: "a majority can be given up while its leader is heard",
+    plant: {
+      core: withState((state, event) => {
+        const asked = event.kind === "received" &&
+          ["survey", "override"].includes(event.envelope.message.kind);
+        return asked && state.role === "follower" ? { ...state, leader: null } : state;
+      }),
+      aim: halfHeardLeader,
+      shape: { hosts: 5, founders: 5, idle: [], careful: true },
+    },
+    foundBy: ["oneAcknowledger", "acknowledgedIsKept"],
+    seedsMax: 100,
+  },
+  {
+    name: "those that were left out go on by their old list",
+    plant: { core: deafToLists(), givesUp: true, aim: () => [], shape: threeVoters },
+    foundBy: ["liveness", "oneAcknowledger", "oneLeaderATerm", "acknowledgedIsKept"],
+    seedsMax: 100,
+  },
+];
+
+/** Two nodes are cut off from the others, but one of them hears the leader; an operator asks the other one. */
+function halfHeardLeader(dice: Random): readonly Fault[] {
+  const at = dice.between(4000, 6000);
+  const [forMs, on] = [4000, null] as const;
+  const apart = [0, 1, 2].flatMap((other) =>
+    [[4, other], [other, 4]].map(([node = 0, other = 0]): Fault => ({
+      kind: "cutOneWay",
+      when: { at, on, count: 1 },
+      node,
+      other,
+      forMs,
+    }))
+  );
+  const when = { at: at + 2000, on, count: 1 };
+  return [...apart, { kind: "giveUp", when, node: 4, other: 0, forMs: 0 }];
+}
+
+/** Nothing that says "you are out" gets through. */
+function deafToLists(): Core {
+  return {
+    ...realCore,
+    step(config, state, event) {
+      if (event.kind !== "received") return realCore.step(config, state, event);
+      const { envelope, at } = event;
+      const list = listOf(envelope.message);
+      if (!wasEvicted(list, config.id)) return realCore.step(config, state, event);
+      return realCore.step(config, state, { kind: "tick", at });
+    },
+  };
+}
+
+function listOf(message: Message) {
+  return "membership" in message ? message.membership : null;
+}

@@ -1,0 +1,368 @@
+/** Planted bugs of the rules about votes, members, roles and hand-overs; `injected.ts` has the others. */
+import { EMPTY_POSITION } from "../../raft/types.ts";
+import type { PlantedBug } from "./injected.ts";
+import {
+  majorityOffByOne,
+  movesVoteFirst,
+  onEffect,
+  onMessage,
+  withDisk,
+  withEvents,
+  withoutWaitAfterRestart,
+  withState,
+} from "./injected_core.ts";
+import {
+  briefLeader,
+  briefPowerLoss,
+  deadRemoval,
+  disabledElection,
+  emptiedInFreeze,
+  emptiedReceipt,
+  forgottenReceipt,
+  givenUpHandover,
+  idleOnly,
+  localCommits,
+  looseReceipt,
+  renamedReceipt,
+  restartedLeader,
+  returnOfTheOldList,
+  slowGrowth,
+  splitGrowth,
+  twoFounders,
+} from "./injected_faults.ts";
+import { plantedPolicy } from "./injected_policy.ts";
+import { threeVoters } from "./shape.ts";
+import { compactPositions } from "./transactions.ts";
+
+export const plantedRules: readonly PlantedBug[] = [
+  ...plantedPolicy,
+  {
+    name: "a server from which something was taken back keeps its UUID",
+    plant: { takesBack: true, flaws: { takesBackUnderItsName: true } },
+    foundBy: ["numberedOnce", "acknowledgedIsKept"],
+    seedsMax: 300,
+  },
+  {
+    name: "a former leader takes its last writes back before another one is known",
+    plant: { takesBack: true, flaws: { takesBackUnasked: true } },
+    // What InnoDB has committed survives a cut. It harms those that received the rest, and cannot follow.
+    foundBy: ["acknowledgedIsKept", "liveness"],
+    leavesGap: true,
+    seedsMax: 300,
+  },
+  {
+    name: "an election is won with one vote less than a majority",
+    plant: { core: majorityOffByOne },
+    foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger", "liveness"],
+    seedsMax: 300,
+  },
+  {
+    name: "a consent counts as a vote",
+    plant: {
+      core: onMessage("consent", (consent) => ({
+        ...consent,
+        vote: consent.vote ?? {
+          kind: "voteReply",
+          term: consent.term + 1,
+          granted: "yes",
+          refused: null,
+          termOfVoter: consent.term + 1,
+          held: consent.until,
+          membership: null,
+          leaderSilentMs: 0,
+        },
+      })),
+    },
+    foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger", "invariant"],
+    seedsMax: 900,
+  },
+  {
+    name: "an uncertain voter grants freely",
+    plant: {
+      core: onEffect("reply", (effect) => {
+        const { message } = effect;
+        if (message.kind !== "voteReply" || message.granted !== "conditional") return effect;
+        return { ...effect, message: { ...message, granted: "yes" } };
+      }),
+      forgetful: true,
+      aim: forgottenReceipt,
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 1000,
+  },
+  {
+    name: "a restart is judged by the settings of the new run",
+    plant: {
+      core: withDisk((durable) => ({ ...durable, forgets: { process: null, host: null } })),
+      aim: looseReceipt,
+      shape: { ...threeVoters, careful: true },
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 1000,
+  },
+  {
+    name: "a relay log with another name passes for the old one",
+    plant: {
+      core: withEvents((event) => {
+        if (event.kind !== "server") return event;
+        return { ...event, view: { ...event.view, relayLog: null, relayLogLost: null } };
+      }),
+      flaws: { emptiesFreely: true },
+      aim: renamedReceipt,
+      shape: { ...threeVoters, careful: true },
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 1000,
+  },
+  {
+    name: "what a server held a moment ago passes for held",
+    plant: {
+      core: withEvents((event, state) => {
+        if (event.kind !== "server") return event;
+        const held = compactPositions.union(state.server.held, event.view.held);
+        const { received } = state.server;
+        return { ...event, view: { ...event.view, held, received, relayLog: null } };
+      }),
+      flaws: { freezeTrustsEmptied: true },
+      aim: emptiedReceipt,
+      shape: { ...threeVoters, careful: true },
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 1000,
+  },
+  {
+    name: "freezeTrustsEmptied",
+    plant: {
+      flaws: { freezeTrustsEmptied: true },
+      aim: emptiedInFreeze,
+      shape: { ...threeVoters, careful: true },
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 1000,
+  },
+  {
+    name: "the source that a leader forgot by itself counts as a loss",
+    plant: {
+      core: withState((state, event) => {
+        const { durable, server, role } = state;
+        const led = durable.relayLog === null && server.received !== EMPTY_POSITION;
+        if (event.kind !== "server" || role === "leader" || !led) return state;
+        return { ...state, durable: { ...durable, relayLog: { name: "relay1", file: 1 } } };
+      }),
+      aim: briefLeader,
+      shape: { ...threeVoters, careful: true, lost: [2] },
+    },
+    foundBy: ["liveness"],
+    seedsMax: 300,
+  },
+  {
+    name: "a leader waits for ever for a marker that nobody can take",
+    plant: {
+      core: onMessage("heartbeatReply", (reply) => ({ ...reply, held: EMPTY_POSITION })),
+      aim: () => [],
+      shape: { ...threeVoters, careful: true, rivals: true },
+    },
+    foundBy: ["liveness"],
+    seedsMax: 20,
+  },
+  {
+    name: "an idle node acknowledges",
+    plant: {
+      core: onEffect("follow", (effect) => {
+        const { following } = effect;
+        if (following === null) return effect;
+        return { ...effect, following: { ...following, acknowledge: true } };
+      }),
+      aim: idleOnly,
+      shape: { hosts: 5, founders: 3, idle: [3, 4] },
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 600,
+  },
+  {
+    name: "a disabled node votes",
+    plant: {
+      core: withState((state, event) =>
+        event.kind === "disable" || event.kind === "enable"
+          ? state
+          : { ...state, durable: { ...state.durable, disabled: false } }
+      ),
+      aim: disabledElection,
+      shape: threeVoters,
+    },
+    foundBy: ["offIsOff"],
+    seedsMax: 300,
+  },
+  {
+    name: "a restart forgets that the node is disabled",
+    plant: {
+      core: withDisk((durable) => ({ ...durable, disabled: false })),
+      aim: disabledElection,
+      shape: threeVoters,
+    },
+    foundBy: ["offIsOff"],
+    seedsMax: 600,
+  },
+  {
+    name: "a request for a vote under an older member list is granted",
+    plant: {
+      core: withoutWaitAfterRestart(withEvents((event, state) => {
+        if (event.kind !== "received") return event;
+        const { message } = event.envelope;
+        if (message.kind !== "vote" && message.kind !== "preVote") return event;
+        const membership = state.durable.membership ?? message.membership;
+        return { ...event, envelope: { ...event.envelope, message: { ...message, membership } } };
+      })),
+      aim: returnOfTheOldList,
+      shape: { hosts: 5, founders: 3, idle: [] },
+    },
+    foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger"],
+    seedsMax: 600,
+  },
+  {
+    name: "a new voter acknowledges before the list that made it one is settled",
+    plant: {
+      core: withState((state) => {
+        const { membership } = state.durable;
+        if (membership?.newVoter === undefined) return state;
+        const { newVoter: _, ...list } = membership;
+        return { ...state, durable: { ...state.durable, membership: list } };
+      }),
+      aim: splitGrowth,
+      shape: { hosts: 4, founders: 3, idle: [] },
+    },
+    foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
+    seedsMax: 1500,
+  },
+  {
+    name: "the vote moves before the commit that proves it",
+    plant: {
+      core: movesVoteFirst,
+      aim: slowGrowth,
+      shape: { hosts: 3, founders: 2, idle: [] },
+    },
+    foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
+    seedsMax: 1500,
+  },
+  {
+    name: "a witness votes before the other server must acknowledge",
+    plant: {
+      core: movesVoteFirst,
+      aim: (dice) => slowGrowth(dice, "addWitness"),
+      shape: { hosts: 3, founders: 2, idle: [], lateWitnesses: [2] },
+    },
+    foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
+    seedsMax: 1500,
+  },
+  {
+    name: "a node promises itself to two foundings",
+    plant: {
+      core: withState((state, event) => {
+        if (event.kind !== "received") return state;
+        const { message } = event.envelope;
+        if (message.kind === "foundingPromise") {
+          return { ...state, durable: { ...state.durable, founding: null } };
+        }
+        if (message.kind !== "foundingStore" || state.durable.membership !== null) return state;
+        const { cluster, members } = message.membership;
+        const { from: founder } = event.envelope;
+        const founding = { cluster, founder, members: members.map(({ id }) => id) };
+        return { ...state, durable: { ...state.durable, founding } };
+      }),
+      aim: twoFounders,
+      shape: { hosts: 5, founders: 5, idle: [], fresh: true },
+    },
+    foundBy: ["oneCluster"],
+    seedsMax: 600,
+  },
+  {
+    name: "a leader whose server was restarted goes on leading",
+    plant: {
+      aim: restartedLeader,
+      core: withEvents((event, state) => {
+        if (event.kind !== "server" || state.role !== "leader") return event;
+        const { incarnation } = state.durable;
+        const seen = { incarnation, open: true, writable: true, health: "alive" as const };
+        return { ...event, view: { ...event.view, ...seen } };
+      }),
+    },
+    foundBy: ["liveness", "oneAcknowledger", "acknowledgedIsKept"],
+    seedsMax: 300,
+  },
+  {
+    name: "extra transactions are judged again with every heartbeat",
+    plant: {
+      core: withState((state, event) =>
+        event.kind === "received" && event.envelope.message.kind === "heartbeat"
+          ? { ...state, durable: { ...state.durable, lastLeader: null }, following: null }
+          : state
+      ),
+    },
+    foundBy: ["liveness"],
+    seedsMax: 100,
+  },
+  {
+    name: "binlogUnsynced",
+    plant: { flaws: { binlogUnsynced: true }, aim: briefPowerLoss },
+    foundBy: ["numberedOnce", "acknowledgedIsKept"],
+    seedsMax: 300,
+  },
+  {
+    name: "errantCounts",
+    plant: { flaws: { errantCounts: true }, aim: localCommits, shape: threeVoters },
+    foundBy: ["liveness"],
+    seedsMax: 100,
+  },
+  {
+    name: "a node does not tell that it has errant transactions",
+    plant: {
+      core: onEffect("reply", (effect) => {
+        const { message } = effect;
+        if (message.kind !== "heartbeatReply") return effect;
+        return { ...effect, message: { ...message, errant: false } };
+      }),
+      aim: givenUpHandover,
+      shape: threeVoters,
+    },
+    foundBy: ["liveness"],
+    seedsMax: 100,
+  },
+  {
+    name: "fenceLies",
+    plant: { flaws: { fenceLies: true } },
+    foundBy: ["oneAcknowledger", "acknowledgedIsKept", "liveness"],
+    seedsMax: 100,
+  },
+  {
+    name: "opensHalf",
+    plant: { flaws: { opensHalf: true } },
+    foundBy: ["liveness"],
+    seedsMax: 3,
+  },
+  {
+    name: "changesBesideStopped",
+    plant: { flaws: { changesBesideStopped: true } },
+    foundBy: ["acknowledgedIsKept", "liveness"],
+    seedsMax: 300,
+  },
+  {
+    name: "arrangesNothing",
+    plant: {
+      flaws: { arrangesNothing: true },
+      aim: slowGrowth,
+      shape: { hosts: 3, founders: 2, idle: [] },
+    },
+    foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
+    seedsMax: 1000,
+  },
+  {
+    name: "a removal does not lock the account",
+    plant: {
+      flaws: { removesWithoutLock: true },
+      aim: deadRemoval,
+      shape: { hosts: 4, founders: 4, idle: [] },
+    },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 1500,
+  },
+];

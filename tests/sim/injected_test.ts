@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { type PlantedBug, plantedBugs } from "./injected.ts";
+import { plantedErrant } from "./injected_errant.ts";
+import { plantedGivenUp } from "./injected_forced_quorum.ts";
+import { plantedRules } from "./injected_rules.ts";
+import { plantedStray } from "./injected_diverged.ts";
+import { plantedTime } from "./injected_time.ts";
+import { run } from "./world.ts";
+
+for (
+  const bug of [
+    ...plantedBugs,
+    ...plantedRules,
+    ...plantedTime,
+    ...plantedGivenUp,
+    ...plantedStray,
+    ...plantedErrant,
+  ]
+) {
+  Deno.test(`the simulator finds the planted bug: ${bug.name}`, () => {
+    for (let seed = 1; seed <= bug.seedsMax; seed++) {
+      const found = planted(bug, seed);
+      if (found === null) continue;
+      assert.ok(found.expected, `seed ${seed}: ${found.message}`);
+      assert.equal(unplanted(bug, seed), null, "the same faults break the sound program too");
+      return;
+    }
+    assert.fail(`not found in ${bug.seedsMax} seeds`);
+  });
+}
+
+/** What is drawn in other runs, and would only hide a mistake. */
+const plain = {
+  takesBack: false,
+  givesUp: false,
+  priorities: false,
+  lateWitnesses: false,
+} as const;
+
+interface Found {
+  readonly expected: boolean;
+  readonly message: string;
+}
+
+/** What the bug does in this seed; null where it does no harm. */
+function planted({ plant, foundBy, leavesGap = false }: PlantedBug, seed: number): Found | null {
+  try {
+    const { violation } = run(seed, { ...plain, ...plant });
+    if (violation === null) return null;
+    return { expected: foundBy.includes(violation.checker), message: violation.message };
+  } catch (error) {
+    if (!leavesGap || !(error instanceof RangeError)) throw error;
+    return { expected: true, message: error.message };
+  }
+}
+
+/** The same seed and faults without the bug. */
+function unplanted(bug: PlantedBug, seed: number): string | null {
+  const { aim, forgetful, shape, takesBack = plain.takesBack, givesUp = plain.givesUp } = bug.plant;
+  const { violation } = run(seed, {
+    ...plain,
+    takesBack,
+    givesUp,
+    ...(aim ? { aim } : {}),
+    ...(forgetful ? { forgetful } : {}),
+    ...(shape ? { shape } : {}),
+  });
+  return violation?.message ?? null;
+}

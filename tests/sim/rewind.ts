@@ -1,0 +1,98 @@
+/** What a former leader's agent does to its dead server before the next start; see agent/rewind/rewind.ts. */
+import { laterLeader, mayStart } from "../../agent/rewind/rewind.ts";
+import { extraTransactions } from "../../raft/heartbeat.ts";
+import type { KnownLeader, State } from "../../raft/state.ts";
+import type { Config, Position } from "../../raft/types.ts";
+import type { FakeServer } from "./fake_mysql.ts";
+import type { Flaws } from "./flaws.ts";
+import type { Surroundings } from "./surroundings.ts";
+import { MARKER, type Transaction, TransactionSet } from "./transactions.ts";
+
+interface Sets {
+  readonly before: Position;
+  readonly held: Position;
+}
+
+interface Due {
+  readonly agent: { happens(event: { readonly kind: "tookBack" } & Sets): void };
+  readonly state: State;
+  readonly deadMs: number;
+}
+
+export class TakingBack {
+  #later: KnownLeader | null = null;
+
+  /** `before` is null for the first state of an agent's run, which knows nothing of the last one. */
+  changed(config: Config, before: State | null, state: State): void {
+    this.#later = laterLeader(config, state, before === null ? null : this.#later);
+  }
+
+  /** What the agent does when the start of its dead server is due; true while that stays down. */
+  holdsStart(
+    { site, config, answering, observer }: Surroundings,
+    { agent, state, deadMs }: Due,
+  ): boolean {
+    if (!site.takesBack) return false;
+    const later = this.#later;
+    const verdict = mayStart(config, state, { deadMs, later, heard: answering() });
+    const { server, flaws } = site;
+    if (verdict === "start") return false;
+    if (verdict === "wait" && !flaws.takesBackUnasked) return true;
+    const sets = verdict === "wait"
+      ? takeLast(server)
+      : takeBack(server, { config, state, flaws, later });
+    if (sets === null) return false;
+    observer.tookBack(server.index);
+    agent.happens({ kind: "tookBack", ...sets });
+    return false;
+  }
+}
+
+/**
+ * Cuts the unbroken end off that the later leader lacks, with the markers in it that it lacks too, and tells
+ * what the log held with it and without;
+ * null where there is nothing to cut, or more than that.
+ */
+function takeBack(
+  server: FakeServer,
+  by: {
+    readonly config: Config;
+    readonly state: State;
+    readonly flaws: Flaws;
+    readonly later: KnownLeader | null;
+  },
+): Sets | null {
+  const { config, state, flaws, later } = by;
+  const { membership } = state.durable;
+  if (later === null || membership === null) return null;
+  // The model does not rewind a log that holds errant transactions.
+  if (server.errant.open.size > 0) return null;
+  const { base } = later;
+  const { cluster } = membership;
+  const isExtra = ({ origin, number }: Transaction) =>
+    extraTransactions(config, `${origin}${number}` as Position, { base, cluster }) !== "";
+  const isIdle = ({ origin, number }: Transaction) =>
+    origin === MARKER &&
+    !config.positions.contains(base.position, `${origin}${number}` as Position);
+  const log = server.binlog;
+  const first = log.findLastIndex((one) => !isExtra(one) && !isIdle(one)) + 1;
+  const kept = log.findIndex((one, index) => index >= first && isExtra(one));
+  if (kept < 0 || log.slice(0, kept).some(isExtra)) return null;
+  const before = setOf(server.binlog);
+  server.takeBack(kept, flaws.takesBackUnderItsName ? server.origin : `${server.origin}t`);
+  return { before, held: setOf(server.binlog) };
+}
+
+/** Planted: everything since its term began goes, whoever was told of it. */
+function takeLast(server: FakeServer): Sets {
+  const before = setOf(server.binlog);
+  const kept = server.binlog.findLastIndex(({ origin }) => origin === MARKER) + 1;
+  server.takeBack(kept, `${server.origin}t`);
+  return { before, held: setOf(server.binlog) };
+}
+
+function setOf(log: readonly Transaction[]): Position {
+  const set = new TransactionSet();
+  for (const transaction of log) set.add(transaction);
+  return set.text();
+}

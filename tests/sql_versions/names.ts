@@ -1,0 +1,132 @@
+/**
+ * What a MySQL server knows by name, as far as this program says it: one list of names that every supported
+ * release has, and those that some lack, with their word in mysql/capabilities.ts. The lists were compared with the
+ * sources of MySQL 5.7.18 and 8.0.40. A name that stands in neither is unknown until somebody looks it up.
+ */
+import type { Capability } from "../../mysql/capabilities.ts";
+
+const list = (text: string): readonly string[] => text.trim().toLowerCase().split(/\s+/);
+
+/** Words of statements, functions, tables, columns and variables, without regard to case. */
+export const everywhere: ReadonlySet<string> = new Set([
+  ...list(`
+    account all alter and as attribute begin binary binlog by change commit connection convert create
+    data database databases definer delete desc directory disable distinct drop enable escape escaped event
+    events exists fields files for from global grant grants group having host identified if in insert install instance
+    into io_thread is join key kill left like limit lock log logs mysql no not null off on option or order
+    outfile plugin plugins primary process processlist purge query regexp reload replication require reset rotate
+    routine select session set show soname sql_thread ssl start status stop tables temporary to
+    transaction union unlock user using utf8mb4 values variables view with where x509`),
+  ...list(`
+    coalesce concat concat_ws convert_tz count current_user group_concat json_contains_path json_extract
+    max sha2 sum unix_timestamp utc_timestamp version wait_for_executed_gtid_set`),
+  ...list(`
+    events_statements_current global_status global_variables information_schema innodb_trx metadata_locks
+    performance_schema replication_applier_status_by_coordinator replication_applier_status_by_worker
+    replication_connection_status session_account_connect_attrs threads user_privileges
+    user_variables_by_thread`),
+  ...list(`
+    account_locked attr_name attr_value authentication_string channel channel_name character_set_client
+    collation_connection command end_event_id event_name event_schema execute_at extent_size file_id file_size
+    id info last_altered last_error_message last_error_number lock_type name nesting_event_level object_type
+    on_completion owner_thread_id password_last_changed plugin_library plugin_name plugin_status
+    privilege_type processlist_command processlist_host processlist_id processlist_info processlist_time
+    processlist_user received_transaction_set
+    repl_slave_priv service_state space state super_priv thread_id time time_zone timer_wait total_extents
+    trx_id trx_mysql_thread_id trx_query trx_rows_modified variable_name variable_value`),
+  ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
+  ...list(
+    `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
+  ),
+  ...list(`
+    base cascade checksum constraint_schema delete_rule engine lock_wait_timeout read
+    referenced_table_name referential_constraints table table_name table_schema table_type
+    unique_constraint_schema update_rule`),
+  ...list(`
+    cast char character create_options file_name file_type flag innodb innodb_system json_array
+    tablespace upper value slave_parallel_workers slave_preserve_commit_order`),
+  ...list(`
+    autocommit bind_address character_set_filesystem character_set_server collation_server completion_type
+    datadir enforce_gtid_consistency gtid_executed gtid_mode gtid_next gtid_owned gtid_purged hostname
+    init_connect innodb_data_file_path innodb_fast_shutdown innodb_flush_log_at_trx_commit innodb_page_size
+    log_bin log_bin_basename log_error lower_case_table_names max_connections max_execution_time
+    max_join_size offline_mode performance_schema_session_connect_attrs_size pid_file port read_only
+    relay_log_basename relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects
+    sql_log_bin sql_mode sql_select_limit super_read_only sync_binlog sync_relay_log version_comment
+    binlog_group_commit_sync_delay wait_timeout`),
+]);
+
+/** Options of the server program, which are no variables. */
+export const optionsEverywhere: ReadonlySet<string> = new Set(list(`
+  datadir enforce_gtid_consistency event_scheduler general_log gtid_mode init_file initialize_insecure
+  innodb_buffer_pool_dump_at_shutdown innodb_buffer_pool_size innodb_doublewrite innodb_flush_method
+  log_error log_slave_updates slave_net_timeout slave_parallel_workers slave_preserve_commit_order
+  no_defaults performance_schema pid_file plugin_load_add relay_log secure_file_priv server_id
+  skip_log_bin skip_networking skip_slave_start slow_query_log socket super_read_only user
+  port bind_address log_bin sync_binlog innodb_flush_log_at_trx_commit relay_log_recovery max_connections
+  innodb_page_size innodb_data_file_path character_set_server character_set_filesystem collation_server
+  defaults_file innodb_data_home_dir innodb_undo_directory innodb_log_group_home_dir`));
+
+/** Without regard to case. */
+export const limited: Readonly<Record<string, Capability>> = {
+  applying_transaction: "what an applier applies",
+  processing_transaction: "what an applier applies",
+  data_lock_waits: "the table data_lock_waits",
+  blocking_thread_id: "the table data_lock_waits",
+  requesting_thread_id: "the table data_lock_waits",
+  innodb_lock_waits: "the table INNODB_LOCK_WAITS",
+  blocking_trx_id: "the table INNODB_LOCK_WAITS",
+  requesting_trx_id: "the table INNODB_LOCK_WAITS",
+  innodb_tablespaces: "the table INNODB_TABLESPACES",
+  space_type: "the table INNODB_TABLESPACES",
+  innodb_sys_tablespaces: "the table INNODB_SYS_TABLESPACES",
+  user_attributes: "attributes of accounts",
+  replication_applier_filters: "tables of replication filters",
+  replication_applier_global_filters: "tables of replication filters",
+  variables_info: "the table variables_info",
+  variable_path: "the table variables_info",
+  variable_source: "the table variables_info",
+  events_errors_summary_global_by_error: "the summary tables of errors",
+  error_number: "the summary tables of errors",
+  sum_error_raised: "the summary tables of errors",
+  last_seen: "the summary tables of errors",
+  persisted_globals_load: "SET PERSIST",
+  persisted_variables: "SET PERSIST",
+  log_status: "the table log_status",
+  keyring_component_status: "the table keyring_component_status",
+  clone: "the plugin clone",
+  clone_progress: "the plugin clone",
+  clone_ssl_ca: "the plugin clone",
+  stage: "the plugin clone",
+  estimate: "the plugin clone",
+  backup_admin: "dynamic privileges",
+  connection_admin: "dynamic privileges",
+  system_variables_admin: "dynamic privileges",
+  xa_recover_admin: "dynamic privileges",
+  persist_ro_variables_admin: "dynamic privileges",
+  system_user: "the privilege SYSTEM_USER",
+  persist: "SET PERSIST",
+  persist_only: "SET PERSIST",
+  transaction_read_only: "the variable transaction_read_only",
+  performance_schema_show_processlist: "the variable performance_schema_show_processlist",
+  innodb_log_file_size: "the variable innodb_log_file_size",
+  innodb_redo_log_capacity: "the variable innodb_redo_log_capacity",
+  skip_slave_start: "the variable skip_slave_start",
+  slave_parallel_type: "the variable slave_parallel_type",
+  log_replica_updates: "variables with replica and source",
+  replica_net_timeout: "variables with replica and source",
+  replica_parallel_workers: "variables with replica and source",
+  replica_preserve_commit_order: "variables with replica and source",
+  skip_replica_start: "variables with replica and source",
+};
+
+/** Families of names, each told by its beginning. */
+export const families: readonly (readonly [RegExp, Capability])[] = [
+  [/^rpl_semi_sync_(source|replica)/, "the libraries semisync_source and semisync_replica"],
+  [/^rpl_semi_sync_(master|slave)/, "the libraries semisync_master and semisync_slave"],
+  [/^semisync_(source|replica)/, "the libraries semisync_source and semisync_replica"],
+  [/^semisync_(master|slave)/, "the libraries semisync_master and semisync_slave"],
+  [/^source_/, "CHANGE REPLICATION SOURCE TO"],
+  [/^master_/, "CHANGE MASTER TO"],
+  [/^get_(source|master)_public_key$/, "GET_SOURCE_PUBLIC_KEY"],
+];

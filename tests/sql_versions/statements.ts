@@ -1,0 +1,157 @@
+/** What the program says to a server of one release, by the file that decides it. */
+import { remedyFor } from "../../agent/doctor/setting_fixes.ts";
+import { sizeQuery } from "../../backup/clone/offer.ts";
+import { fixedQuery } from "../../backup/fixed_settings.ts";
+import { missingGrants } from "../../backup/xtrabackup/grants.ts";
+import type { Connection } from "../../mysql/client/client.ts";
+import { readListenAddress } from "../../mysql/client/listen_address.ts";
+import { plainSql } from "../../mysql/client/sessions.ts";
+import { waitLonger } from "../../mysql/client/slow_logins.ts";
+import { changeSource, type Dialect, dialectOf } from "../../mysql/sql/dialect.ts";
+import { notesQuery } from "../../mysql/plans/events.ts";
+import { factQueries, namedSemiSyncQuery, shortPoll } from "../../mysql/facts/queries.ts";
+import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { followerWith, statementsOf } from "../fakes/mysql_server.ts";
+import { killPartialAppliers } from "../../mysql/replication/partial_transaction.ts";
+import { installSource, semiSync, sourceOff } from "../../mysql/plans/primary_settings.ts";
+import { enableSemiSync, tolerateRestarts } from "../../mysql/plans/plan_adopt.ts";
+import { follow } from "../../mysql/plans/plan_follow.ts";
+import { rowWaitsQuery } from "../../mysql/plans/plan_blocking_sessions.ts";
+import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
+import { givePassword } from "../../mysql/accounts/replication_account.ts";
+import { replicationQueries } from "../../mysql/replication/state.ts";
+import { sandboxOptionFile } from "../../lab/sandbox_options.ts";
+import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
+import { originsQuery } from "../../mysql/facts/survey.ts";
+import type { Version } from "../../mysql/version.ts";
+import { saidInRelease } from "./release_statements.ts";
+
+export async function saidTo(
+  version: Version,
+): Promise<Readonly<Record<string, readonly string[]>>> {
+  const dialect = dialectOf(version);
+  const facts = newServer(version, dialect);
+  const account = [{ user: "r", hasPassword: true, native: false }];
+  const connecting = { receiver: "connecting", receiverErrorNumber: 2013 } as const;
+  const receiverError = "reading initial communication packet";
+  const silent = followerWith({ ...facts, replication: { ...connecting, receiverError } });
+  return {
+    "agent/doctor/setting_fixes.ts": persisted(version),
+    ...saidInRelease(version),
+    "backup/clone/offer.ts": [sizeQuery(version)],
+    "backup/fixed_settings.ts": [fixedQuery],
+    "backup/xtrabackup/grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
+    "mysql/client/listen_address.ts": await heard((ask) => readListenAddress(ask), version),
+    "mysql/client/sessions.ts": [plainSql],
+    "mysql/client/slow_logins.ts": statementsOf(waitLonger(silent) ?? { kind: "done" })
+      .map(({ sql }) => sql),
+    "mysql/sql/dialect.ts": ownWords(dialect),
+    "mysql/plans/events.ts": [notesQuery(version)].filter((sql) => sql !== null),
+    "mysql/facts/queries.ts": [
+      ...Object.values(factQueries(dialect)),
+      namedSemiSyncQuery(whole(facts)) ?? "",
+      shortPoll(whole(facts)),
+    ],
+    "mysql/replication/partial_transaction.ts": await heard((ask) => {
+      const connection = { query: ask } as unknown as Connection;
+      return killPartialAppliers(connection, { version, deadlineMs: 1 });
+    }, version),
+    "mysql/plans/primary_settings.ts": [
+      ...installSource(facts, "thread"),
+      ...semiSync(facts, 1),
+      sourceOff(facts),
+    ].map(({ sql }) => sql),
+    "mysql/plans/plan_adopt.ts": [
+      ...statementsOf(tolerateRestarts(facts, 1)),
+      ...enableSemiSync(whole(facts), 1),
+    ].map(({ sql }) => sql),
+    "mysql/plans/plan_follow.ts": followed(facts),
+    "mysql/plans/plan_blocking_sessions.ts": [rowWaitsQuery(version)],
+    "mysql/plans/plan_prepare.ts": statementsOf(preparePlan(facts)).map(({ sql }) => sql),
+    "mysql/accounts/replication_account.ts": givePassword(account, "p", version).map(({ sql }) =>
+      sql
+    ),
+    "mysql/replication/state.ts": replicationQueries(version),
+    "mysql/facts/survey.ts": [originsQuery(version)].filter((sql) => sql !== null),
+  };
+}
+
+/** A closed server as it was installed: neither half of semi-sync is there, and nobody is followed. */
+function newServer(version: Version, { semiSyncWords }: Dialect): ServerFacts {
+  const { semiSyncSource } = followerWith({});
+  return followerWith({
+    version,
+    semiSyncSource: { ...semiSyncSource, installed: false, words: semiSyncWords },
+    semiSyncReplica: { installed: false, enabled: false, status: false },
+    replication: null,
+  });
+}
+
+function whole({ semiSyncSource, semiSyncReplica, ...facts }: ServerFacts): ServerFacts {
+  const installed = true;
+  return {
+    ...facts,
+    semiSyncSource: { ...semiSyncSource, installed },
+    semiSyncReplica: { ...semiSyncReplica, installed },
+  };
+}
+
+function followed(facts: ServerFacts): readonly string[] {
+  const source = { host: "b", port: 3306, user: "repl", password: "p" };
+  return statementsOf(follow(facts, { source, acknowledge: true })).map(({ sql }) => sql);
+}
+
+function ownWords(dialect: Dialect): readonly string[] {
+  const source = { host: "b", port: 3306, user: "repl", password: "p" };
+  const { version: _, semiSyncWords: __, persistClosed, ...rest } = dialect;
+  const plain = Object.values(rest).filter((value) => typeof value === "string");
+  return [...plain, ...persistClosed, changeSource(dialect, source)];
+}
+
+/** What `xenon doctor --fix` says. */
+function persisted(version: Version): readonly string[] {
+  const line = { name: "sync_binlog", value: "1" };
+  const wish = { ...line, severity: "note", fulfilled: false, because: "", first: null } as const;
+  const place = {
+    file: "f",
+    ownFile: "o",
+    ownLines: [],
+    written: new Map(),
+    persisted: new Set(""),
+  };
+  const { mend } = remedyFor({ ...wish, live: true }, version, place);
+  return mend?.kind === "statement" ? [mend.sql] : [];
+}
+
+/** The statements within sentences for an operator. */
+function grantsIn(sentences: readonly string[]): readonly string[] {
+  return sentences.flatMap((sentence) => /"(GRANT .*)"$/.exec(sentence)?.[1] ?? []);
+}
+
+type Ask = (sql: string) => Promise<readonly Readonly<Record<string, unknown>>[]>;
+
+/** What a function asks of a server that gives one plain row. */
+async function heard(
+  work: (ask: Ask) => Promise<unknown>,
+  version: Version,
+): Promise<readonly string[]> {
+  const said: string[] = [];
+  const row = { version: version.text, port: 1, bind_address: "*", skip_networking: 0, id: 1 };
+  await work((sql) => {
+    said.push(sql);
+    return Promise.resolve([row]);
+  });
+  return said;
+}
+
+/** Options for the server program, from command lines and option files. */
+export function optionsFor(version: Version): readonly string[] {
+  const places = { socket: "s", dataFolder: "d", pidFile: "p", errorLog: "e", bindAddress: "b" };
+  const file = { ...places, version, serverId: 1, port: 1, asRoot: true, extraLines: [] };
+  return [
+    ...["", "semisync_master.so", "semisync_slave.so"].flatMap((libraries) =>
+      readOnlyStartOptions(version, libraries)
+    ),
+    ...sandboxOptionFile(file).split("\n").filter((line) => /^\w/.test(line)),
+  ];
+}

@@ -1,0 +1,126 @@
+/**
+ * All that the program can say to a server, held against what each supported release knows. A text that every
+ * release knows may stand anywhere. One that some release lacks must come out of a function that asks for the
+ * release, and such functions are asked here for each of them.
+ */
+import assert from "node:assert/strict";
+import { parseVersion, type Version } from "../mysql/version.ts";
+import { type Capability, has } from "../mysql/capabilities.ts";
+import { optionsFor, saidTo } from "./sql_versions/statements.ts";
+import { absentStatements, hole, strangeOption, strangersIn } from "./sql_versions/check.ts";
+import { type SourceText, sourceTexts, textsOf } from "./sql_versions/source_texts.ts";
+
+const root = new URL("../", import.meta.url).pathname;
+/** Wherever something came or went, the release before it and that one; and the last of each series. */
+const releases = [
+  ...["5.7.18", "5.7.44", "8.0.11", "8.0.16", "8.0.17", "8.0.21", "8.0.22", "8.0.23", "8.0.24"],
+  ...["8.0.25", "8.0.26", "8.0.30", "8.0.40", "8.1.0", "8.2.0", "8.3.0", "8.4.0", "8.4.11"],
+  ...["9.0.0", "9.5.0", "9.7.4"],
+].map(version);
+
+const said = await Promise.all(releases.map(async (of) => ({ of, texts: await saidTo(of) })));
+
+/** Texts for people, which name statements in the middle of a sentence. */
+const advice = /^cmd\/|login_advice\.ts$|_troubles\.ts$|eligibility\.ts$|privileges\.ts$|^lab\//;
+const verb =
+  /^\(?(SELECT|SHOW|SET|START|STOP|RESET|CHANGE|ALTER|CREATE|DROP|GRANT|KILL|INSTALL|CLONE|PURGE|DELETE|BEGIN|COMMIT) |^@@/;
+/** A name that is only known at run time. */
+const openName = new RegExp(
+  `(@@(GLOBAL\\.)?|SET (GLOBAL|SESSION|PERSIST\\w*) |(SHOW|START|STOP|RESET|PLUGIN) )${hole}`,
+);
+/** Files that only ever speak to servers that have something; their own tests show that. */
+const saidOnlyTo: Readonly<Record<string, Capability>> = {
+  "backup/clone/clone.ts": "the plugin clone",
+  "backup/clone/statement.ts": "the plugin clone",
+  "mysql/operations/clone_donor.ts": "the plugin clone",
+};
+/** Names that an operator wrote, and those that the server was seen to have just before. */
+const askedFor = new Set([
+  ...["mysql/sql/sysvars.ts", "mysql/sql/set_global.ts"],
+  ...["mysql/operations/fence.ts", "mysql/plans/plan_fence.ts"],
+]);
+
+Deno.test("a text that some release does not know is said only to those that do", () => {
+  const asked = new Set(said.flatMap(({ texts }) => Object.keys(texts)));
+  const wrong = sourceTexts(root).filter(({ path }) =>
+    !asked.has(path) && path !== "mysql/capabilities.ts"
+  )
+    .flatMap(complaints);
+  assert.deepEqual([...new Set(wrong)], []);
+});
+
+Deno.test("what depends on the release is known to the release that hears it", () => {
+  const wrong = said.flatMap(({ of, texts }) =>
+    Object.entries(texts).flatMap(([path, statements]) =>
+      statements.flatMap((sql) =>
+        strangersIn(sql, of).map(({ name, why }) =>
+          `${path}: ${name} is ${why} in ${of.text}: ${sql}`
+        )
+      )
+    )
+  );
+  assert.deepEqual(wrong, []);
+});
+
+/** They start servers of any release for a moment. */
+const starters = /^backup\/(start_once|scratch_server)\.ts$/;
+
+Deno.test("a server is started only with options that its release has", () => {
+  const written = sourceTexts(root).filter(({ path, text }) =>
+    starters.test(path) && text.startsWith("--") && !text.startsWith(`--${hole}`)
+  ).map(({ text }) => text);
+  assert.ok(written.length > 20);
+  const strange = releases.flatMap((of) =>
+    [...written, ...optionsFor(of)].map((option) => strangeOption(option, of)).filter((one) =>
+      one !== null
+    )
+      .map(({ name, why }) => `${name} is ${why} in ${of.text}`)
+  );
+  assert.deepEqual(strange, []);
+});
+
+Deno.test("a statement that one series lacks is found wherever somebody writes it", () => {
+  const written = (code: string) =>
+    textsOf("a.ts", code).flatMap((text) => complaints({ path: "mysql/a.ts", text }));
+  const found = (code: string) => written(code).map((sentence) => sentence.split(": ")[1]);
+  assert.deepEqual(found('ask("SHOW BINARY LOG STATUS")'), [
+    "SHOW BINARY LOG STATUS is absent in 5.7.18",
+  ]);
+  assert.deepEqual(found('ask("SHOW " + "MASTER STATUS")'), [
+    "SHOW MASTER STATUS is absent in 8.4.0",
+  ]);
+  assert.deepEqual(found("ask(`SET GLOBAL replica_net_timeout = ${n}`)"), [
+    "replica_net_timeout is absent in 5.7.18",
+  ]);
+  assert.deepEqual(found('ask("SELECT @@GLOBAL.no_such_thing AS a")'), [
+    "no_such_thing is unlisted in 5.7.18",
+  ]);
+  assert.deepEqual(found("ask(`SET GLOBAL ${name} = 1`)"), [
+    "whose name is filled in? Add the function to tests/sql_versions/statements.ts",
+  ]);
+  assert.deepEqual(found('ask("SELECT @@GLOBAL.read_only AS a")'), []);
+});
+
+function complaints({ path, text }: SourceText): readonly string[] {
+  const isStatement = verb.test(text) && !advice.test(path) && !askedFor.has(path);
+  if (isStatement && openName.test(text)) {
+    return [
+      `${path}: whose name is filled in? Add the function to tests/sql_versions/statements.ts: ${text}`,
+    ];
+  }
+  const only = saidOnlyTo[path];
+  for (const of of releases) {
+    if (only !== undefined && !has(of, only)) continue;
+    const [stranger] = isStatement ? strangersIn(text, of) : absentStatements(text, of);
+    if (stranger !== undefined) {
+      return [`${path}: ${stranger.name} is ${stranger.why} in ${of.text}: ${text}`];
+    }
+  }
+  return [];
+}
+
+function version(text: string): Version {
+  const read = parseVersion(text);
+  assert.ok(read.ok);
+  return read.version;
+}
