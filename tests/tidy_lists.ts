@@ -62,6 +62,7 @@ export const impureFiles: readonly string[] = [
   "backup/xtrabackup/stream.ts",
   "bench/",
   "cmd/agent/run.ts",
+  "cmd/demo/find_mysqld.ts",
   "cmd/demo/live_view.ts",
   "cmd/demo/run.ts",
   "cmd/real/",
