@@ -14,7 +14,7 @@ DENO := node_modules/.bin/deno
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json \
 	$(wildcard packaging/*.*)
-PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* redhat/* prometheus/*) docs/*.md) \
+PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* redhat/* prometheus/*) docs/*.md docs/*/*) \
 	config.example.toml README.md CHANGELOG.md
 # Those that this machine can build.
 PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
@@ -73,7 +73,7 @@ sim: $(DENO) ## Simulate clusters on all cores; SEEDS=100000 FROM=1 limits it, S
 	$(DENO) run -A tests/sim/main.ts $(if $(SEED),--seed $(SEED)) \
 		$(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM))
 
-proof: $(DENO) ## Measure every fault, write the table of docs/proof.md; docs/proof.md has its settings.
+proof: $(DENO) ## Measure every fault, write the table of docs/internals/benchmarks.md.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A tests/proof/main.ts $(if $(FAULT),--fault $(FAULT)) \
 		--runs $(RUNS) --seconds $(SECONDS) $(if $(RESULTS),--results $(RESULTS)) \

@@ -13,6 +13,7 @@ import { tableName, Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
 import { pause } from "../lib/time_left.ts";
+import { versionOf } from "../mysql/server/server.ts";
 import { faultNamed } from "./fault_list.ts";
 import { GroupLab, GroupLocator } from "./group_replication.ts";
 import { HeavyLoad } from "./heavy_load.ts";
@@ -86,6 +87,12 @@ async function main(words: readonly string[]): Promise<void> {
   );
   const ours = await withXenon(order, { mysqld, load });
   const theirs = await withGroup(order, { mysqld, load, cacheFolder: templateFolder(world) });
+  const { major, minor, patch } = await versionOf(mysqld);
+  print(
+    `Conditions: ${new Date().toISOString().slice(0, 10)}, MySQL ${major}.${minor}.${patch}, ` +
+      `${load.writers} writers${load.mixed ? " and large rows" : ""}, ${values.runs} runs, ` +
+      `${navigator.hardwareConcurrency} cores, load average ${Deno.loadavg()[1]?.toFixed(1)}`,
+  );
   print(tableOf(values.fault, ours, theirs));
 }
 

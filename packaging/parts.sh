@@ -64,7 +64,8 @@ lay_out_tree() {
   "$runtime" run -A packaging/manual.ts "$manual" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)"
   gzip -9n "$manual"/*.1
   "$runtime" run -A packaging/contents.ts licences "$program" "$runtime" "$documents/licences"
-  install -m 644 README.md CHANGELOG.md docs/*.md "$documents"
+  install -m 644 README.md CHANGELOG.md "$documents"
+  find docs -type f -exec install -D -m 644 {} "$documents/{}" \;
   install -m 644 config.example.toml "$documents/examples/xenon.toml"
   install -m 644 packaging/prometheus/*.yml "$documents/examples"
 

@@ -1,98 +1,121 @@
-/** The manual holds together: links lead somewhere, tables fit a screen, names are today's. */
+/** Checks the manual: links, file names, the index, coverage of public names, and table widths. */
 import assert from "node:assert/strict";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const tableWidthMax = 100;
+const index = "docs/README.md";
 
 const files = listFiles(root);
-const pages = files.filter((path) => /^(README|CHANGELOG|docs\/[a-z-]+)\.md$/.test(path));
-const ours = new Set(files.filter((path) => path.includes("/")).map((path) => path.split("/")[0]));
-const texts = new Map(pages.map((path) => [path, Deno.readTextFileSync(`${root}${path}`)]));
+const pages = files.filter((path) => /^(README|CHANGELOG|docs\/.+)\.md$/.test(path));
+const topDirectories = new Set(files.flatMap((path) => /^[^/]+(?=\/)/.exec(path) ?? []));
 
-Deno.test("every link of the manual leads to a page and a heading that are there", () => {
-  const wrong = pages.flatMap((page) =>
-    [...proseOf(page).matchAll(/\]\(([^)\s]+)\)/g)]
-      .map(([, link]) => link ?? "")
-      .filter((link) => !link.startsWith("https://") && !isThere(page, link))
-      .map((link) => `${page} links to ${link}`)
+Deno.test("every link in the manual leads to an existing file and heading", () => {
+  const broken = pages.flatMap((page) =>
+    links(page).filter((link) => !exists(page, link)).map((link) => `${page} links to ${link}`)
   );
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(broken, []);
 });
 
-Deno.test("every page that a text of the program names is there", () => {
-  const named = files.filter((path) => /\.(ts|toml|sh)$/.test(path)).flatMap((path) =>
-    [...Deno.readTextFileSync(`${root}${path}`).matchAll(/\bdocs\/[a-z-]+\.md(#[a-z0-9_-]+)?/g)]
-      .map(([link]) => ({ path, link }))
-  );
-  assert.deepEqual(named.filter(({ link }) => !isThere("README.md", link)), []);
+Deno.test("every manual page that another file refers to exists", () => {
+  const broken = files.filter((path) => /\.(ts|toml|sh|yml|txt)$|^Makefile$/.test(path))
+    .flatMap((path) =>
+      (read(path).match(/\bdocs\/[a-z/-]+\.md(#[a-z0-9_-]+)?/g) ?? [])
+        .filter((link) => !exists("README.md", link)).map((link) => `${path} refers to ${link}`)
+    );
+  assert.deepEqual(broken, []);
 });
 
-Deno.test("every file that the manual names is there", () => {
-  const wrong = pages.flatMap((page) =>
-    [...proseOf(page).matchAll(/`([a-z_]+\/[a-z0-9_./]*|[a-z0-9_]+\.(?:ts|txt))`/g)]
-      .map(([, name]) => name ?? "")
-      .filter((name) => ours.has(name.split("/")[0] ?? "") || /\.(ts|txt)$/.test(name))
-      .filter((name) => !files.some((path) => isNamed(path, name)))
+Deno.test("every source file that the manual names exists", () => {
+  const missing = pages.flatMap((page) =>
+    captures(prose(page), /`([a-z_]+\/[a-z0-9_./]*|[a-z0-9_]+\.(?:ts|txt))`/g)
+      .filter((name) => topDirectories.has(name.split("/")[0] ?? "") || /\.(ts|txt)$/.test(name))
+      .filter((name) => !files.some((path) => matches(path, name)))
       .map((name) => `${page} names ${name}`)
   );
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(missing, []);
 });
 
-Deno.test("every command, setting and trouble is in the manual", () => {
-  const read = (path: string) => Deno.readTextFileSync(`${root}${path}`);
+Deno.test("every make target that the manual names exists", () => {
+  const targets = captures(read("Makefile"), /^([a-z-]+):/gm);
+  const missing = pages.flatMap((page) =>
+    captures(read(page), /(?:`|^ *)make (?:-s )?([a-z][a-z-]*)(?=`| +[A-Z#]|$)/gm)
+      .filter((target) => !targets.includes(target)).map((target) => `${page}: make ${target}`)
+  );
+  assert.deepEqual(missing, []);
+});
+
+Deno.test("every command, setting, check and alert is documented", () => {
   const help = files.filter((path) => path.startsWith("tests/golden/help_")).map(read).join("\n");
-  const wanted = {
-    "docs/cli.md": [...help.matchAll(/^\$ xenon help (?:.* )?([a-z]+)$/gm)],
-    "docs/configuration.md": [...read("config.example.toml").matchAll(/^#?([a-z-]+) = /gm)],
-    "docs/troubles.md": [...read("agent/troubles/trouble.ts").matchAll(/^ {2}\| "([a-z_]+)"/gm)],
-    "docs/doctor.md": [...read("agent/doctor/finding.ts").matchAll(/^ {2}\| "([a-z_]+)"/gm)],
-  };
-  const missing = Object.entries(wanted).flatMap(([page, names]) => {
-    assert.ok(names.length > 15);
-    const said = new Set(texts.get(page)?.match(/[a-z][a-z_-]*/g));
-    return names.map(([, name = ""]) => name).filter((name) => !said.has(name))
-      .map((name) => `${page} lacks ${name}`);
+  const names = /^ {2}\| "([a-z_]+)"/gm;
+  const required: readonly (readonly [string, readonly string[]])[] = [
+    ["docs/cli.md", captures(help, /^\$ xenon help (?:.* )?([a-z-]+)$/gm)],
+    ["docs/configuration.md", captures(read("config.example.toml"), /^#?([a-z-]+) = /gm)],
+    ["docs/troubleshooting.md", captures(read("agent/troubles/trouble.ts"), names)],
+    ["docs/troubleshooting.md", captures(read("agent/doctor/finding.ts"), names)],
+    ["docs/monitoring.md", captures(read("packaging/prometheus/xenon.rules.yml"), /alert: (\w+)/g)],
+  ];
+  const missing = required.flatMap(([page, wanted]) => {
+    assert.ok(wanted.length > 15, `too few names were found for ${page}`);
+    const words = new Set(read(page).match(/[\w-]+/g));
+    return wanted.filter((name) => !words.has(name)).map((name) => `${page} lacks ${name}`);
   });
   assert.deepEqual(missing, []);
 });
 
-Deno.test("every page of the manual is named in the README", () => {
-  const readme = texts.get("README.md") ?? "";
-  assert.deepEqual(pages.filter((page) => page !== "README.md" && !readme.includes(page)), []);
+Deno.test("the index links to every page", () => {
+  const linked = links(index).map((link) => resolve(index, link));
+  const unlisted = pages.filter((page) => page.startsWith("docs/") && !linked.includes(page));
+  assert.deepEqual(unlisted, [index]);
 });
 
-Deno.test("tables can be read on a screen of 100 columns", () => {
+Deno.test("tables fit a screen of 100 columns", () => {
   const wide = pages.flatMap((page) =>
-    proseOf(page).replace(/<!-- table of make proof: begin[^]*end -->/, "").split("\n")
+    prose(page).split("\n")
       .filter((line) => line.startsWith("|") && [...line].length > tableWidthMax)
       .map((line) => `${page}: ${line.slice(0, 60)}...`)
   );
   assert.deepEqual(wide, []);
 });
 
-/** Folders are named with a slash at their end, and files of a list without their folder. */
-function isNamed(path: string, name: string): boolean {
+function read(path: string): string {
+  return Deno.readTextFileSync(`${root}${path}`);
+}
+
+/** The first group of every match. */
+function captures(text: string, pattern: RegExp): readonly string[] {
+  return [...text.matchAll(pattern)].map(([, group = ""]) => group);
+}
+
+/** A directory name ends in a slash; a file may be named without its directory. */
+function matches(path: string, name: string): boolean {
   return path === name || path.endsWith(`/${name}`) ||
     (name.endsWith("/") && path.startsWith(name));
 }
 
-/** The text of a page without its blocks of code. */
-function proseOf(page: string): string {
-  return (texts.get(page) ?? "").replace(/^ *```[^]*?^ *```$/gm, "");
+/** The page without its code blocks. */
+function prose(page: string): string {
+  return read(page).replace(/^ *```[^]*?^ *```$/gm, "");
 }
 
-function isThere(page: string, link: string): boolean {
-  const [path = "", anchor] = link.split("#");
-  const folder = page.includes("/") ? `${page.slice(0, page.lastIndexOf("/"))}/` : "";
-  const target = path === "" ? page : new URL(`${folder}${path}`, "file:///").pathname.slice(1);
-  if (anchor === undefined) return files.includes(target);
-  return headingsOf(target).includes(anchor);
+function links(page: string): readonly string[] {
+  return captures(prose(page), /\]\(([^)\s]+)\)/g).filter((link) => !link.startsWith("https://"));
 }
 
-/** The names that GitHub gives to headings, for links. */
-function headingsOf(page: string): readonly string[] {
-  return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
+/** The link's target file, relative to the repository. */
+function resolve(page: string, link: string): string {
+  return new URL(link, `file:///${page}`).pathname.slice(1);
+}
+
+function exists(page: string, link: string): boolean {
+  const target = resolve(page, link);
+  const anchor = link.split("#")[1];
+  return files.includes(target) && (anchor === undefined || anchors(target).includes(anchor));
+}
+
+/** The anchors that GitHub generates for the page's headings. */
+function anchors(page: string): readonly string[] {
+  return captures(prose(page), /^#+ (.+)$/gm).map((heading) =>
     heading.toLowerCase().replace(/[^\p{L}\p{N} _-]/gu, "").replaceAll(" ", "-")
   );
 }

@@ -1,6 +1,6 @@
 /**
  * The variables of a server that is to be a member: what they are, what they should be, and why. The order is
- * that of the block in docs/install.md. Pure.
+ * that of the block in docs/requirements.md. Pure.
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";

@@ -35,14 +35,14 @@ export const packagedFiles: Readonly<Record<string, string>> = {
   ].join("\n"),
 };
 
-/** Where our operator puts the settings of docs/install.md: read after those of the package. */
+/** Where our operator puts the settings of docs/requirements.md: read after those of the package. */
 export const ownOptionFile = "/etc/mysql/mysql.conf.d/xenon.cnf";
 
-/** The block of docs/install.md as it is printed there, with the number of this server. */
+/** The block of docs/requirements.md as it is printed there, with the number of this server. */
 export function documentedOptions(serverId: number): string {
-  const page = Deno.readTextFileSync(`${root}docs/install.md`);
+  const page = Deno.readTextFileSync(`${root}docs/requirements.md`);
   const [, block] = /```ini\n(\[mysqld\]\n.*?)```/s.exec(page) ?? [];
-  if (block === undefined) throw new Error("docs/install.md has no block for my.cnf");
+  if (block === undefined) throw new Error("docs/requirements.md has no block for my.cnf");
   return block.replace(/^(server_id\s*=\s*)\d+/m, `$1${serverId}`);
 }
 

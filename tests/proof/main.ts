@@ -1,6 +1,6 @@
 /**
  * Runs the menu of faults on real hosts, prints what came of each, and writes the table of
- * docs/proof.md when the whole menu was run.
+ * docs/internals/benchmarks.md when the whole menu was run.
  *
  *     deno run -A tests/proof/main.ts [--fault NAME]... [--runs 5] [--seconds 20] [--results FILE]
  *         [--writers 4] [--calm 0.5] [--disk own|shared] [--mysqld-option 'sync_relay_log=1']...
@@ -21,7 +21,7 @@ import { Proof, type ProofOptions, whyLeftOut } from "./proof.ts";
 import { insertReport, type Occasion, reportOf } from "./report.ts";
 
 const formatMs = 30_000;
-const documentPath = new URL("../../docs/proof.md", import.meta.url).pathname;
+const documentPath = new URL("../../docs/internals/benchmarks.md", import.meta.url).pathname;
 
 interface Options {
   readonly faults: readonly Fault[];

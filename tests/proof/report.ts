@@ -1,4 +1,4 @@
-/** The outcomes of many runs as the table of docs/proof.md. */
+/** The outcomes of many runs as the table of docs/internals/benchmarks.md. */
 import { median } from "../../lab/ledger.ts";
 import type { Fault } from "./fault.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
@@ -13,20 +13,7 @@ export interface Occasion {
 
 const begin = "<!-- table of make proof: begin -->";
 const end = "<!-- table of make proof: end -->";
-const columns = [
-  "fault",
-  "what happens, and how it is made",
-  "runs x s",
-  "outage median (max), ms",
-  "for a patient client, ms",
-  "healthy again after, median (max), s",
-  "acknowledged",
-  "lost",
-  "two acknowledge, s",
-  "two open by flag, s",
-  "two addresses, s",
-  "whole without hands",
-];
+const columns = ["Fault", "Downtime, ms", "No timeouts, ms", "Healthy, s", "Lost", "Recovered"];
 
 /** The whole part of the document between its two marks, marks included. */
 export function reportOf(
@@ -44,8 +31,8 @@ export function reportOf(
   return [
     begin,
     "",
-    `${date}, ${machine}, ${versions}; \`${command}\`. ${outcomes.length} runs, of which ` +
-    `${outcomes.length - wrong} ended as promised:`,
+    `${date}, ${machine}, ${versions}; \`${command}\`. ${outcomes.length - wrong} of ` +
+    `${outcomes.length} runs passed, ${totalsOf(outcomes)}`,
     "",
     ...lines,
     "",
@@ -60,23 +47,26 @@ export function insertReport(document: string, report: string): string {
   return document.slice(0, from) + report + document.slice(to + end.length);
 }
 
+function totalsOf(all: readonly Outcome[]): string {
+  const good = all.filter(({ trouble }) => trouble === null);
+  const longest = (value: (outcome: Outcome) => number) =>
+    (Math.max(0, ...good.map(value)) / 1_000).toFixed(1);
+  return `with ${good.reduce((sum, one) => sum + one.acknowledged, 0)} acknowledged writes. ` +
+    `The longest overlaps were ${
+      longest((one) => one.twoAcknowledgingMs)
+    } s for two servers committing, ` +
+    `${longest((one) => one.twoHoldersMs)} s for two virtual IPs, and ` +
+    `${longest((one) => one.twoOpenMs)} s for two servers with \`read_only\` off.`;
+}
+
 function rowOf(fault: Fault, all: readonly Outcome[]): readonly string[] {
   const good = all.filter(({ trouble }) => trouble === null);
-  const most = (value: (outcome: Outcome) => number) =>
-    (Math.max(0, ...good.map(value)) / 1_000).toFixed(1);
-  const seconds = fault.lasts === "a while" ? ` x ${(all[0]?.awayMs ?? 0) / 1_000}` : "";
   return [
     `\`${fault.name}\``,
-    `${fault.title} (${fault.made})`,
-    `${all.length}${seconds}`,
     shown(good.map(({ outageMs }) => outageMs)),
     shown(good.flatMap(({ patientMs }) => patientMs ?? [])),
     healthyOf(good),
-    String(good.reduce((sum, { acknowledged }) => sum + acknowledged, 0)),
     String(good.reduce((sum, { lost }) => sum + lost, 0)),
-    most(({ twoAcknowledgingMs }) => twoAcknowledgingMs),
-    most(({ twoOpenMs }) => twoOpenMs),
-    most(({ twoHoldersMs }) => twoHoldersMs),
     wholeOf(fault, all),
   ];
 }
@@ -90,7 +80,7 @@ function shown(milliseconds: readonly number[]): string {
 /** How long it took after the fault until every member was healthy. */
 function healthyOf(good: readonly Outcome[]): string {
   const all = good.flatMap(({ healthyMs }) => healthyMs === undefined ? [] : [healthyMs / 1_000]);
-  return all.length === 0 ? "-" : `${median(all).toFixed(1)} (${Math.max(...all).toFixed(1)})`;
+  return all.length === 0 ? "-" : median(all).toFixed(1);
 }
 
 /** An INVALID former leader is legal; it is counted and named for itself. */
@@ -99,7 +89,7 @@ function wholeOf(fault: Fault, all: readonly Outcome[]): string {
   const invalid = all.filter((outcome) => outcome.invalid.length > 0).length;
   const whole = all.length - wrong - invalid;
   return [
-    `${whole} of ${all.length}`,
+    `${whole}/${all.length}`,
     ...(invalid === 0 ? [] : [`${invalid} INVALID`]),
     ...(wrong === 0 ? [] : [`${wrong} WRONG`]),
   ].join(", ");

@@ -38,18 +38,15 @@ Deno.test("reportOf() has a row for each fault that ran, with its median and its
   const report = reportOf(menu, [good, slow], occasion);
   const rows = report.split("\n").filter((line) => line.startsWith("| `"));
   assert.equal(rows.length, 1);
-  assert.match(
-    rows[0] ?? "",
-    /2 x 20 \| 1500 \(1800\) \| 3000 \(3000\) \| 3.5 \(5.0\) \| 10000 \| 0 \| 0.0 \| 0.4 \| 0.0 \|/,
-  );
-  assert.match(rows[0] ?? "", /1 of 2, 1 INVALID \|$/);
+  assert.equal(rows[0], "| `power` | 1500 (1800) | 3000 (3000) | 3.5 | 0 | 1/2, 1 INVALID |");
+  assert.match(report, /10000 acknowledged writes.* 0.0 s .* 0.0 s .* 0.4 s for two servers with/);
 });
 
 Deno.test("reportOf() shows a run that went wrong", () => {
   const lost: Outcome = { ...good, lost: 3 };
   const report = reportOf(menu, [good, lost], occasion);
-  assert.match(report, /\| 3 \|.*1 of 2, 1 WRONG/);
-  assert.match(report, /2 runs, of which 1 ended as promised:/);
+  assert.match(report, /\| 3 \|.*1\/2, 1 WRONG/);
+  assert.match(report, /1 of 2 runs passed/);
 });
 
 Deno.test("insertReport() replaces what stands between the marks, and needs them", () => {
@@ -103,13 +100,11 @@ Deno.test("every fault of the menu has a name of its own", () => {
   assert.throws(() => faultNamed("flood"), /known are mysqld-kill, /);
 });
 
-Deno.test("docs/proof.md has a place for the table, and docs/other-systems.md names known faults", () => {
-  const root = new URL("../../", import.meta.url).pathname;
-  const document = Deno.readTextFileSync(`${root}docs/proof.md`);
-  assert.equal(/begin -->[^]*end -->/.test(document), true);
-  const others = Deno.readTextFileSync(`${root}docs/other-systems.md`);
-  const lists = [...others.matchAll(/live\s+((?:`[a-z-]+`(?:,\s+)?)+)/gi)].map(([, list]) => list);
-  const names = [...lists.join(" ").matchAll(/`([a-z-]+)`/g)].map(([, name]) => name ?? "");
-  assert.ok(names.length > 30);
+Deno.test("the manual has a place for the table and names only known faults", () => {
+  const read = (page: string) =>
+    Deno.readTextFileSync(new URL(`../../docs/internals/${page}`, import.meta.url));
+  assert.match(read("benchmarks.md"), /begin -->[^]*end -->/);
+  const names = [...read("testing.md").matchAll(/FAULT=([a-z-]+)/g)].map(([, name = ""]) => name);
+  assert.ok(names.length > 5);
   for (const name of names) faultNamed(name);
 });

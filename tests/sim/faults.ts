@@ -28,7 +28,7 @@ export type FaultKind =
   | "renamedHost"
   /** Somebody resets the replica, and starts it again. */
   | "emptiedRelayLog"
-  /** Only aimed: docs/simulator.md says why. */
+  /** Only in targeted faults: see docs/internals/protocol.md#known-availability-limits. */
   | "localCommit"
   | "localWrite"
   | "acceptErrant"
