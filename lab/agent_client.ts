@@ -1,4 +1,4 @@
-/** The open pages of one agent, for whoever waits for it from outside. */
+/** Client for an agent's unauthenticated HTTP endpoints. */
 import { decodeNodeStatus, type NodeStatus } from "../agent/status/wire_status.ts";
 import { getPage, type Page } from "./get_page.ts";
 
@@ -12,7 +12,7 @@ export abstract class AgentClient {
     this.id = id;
   }
 
-  /** What the agent says; null where it does not answer. */
+  /** The agent's status, or null if it does not respond. */
   async status(): Promise<NodeStatus | null> {
     const said = await this.#page("status");
     if (said === null) return null;
@@ -20,7 +20,7 @@ export abstract class AgentClient {
     return decoded.kind === "decoded" ? decoded.status : null;
   }
 
-  /** True when this node leads and its server is open for writes. */
+  /** True if this node is the primary and writable. */
   async open(): Promise<boolean> {
     return (await this.#page("primary"))?.ok ?? false;
   }
@@ -33,7 +33,7 @@ export abstract class AgentClient {
     try {
       return await getPage(`http://${this.id}/${page}`, AbortSignal.timeout(answerMs));
     } catch {
-      // Nobody there, frozen, or out of reach: no answer is the answer.
+      // The agent is down, frozen or unreachable.
       return null;
     }
   }

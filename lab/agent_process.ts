@@ -1,13 +1,12 @@
-/** An agent as a child process of its own session: started, frozen and killed by its process id. */
+/** Runs an agent as a child process in its own session, so that tests can freeze and kill it. */
 import { startDetached } from "../lib/process.ts";
 import { livenessOf } from "../mysql/server/process_stat.ts";
 import { readStat } from "../mysql/server/server_process.ts";
 import { pause } from "../lib/time_left.ts";
 
-/** An agent under test, as a process that can be signalled and killed. */
 export class AgentProcess {
   readonly pid: number;
-  /** With the process id it names one process for ever, so no stranger is ever signalled. */
+  /** Guards against signalling another process that reuses the pid. */
   readonly #startTime: string;
 
   private constructor(pid: number, startTime: string) {
@@ -15,7 +14,7 @@ export class AgentProcess {
     this.#startTime = startTime;
   }
 
-  /** What it prints itself, mostly why it could not start, goes to `outputFile`. */
+  /** The agent's stdout and stderr, which explain startup failures, go to `outputFile`. */
   static async start(
     command: readonly string[],
     options: { readonly outputFile: string },
@@ -33,12 +32,12 @@ export class AgentProcess {
     try {
       Deno.kill(this.pid, signal);
     } catch (error) {
-      // It ended between the look and the signal.
+      // The process exited after the check.
       if (this.alive) throw error;
     }
   }
 
-  /** True when nothing of it is left within the time, which is later than its death. */
+  /** True if the process has released all its resources in time, which happens after it dies. */
   async waitGone(deadlineMs: number): Promise<boolean> {
     const endsAt = performance.now() + deadlineMs;
     while (readStat(this.pid)?.startTime === this.#startTime) {

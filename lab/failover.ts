@@ -1,4 +1,4 @@
-/** One act of the demonstration: a fault at the leader, and what became of it. */
+/** Injects a fault on the primary, waits for the failover and reports its timing. */
 import type { Lab } from "./lab.ts";
 import { poll } from "./lab.ts";
 import type { LabNode } from "./lab_node.ts";
@@ -10,17 +10,16 @@ export interface FailoverOptions {
   readonly lab: Lab;
   readonly ledger: Ledger;
   readonly say: (sentence: string) => void;
-  /** What is done to the leader. */
   readonly fault: (leader: LabNode) => Promise<void>;
-  /** The fault in a few words. */
+  /** Short description of the fault. */
   readonly what: string;
 }
 
-/** What came of it; null for a failover that was not seen in time. */
+/** The new primary, or null if none was elected in time. */
 export interface Failover {
   readonly former: LabNode;
   readonly leader: LabNode | null;
-  /** Silence between two acknowledged writes. */
+  /** Write downtime: the longest gap between two acknowledged writes. */
   readonly outageMs: number;
 }
 
@@ -28,18 +27,18 @@ const failoverMs = 30_000;
 const settleMs = 1_500;
 const writeMs = 10_000;
 
-/** Does it, waits for the next leader and its first write, and prints the timeline. */
+/** Injects the fault, waits for the new primary's first write, and prints the timeline. */
 export async function failOver(options: FailoverOptions): Promise<Failover> {
   const { lab, ledger, say, fault, what } = options;
   const former = await lab.waitForLeader(failoverMs);
-  if (former === null) throw new Error("Cannot show a failover as nobody leads");
+  if (former === null) throw new Error("Cannot start a failover: the cluster has no primary");
   const firstAt = performance.now();
-  say(`${what} of the leader ${former.id} (MySQL at ${former.mysql})`);
+  say(`${what} on the primary ${former.id} (MySQL at ${former.mysql})`);
   const faultAt = performance.now();
   await fault(former);
   const leader = await lab.waitForLeader(failoverMs, [former]);
   if (leader === null) {
-    say(`No other node leads within ${failoverMs / 1000} s`);
+    say(`No new primary after ${failoverMs / 1000} s`);
     return { former, leader: null, outageMs: performance.now() - faultAt };
   }
   const first = await poll(writeMs, () => {
@@ -52,14 +51,18 @@ export async function failOver(options: FailoverOptions): Promise<Failover> {
   const gap = longestGap(ledger.acknowledged, { fromAt: firstAt, untilAt: performance.now() });
   const wallAt = performance.timeOrigin + faultAt;
   for (const line of describePhases(phasesOf(readLogs(lab.nodes, wallAt), wallAt))) say(line);
-  const told = first === undefined
-    ? "no write was acknowledged after it"
-    : `first write acknowledged ${Math.round(first - faultAt)} ms after the fault`;
-  say(`${leader.id} leads now; ${told}; writers were silent for ${Math.round(gap.ms)} ms`);
+  const outcome = first === undefined
+    ? "No write was acknowledged after the fault"
+    : `First write acknowledged ${Math.round(first - faultAt)} ms after the fault`;
+  say(
+    `Failover complete: ${leader.id} is the primary. ${outcome}. Write downtime: ${
+      Math.round(gap.ms)
+    } ms`,
+  );
   return { former, leader, outageMs: gap.ms };
 }
 
-/** Monotonic time of the first write that a leader acknowledged after a moment. */
+/** Monotonic time of the first write that the given primary acknowledged after a given time. */
 export function firstWrite(ledger: Ledger, leader: LabNode, afterAt: number): number | null {
   const found = ledger.acknowledged.find(({ at, server }) =>
     at > afterAt && server === leader.mysql
@@ -68,10 +71,12 @@ export function firstWrite(ledger: Ledger, leader: LabNode, afterAt: number): nu
 }
 
 const rejoinMs = 40_000;
-/** A new copy applies what was written meanwhile; a machine that is too busy for that goes on behind. */
+/**
+ * A rebuilt replica must apply all earlier writes. On a busy machine it may still lag afterwards.
+ */
 const appliedMs = 12_000;
 
-/** Waits until the former leader follows again, or says that it cannot and why. */
+/** Waits until the old primary is a replica, or reports why it cannot become one. */
 export async function watchReturn(
   lab: Lab,
   former: LabNode,
@@ -87,10 +92,14 @@ export async function watchReturn(
   });
   if (found === undefined) {
     const status = await former.status();
-    say(`${former.id} is not back after ${rejoinMs / 1000} s: ${status?.sentence ?? "no answer"}`);
+    say(
+      `${former.id} has not rejoined after ${rejoinMs / 1000} s: ${
+        status?.sentence ?? "no response"
+      }`,
+    );
     return "absent";
   }
-  say(`${former.id} is back: ${found.sentence}`);
+  say(`${former.id} restarted: ${found.sentence}`);
   if (found.kind === "following") {
     await lab.waitWhole(rejoinMs);
     await lab.waitApplied(appliedMs);

@@ -1,6 +1,6 @@
 /**
- * A whole cluster on this machine, in one temporary folder: real servers, real agents as processes
- * of their own, formed by the real command. The demonstration, the bench and the live tests use it.
+ * A complete cluster in one temporary directory: real MySQL servers and agent processes,
+ * bootstrapped with `xenon cluster add`. Used by the demo, the benchmarks and the live tests.
  */
 import { run, succeeded } from "../lib/process.ts";
 import { describeResult, type ProcessResult } from "../lib/process.ts";
@@ -13,18 +13,18 @@ import { pause } from "../lib/time_left.ts";
 
 export interface LabOptions {
   readonly mysqld: string;
-  /** Where initialised data folders are kept from one laboratory to the next. */
+  /** Cache of initialized data directories, shared between labs. */
   readonly cacheFolder: string;
-  /** The command that runs xenon, without its words. */
+  /** The command line that starts xenon, without arguments. */
   readonly program: readonly string[];
   readonly timing: Timing;
-  /** How many members it has; 3 if absent. */
+  /** Number of members. Default: 3. */
   readonly voters?: number;
-  /** Changes the text of every node's config. */
+  /** Edits each node's config text. */
   readonly edit?: (config: string) => string;
-  /** More lines for the group [mysqld] of every server. */
+  /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
-  /** Hears one sentence a step. */
+  /** Receives a progress message for each step. */
   readonly say: (sentence: string) => void;
 }
 
@@ -33,18 +33,17 @@ const agentStartMs = 30_000;
 const formMs = 60_000;
 const leaderMs = 30_000;
 const statementMs = 5_000;
-/** A follower has replicated the writers' account by then. */
+/** Time allowed for the writers' account to reach the replicas. */
 const accountMs = 30_000;
 const pollEveryMs = 20;
-/** The longest step of an opening: preparing a data folder on a slow disk. */
+/** Limit for the slowest startup step: initializing a data directory on a slow disk. */
 const openingMsMax = 60_000;
 const commandMs = 60_000;
 
-/** Agents with a MySQL each, in a temporary folder. */
 export class Lab implements AsyncDisposable {
   readonly folder: string;
   readonly nodes: readonly LabNode[];
-  /** The writers' account: ordinary, so that a read-only server stops it. */
+  /** The writers' account. It is unprivileged, so that read_only applies to it. */
   readonly account: Account = { user: "writer", password: newSecret() };
   readonly #options: LabOptions;
   #opening: Promise<void> | null = null;
@@ -72,19 +71,19 @@ export class Lab implements AsyncDisposable {
       }));
   }
 
-  /** Starts everything and forms the cluster. There is a writable leader and a table afterwards. */
+  /** Starts everything and bootstraps the cluster. Afterwards it has a primary and a test table. */
   async open(): Promise<void> {
     this.#opening = this.#open();
     await this.#opening;
   }
 
-  /** The node that leads and is open; null while there is none. */
+  /** The writable primary, or null. */
   async leader(): Promise<LabNode | null> {
     const open = await Promise.all(this.nodes.map((node) => node.open()));
     return this.nodes.find((_, index) => open[index]) ?? null;
   }
 
-  /** Waits for an open leader that is none of `except`; null when there is none in time. */
+  /** Waits for a writable primary that is not in `except`. Returns null on timeout. */
   async waitForLeader(
     deadlineMs: number,
     except: readonly LabNode[] = [],
@@ -97,8 +96,8 @@ export class Lab implements AsyncDisposable {
   }
 
   /**
-   * Waits until one node leads and all others follow it with running threads, and until the leader
-   * counts them all as healthy: a replaced copy has its full vote only once it is in step.
+   * Waits until there is a primary, all other nodes replicate from it, and it counts them all as
+   * healthy. A rebuilt replica gets its full vote only after it has caught up.
    */
   async waitWhole(deadlineMs: number): Promise<boolean> {
     const whole = await poll(deadlineMs, async () => {
@@ -117,7 +116,7 @@ export class Lab implements AsyncDisposable {
     return whole ?? false;
   }
 
-  /** Waits until no follower is behind with applying: whoever is would first catch up as a leader. */
+  /** Waits until no replica lags. A lagging replica would slow down the next failover. */
   async waitApplied(deadlineMs: number): Promise<boolean> {
     const applied = await poll(deadlineMs, async () => {
       const statuses = await Promise.all(this.nodes.map((node) => node.status()));
@@ -126,7 +125,7 @@ export class Lab implements AsyncDisposable {
     return applied ?? false;
   }
 
-  /** Runs one command of xenon with the config of a node. */
+  /** Runs a xenon command with a node's config. */
   xenon(
     node: LabNode,
     words: readonly string[],
@@ -136,11 +135,11 @@ export class Lab implements AsyncDisposable {
     return run(command, { deadlineMs });
   }
 
-  /** Ends every process and removes the folder; also while the laboratory is still opening. */
+  /** Kills all processes and removes the directory. Safe to call while `open` is running. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#endAll();
-    // What was being started meanwhile fails at its next step, and is ended by the second round.
+    // A start in progress fails at its next step; the second pass kills what it left.
     const { promise: tooLong, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, openingMsMax);
     await Promise.race([this.#opening?.catch(() => {}), tooLong]);
@@ -159,10 +158,10 @@ export class Lab implements AsyncDisposable {
 
   async #open(): Promise<void> {
     const { say } = this.#options;
-    say(`Starting ${this.nodes.length} servers (${this.#options.mysqld}) in ${this.folder}`);
+    say(`Starting ${this.nodes.length} MySQL servers (${this.#options.mysqld}) in ${this.folder}`);
     const [first, ...others] = this.nodes;
     if (first === undefined) return;
-    // One after the other: the first may have to prepare the data folder that all of them copy.
+    // Sequential, because the first server may have to create the template that the others copy.
     for (const node of this.nodes) {
       this.#stillWanted();
       await node.createServer();
@@ -172,27 +171,27 @@ export class Lab implements AsyncDisposable {
     await this.#each((node) => node.startAgent());
     await this.#each((node) => this.#waitForAgent(node));
     const names = others.map((node) => node.id).join(",");
-    say(`Forming the cluster: xenon cluster add ${names}`);
+    say(`Bootstrapping the cluster: xenon cluster add ${names}`);
     await this.#form(first, names);
     const leader = await this.waitForLeader(leaderMs);
     if (leader === null) throw new Deno.errors.TimedOut(await this.#noLeader());
-    // Its status says so once the look behind the opening is answered.
+    // The status shows this only after the first MySQL poll that follows the promotion.
     await poll(leaderMs, async () => (await leader.status())?.mysql.option === "READWRITE" || null);
-    say(`${leader.id} leads and its server ${leader.mysql} is open for writes`);
+    say(`${leader.id} is the primary and writable (MySQL at ${leader.mysql})`);
     await this.#createTable(leader);
     this.#stillWanted();
   }
 
   async #each(work: (node: LabNode) => Promise<void>): Promise<void> {
     this.#stillWanted();
-    // All of them come to an end, so that whoever closes the laboratory knows what to end.
+    // Wait for all of them, so that `close` knows every process to kill.
     const ended = await Promise.allSettled(this.nodes.map(work));
     this.#stillWanted();
     for (const one of ended) if (one.status === "rejected") throw one.reason;
   }
 
   #stillWanted(): void {
-    if (this.#closed) throw new Error("Cannot go on as the laboratory is closed");
+    if (this.#closed) throw new Error("Cannot continue: the lab is closed");
   }
 
   async #waitForAgent(node: LabNode): Promise<void> {
@@ -202,13 +201,15 @@ export class Lab implements AsyncDisposable {
       return node.agentAlive ? null : "ended";
     });
     if (up === "up") return;
-    const why = up === undefined ? `does not answer within ${agentStartMs} ms` : "ended at once";
-    const said = tail(node.logPath) + tail(`${this.folder}/${node.name.replace(" ", "")}.out`);
+    const why = up === undefined
+      ? `did not respond within ${agentStartMs} ms`
+      : "exited at startup";
+    const output = tail(node.logPath) + tail(`${this.folder}/${node.name.replace(" ", "")}.out`);
     const Failure = up === undefined ? Deno.errors.TimedOut : Error;
-    throw new Failure(`Cannot start the agent ${node.id} as it ${why}: ${said}`);
+    throw new Failure(`Agent ${node.id} ${why}: ${output}`);
   }
 
-  /** The agents look at their servers after they answer, so the first refusals mean nothing. */
+  /** Agents respond before their first MySQL poll, so early rejections are retried. */
   async #form(first: LabNode, names: string): Promise<void> {
     let result: ProcessResult | undefined;
     const formed = await poll(formMs, async () => {
@@ -217,10 +218,10 @@ export class Lab implements AsyncDisposable {
       return succeeded(result) ? true : null;
     });
     if (formed !== true && result !== undefined) {
-      // Its reasons stand on lines above the last one.
+      // The reasons are printed above the last line.
       const { stderrTail } = result;
       throw new Error(
-        `Cannot form the cluster: ${describeResult(result)}\n${stderrTail.trimEnd()}`,
+        `Cannot bootstrap the cluster: ${describeResult(result)}\n${stderrTail.trimEnd()}`,
       );
     }
   }
@@ -228,9 +229,9 @@ export class Lab implements AsyncDisposable {
   async #noLeader(): Promise<string> {
     const statuses = await Promise.all(this.nodes.map((node) => node.status()));
     const sentences = statuses.map((status, index) =>
-      `${this.nodes[index]?.id}: ${status?.sentence ?? "no answer"}`
+      `${this.nodes[index]?.id}: ${status?.sentence ?? "no response"}`
     );
-    return `Cannot use the cluster as nobody leads within ${leaderMs} ms: ${sentences.join("; ")}`;
+    return `The cluster has no primary after ${leaderMs} ms: ${sentences.join("; ")}`;
   }
 
   async #createTable(leader: LabNode): Promise<void> {
@@ -247,8 +248,8 @@ export class Lab implements AsyncDisposable {
   }
 
   /**
-   * Logs the writers' account in once on each server, as applications with readers there do. A
-   * follower may not have replicated the account yet, so a refusal is asked again.
+   * Logs in once on each server with the writers' account, as an application that reads from
+   * replicas would. Retries, because a replica may not have the account yet.
    */
   async warm(): Promise<void> {
     await Promise.all(this.nodes.map((node) => this.#logIn(node)));
@@ -271,7 +272,7 @@ export class Lab implements AsyncDisposable {
   }
 }
 
-/** Asks until there is an answer; undefined when there is none in time. */
+/** Polls until there is a result. Returns undefined on timeout. */
 export async function poll<T>(
   deadlineMs: number,
   ask: () => Promise<T | null>,
@@ -285,7 +286,7 @@ export async function poll<T>(
   }
 }
 
-/** Letters and digits only: it stands in option files and statements. */
+/** Alphanumeric, because it is written unquoted into option files and SQL. */
 function newSecret(): string {
   return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
@@ -295,7 +296,7 @@ function tail(path: string): string {
   try {
     return Deno.readTextFileSync(path).slice(-charactersMax).trim();
   } catch {
-    // It said nothing.
+    // The agent printed nothing.
     return "";
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One node of a laboratory cluster: a throwaway server, the agent beside it, and what can be done
- * to both of them. Everything it starts is ended by process id and start time.
+ * One node of a lab cluster: a sandbox MySQL server and its agent, with methods to start, signal
+ * and kill both. Processes are identified by pid and start time.
  */
 import { Connection } from "../mysql/client/client.ts";
 import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "./sandbox.ts";
@@ -11,7 +11,7 @@ import { nodeConfigText, type Timing } from "./node_config.ts";
 
 export interface LabNodeOptions {
   readonly number: number;
-  /** The folder of the whole laboratory. */
+  /** The lab's root directory. */
   readonly folder: string;
   readonly agentPort: number;
   readonly mysqlPort: number;
@@ -19,11 +19,11 @@ export interface LabNodeOptions {
   readonly cacheFolder: string;
   readonly timing: Timing;
   readonly rootPassword: string;
-  /** The command that runs xenon, without its words. */
+  /** The command line that starts xenon, without arguments. */
   readonly program: readonly string[];
-  /** Changes the text of the config. */
+  /** Edits the config text. */
   readonly edit?: (config: string) => string;
-  /** More lines for the group [mysqld]. */
+  /** Extra [mysqld] lines. */
   readonly serverLines?: readonly string[];
 }
 
@@ -32,7 +32,6 @@ const startMs = 60_000;
 const statementMs = 5_000;
 const goneMs = 60_000;
 
-/** One agent with its MySQL. */
 export class LabNode extends AgentClient {
   readonly mysql: string;
   readonly name: string;
@@ -58,7 +57,7 @@ export class LabNode extends AgentClient {
     return this.#sandbox;
   }
 
-  /** Null before its first start. */
+  /** Null before the first start. */
   get agentPid(): number | null {
     return this.#agent?.pid ?? null;
   }
@@ -67,7 +66,7 @@ export class LabNode extends AgentClient {
     return this.#agent?.alive ?? false;
   }
 
-  /** Makes the files of an empty server. */
+  /** Creates an empty data directory and the option file. */
   async createServer(): Promise<void> {
     const { number, folder, mysqld, cacheFolder, mysqlPort, serverLines = [] } = this.#options;
     const copy = this.#copies++;
@@ -75,7 +74,7 @@ export class LabNode extends AgentClient {
       mysqld,
       folder: `${folder}/mysql${number}${copy === 0 ? "" : `-${copy}`}`,
       cacheFolder,
-      // A server skips what its own number wrote, and a new copy needs the former one's writes too.
+      // A replica skips events with its own server_id, but a rebuilt node needs its old writes too.
       serverId: number + serverIdStep * copy,
       port: mysqlPort,
       extraLines: serverLines,
@@ -84,7 +83,7 @@ export class LabNode extends AgentClient {
     this.#writeConfig();
   }
 
-  /** Starts the new server closed and gives it a password that only this laboratory knows. */
+  /** Starts the new server read-only and sets the lab's root password. */
   async startServer(): Promise<void> {
     const made = this.sandbox;
     const { rootPassword } = this.#options;
@@ -93,7 +92,7 @@ export class LabNode extends AgentClient {
     this.#sandbox = { ...made, rootPassword };
   }
 
-  /** Starts the agent, of another version where one is given; it finds its server, or starts it. */
+  /** Starts the agent, optionally from another xenon version. It starts MySQL if necessary. */
   async startAgent(program = this.#options.program): Promise<void> {
     if (this.agentAlive) return;
     const command = [...program, "agent", "--config", this.configPath];
@@ -101,17 +100,17 @@ export class LabNode extends AgentClient {
     this.#agent = await AgentProcess.start(command, { outputFile });
   }
 
-  /** SIGKILL ends it, SIGSTOP freezes it, SIGCONT thaws it, SIGTERM asks it to hand over and end. */
+  /** SIGKILL kills, SIGSTOP freezes, SIGCONT resumes; SIGTERM makes it switch over and exit. */
   signalAgent(signal: Deno.Signal): void {
     this.#agent?.signal(signal);
   }
 
-  /** Waits until a killed agent is gone, so that the next one gets its port and its lock. */
+  /** Waits until a killed agent has released its port and lock file. */
   async agentGone(): Promise<void> {
     await this.#agent?.waitGone(goneMs);
   }
 
-  /** The server's process as it runs now; null where none does. */
+  /** The running mysqld process, or null. */
   serverProcess(): Promise<ServerProcess | null> {
     return this.sandbox.server.identify();
   }
@@ -122,7 +121,7 @@ export class LabNode extends AgentClient {
     if (process !== null) Deno.kill(process.pid, signal);
   }
 
-  /** Starts the server as soon as its old process is gone, as a service manager would. */
+  /** Starts mysqld once the old process is gone, as a service manager would. */
   async restartServer(former: ServerProcess): Promise<void> {
     await this.sandbox.server.waitGone(former, goneMs);
     await this.sandbox.server.start();
@@ -133,7 +132,7 @@ export class LabNode extends AgentClient {
     return connectAsRoot(this.sandbox, connectMs);
   }
 
-  /** Throws the copy away and begins with an empty server, which replicates everything anew. */
+  /** Replaces the data directory with an empty one. The server then replicates from the start. */
   async replaceCopy(): Promise<void> {
     await this.end();
     await this.createServer();
@@ -141,7 +140,7 @@ export class LabNode extends AgentClient {
     await this.startAgent();
   }
 
-  /** Ends agent and server at once, whatever state they are in. */
+  /** Kills the agent and the server, whatever their state. */
   async end(): Promise<void> {
     this.signalAgent("SIGKILL");
     await this.#agent?.waitGone(goneMs);
@@ -168,7 +167,7 @@ export class LabNode extends AgentClient {
   }
 }
 
-/** Not written to the binary log: every server gets it by itself before any agent looks. */
+/** Not written to the binary log: it runs on each server before any agent starts. */
 async function setRootPassword(sandbox: Sandbox, password: string): Promise<void> {
   await using connection = await connectAsRoot(sandbox, statementMs);
   const statements = [

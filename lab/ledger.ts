@@ -1,7 +1,6 @@
 /**
- * What the writers were told about each integer. The ledger outlives the writers, so that a write
- * acknowledged before one fault is still looked for after the next. Times are monotonic
- * milliseconds of this process.
+ * Records the outcome of every write. The ledger outlives the writers, so a write acknowledged
+ * before one fault is still checked after the next. Times are monotonic milliseconds.
  */
 
 /** One write that a server acknowledged. */
@@ -11,43 +10,43 @@ export interface Acknowledgement {
   readonly at: number;
   /** `host:port` of the server. */
   readonly server: string;
-  /** The writer had no time limits of its own, see `WorkloadOptions`. */
+  /** The writer had no timeouts; see `WorkloadOptions`. */
   readonly patient?: true;
 }
 
-/** A ledger keeps no more than this; a bench that reaches it has run for many hours. */
+/** Bounds memory use. A benchmark reaches this only after many hours. */
 const entriesMax = 5_000_000;
 
 /** Every write of a workload with its outcome. */
 export class Ledger {
   readonly acknowledged: Acknowledgement[] = [];
-  /** The server refused them: they must not be there, and nobody was promised anything. */
+  /** Rejected by the server: these must not be in the table. */
   readonly failed: number[] = [];
-  /** The connection broke or the answer was late: they may be there or not. Never used again. */
+  /** The connection broke or timed out: these may or may not be in the table. Never reused. */
   readonly unknown: number[] = [];
   #next = 1;
 
-  /** A number that was never used before. */
+  /** Returns an unused integer. */
   draw(): number {
     if (this.#next > entriesMax) throw new RangeError(`Cannot write more than ${entriesMax} rows`);
     return this.#next++;
   }
 }
 
-/** A stretch of time without an acknowledged write. */
+/** A period without an acknowledged write. */
 export interface Gap {
   readonly fromAt: number;
   readonly untilAt: number;
   readonly ms: number;
 }
 
-/** The longest time without an acknowledgement that touches the window. */
+/** The longest period without an acknowledged write that overlaps the window. */
 export function longestGap(
   acknowledged: readonly Acknowledgement[],
   window: { readonly fromAt: number; readonly untilAt: number },
 ): Gap {
   const times = acknowledged.map(({ at }) => at).sort((left, right) => left - right);
-  // The last one before the window begins the first gap.
+  // The first gap starts at the last write before the window.
   const before = times.filter((at) => at <= window.fromAt).at(-1) ?? window.fromAt;
   const inside = times.filter((at) => at > window.fromAt && at <= window.untilAt);
   let longest: Gap = { fromAt: before, untilAt: before, ms: 0 };
@@ -66,7 +65,7 @@ export interface Run {
   readonly untilAt: number;
 }
 
-/** Joins moments that lie at most `gapMaxMs` apart to stretches of time. */
+/** Merges timestamps that are at most `gapMaxMs` apart into intervals. */
 export function runsOf(moments: readonly number[], gapMaxMs: number): readonly Run[] {
   const runs: { fromAt: number; untilAt: number }[] = [];
   for (const at of [...moments].sort((left, right) => left - right)) {
@@ -77,7 +76,7 @@ export function runsOf(moments: readonly number[], gapMaxMs: number): readonly R
   return runs;
 }
 
-/** How long stretches of at least two of the series overlap, in milliseconds. */
+/** Total time, in milliseconds, during which intervals of at least two series overlap. */
 export function overlapMs(series: readonly (readonly Run[])[]): number {
   const edges = series.flat().flatMap(({ fromAt, untilAt }) =>
     [{ at: fromAt, change: 1 }, { at: untilAt, change: -1 }] as const
@@ -91,7 +90,7 @@ export function overlapMs(series: readonly (readonly Run[])[]): number {
   return total;
 }
 
-/** The middle value; NaN for none. */
+/** NaN for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((left, right) => left - right);
   const middle = Math.floor(sorted.length / 2);

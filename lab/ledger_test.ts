@@ -31,7 +31,7 @@ Deno.test("median() is the middle, or the mean of both middles", () => {
   assert.ok(Number.isNaN(median([])));
 });
 
-Deno.test("bestClaim() believes the highest term, then the node that speaks of itself", () => {
+Deno.test("bestClaim() prefers the highest term, then a node's claim about itself", () => {
   const claim = (agent: string, leader: string, term: number): Claim => {
     return { agent, leader, term, mysql: `${leader}-mysql` };
   };

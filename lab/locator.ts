@@ -1,7 +1,6 @@
 /**
- * Finds the leader as an application would: it asks every agent's open page `/leader`, all at once,
- * and keeps the latest answers. Nobody waits for it; a dead or frozen agent only makes its own
- * answer missing.
+ * Finds the primary as an application would: polls `/leader` on all agents concurrently and keeps
+ * the latest responses. A dead or frozen agent never blocks a caller.
  */
 import { getPage } from "./get_page.ts";
 
@@ -9,25 +8,25 @@ import { getPage } from "./get_page.ts";
 export interface Target {
   readonly host: string;
   readonly port: number;
-  /** `host:port`, to compare and to show. */
+  /** `host:port` */
   readonly name: string;
 }
 
-/** What one agent says about the leader. */
+/** One agent's view of who the leader is. */
 export interface Claim {
   readonly agent: string;
   readonly leader: string;
   readonly mysql: string;
-  /** 0 where the page has no term. */
+  /** 0 if the response has no term. */
   readonly term: number;
 }
 
 const askMs = 200;
 const calmMs = 100;
-/** While nobody can write, the question is asked this often. */
+/** Poll interval while writes fail. */
 const hungryMs = 10;
 
-/** Asks until it is stopped. */
+/** Polls until stopped. */
 export class Locator implements AsyncDisposable {
   readonly #agents: readonly string[];
   readonly #claims = new Map<string, Claim>();
@@ -44,13 +43,13 @@ export class Locator implements AsyncDisposable {
     this.#loops = this.#agents.map((agent) => this.#follow(agent));
   }
 
-  /** The best answer of the moment; null while nobody knows a leader. */
+  /** The most credible primary, or null if no agent knows one. */
   best(): Target | null {
     const claim = bestClaim([...this.#claims.values()]);
     return claim === null ? null : targetOf(claim.mysql);
   }
 
-  /** A write failed: ask again at once and often, until `fed`. */
+  /** Call after a failed write: polls immediately, then at the short interval until `fed`. */
   hungry(): void {
     if (this.#hungry) return;
     this.#hungry = true;
@@ -90,7 +89,7 @@ export class Locator implements AsyncDisposable {
   }
 }
 
-/** For writers that know one address only, as applications behind a virtual address or a proxy do. */
+/** For writers with one fixed address, such as a virtual IP or a proxy. */
 export class FixedLocator extends Locator {
   readonly #target: Target;
 
@@ -106,8 +105,8 @@ export class FixedLocator extends Locator {
 }
 
 /**
- * The claim to believe: the highest term; with equal terms what most agents say, where the word of
- * a node about itself outweighs hearsay.
+ * Picks the claim with the highest term, then the one that most agents make. A node's claim about
+ * itself outweighs claims by others.
  */
 export function bestClaim(claims: readonly Claim[]): Claim | null {
   const weight = (claim: Claim) => {
@@ -131,7 +130,7 @@ async function ask(agent: string, ended: AbortSignal): Promise<Claim | null> {
     if (typeof leader !== "string" || typeof mysql !== "string") return null;
     return { agent, leader, mysql, term: typeof term === "number" ? term : 0 };
   } catch {
-    // Dead, frozen or starting: it says nothing about the leader, and others are asked as well.
+    // The agent is dead, frozen or starting. The other agents are polled too.
     return null;
   }
 }

@@ -1,4 +1,4 @@
-/** The config file of one agent of a laboratory cluster, as an operator would write it. */
+/** Generates the config file of a lab agent. */
 
 export interface NodeConfig {
   /** `host:port` of the agent. */
@@ -14,10 +14,10 @@ export interface NodeConfig {
   readonly timing: Timing;
 }
 
-/** `guide` is the timing of the original's guide, to compare with. */
+/** `guide` is the timing recommended by radondb/xenon, for comparison. */
 export type Timing = "default" | "guide";
 
-/** Writes the text of the config. Values are paths and numbers of our own making. */
+/** Values are generated paths and numbers, so they need no escaping. */
 export function nodeConfigText(config: NodeConfig): string {
   const text = (value: string) => JSON.stringify(value);
   const timing = config.timing === "guide"
@@ -29,14 +29,14 @@ export function nodeConfigText(config: NodeConfig): string {
     "[raft]",
     `meta-datadir = ${text(config.metaFolder)}`,
     ...timing,
-    // An emptied copy replicates everything anew here, which needs every binary log.
+    // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",
     "[mysql]",
     'admin = "root"',
     `passwd-file = ${text(config.mysqlPasswordFile)}`,
     'host = "localhost"',
     `port = ${config.mysqlPort}`,
-    // Both are named because several servers share this machine; the rest is what that server says.
+    // Both are explicit because several servers share this machine. The rest is read from MySQL.
     `mysqld = ${text(config.mysqld)}`,
     `defaults-file = ${text(config.defaultsFile)}`,
     "[replication]",

@@ -1,8 +1,8 @@
 /**
  * Throwaway MySQL servers for the demo and the tests.
  *
- * A data folder is initialised once for each version of the server and kept as a template; a new
- * server is a copy of it. Everything of one server lies in one folder and is removed with it.
+ * A data directory is initialized once per MySQL version and kept as a template, which new servers
+ * copy. All files of a server are in one directory.
  */
 
 import { Connection } from "../mysql/client/client.ts";
@@ -15,30 +15,30 @@ import type { Version } from "../mysql/version.ts";
 import { pause } from "../lib/time_left.ts";
 
 export interface CreateSandbox {
-  /** The server program, of version 5.7 or later. */
+  /** Path of mysqld, version 5.7 or later. */
   readonly mysqld: string;
-  /** The folder of this server; it must not exist yet. */
+  /** The server's directory, which must not exist yet. */
   readonly folder: string;
-  /** Where initialised templates are kept from one call to the next. */
+  /** Cache of initialized templates. */
   readonly cacheFolder: string;
   readonly serverId: number;
   readonly port: number;
-  /** 127.0.0.1 where none is given. */
+  /** Default: 127.0.0.1. */
   readonly bindAddress?: string;
-  /** Of root, which exists for localhost only, as after any installation; empty where none is given. */
+  /** Password of root@localhost, the only root account. Default: empty. */
   readonly rootPassword?: string;
-  /** Lines for the group [mysqld]. */
+  /** Extra [mysqld] lines. */
   readonly extraLines?: readonly string[];
 }
 
-/** One server that was made, whether it runs or not. */
+/** A created server, running or not. */
 export interface Sandbox {
   readonly mysqld: string;
   readonly folder: string;
   readonly myCnfPath: string;
   readonly dataFolder: string;
   readonly socket: string;
-  /** The socket's own folder, outside `folder` where that path would be too long for a socket. */
+  /** The socket's directory. Outside `folder` if that path is too long for a socket. */
   readonly socketFolder: string;
   readonly pidFile: string;
   readonly errorLog: string;
@@ -58,7 +58,7 @@ const goneMs = 5_000;
 const answerMs = 1_000;
 const answerEveryMs = 50;
 
-/** Makes the files of one server. It does not run yet; see `startSandbox`. */
+/** Creates a server's files without starting it; see `startSandbox`. */
 export async function createSandbox(options: CreateSandbox): Promise<Sandbox> {
   const version = await versionOf(options.mysqld);
   const rootPassword = options.rootPassword ?? "";
@@ -94,8 +94,8 @@ export async function createSandbox(options: CreateSandbox): Promise<Sandbox> {
 }
 
 /**
- * Starts a server and waits until it answers. It is closed (super_read_only) and replicates from
- * nobody. Where it dies meanwhile, the error holds the end of its error log.
+ * Starts a server and waits until it accepts connections. It has super_read_only set and no
+ * replication source. If it dies, the error includes the end of its error log.
  */
 export async function startSandbox(
   sandbox: Sandbox,
@@ -107,9 +107,9 @@ export async function startSandbox(
     const dead = look(process) === "dead";
     if (dead || performance.now() >= endsAt) {
       if (dead) await sandbox.server.waitGone(process, goneMs);
-      const why = dead ? "it ended" : `it does not answer within ${limits.deadlineMs} ms`;
+      const why = dead ? "it exited" : `it did not respond within ${limits.deadlineMs} ms`;
       throw new (dead ? Error : Deno.errors.TimedOut)(
-        `Cannot start the server in "${sandbox.folder}" as ${why}; ${sandbox.server.whyItDied()}`,
+        `Cannot start the server in "${sandbox.folder}": ${why}; ${sandbox.server.whyItDied()}`,
       );
     }
     await pause(answerEveryMs);
@@ -117,7 +117,7 @@ export async function startSandbox(
   return process;
 }
 
-/** Ends a server at once and removes all its files. */
+/** Kills a server and removes its files. */
 export async function removeSandbox(sandbox: Sandbox): Promise<void> {
   await sandbox.server.shutdown({ termMs: 0 });
   Deno.removeSync(sandbox.folder, { recursive: true });
@@ -133,25 +133,25 @@ export function connectAsRoot(sandbox: Sandbox, connectMs: number): Promise<Conn
     user: "root",
     password: rootPassword,
     socketPath: socket,
-    // An agent that takes charge of a server ends the sessions of root that are named "xenon".
+    // An agent that takes over a server kills root sessions with the program name "xenon".
     programName: "xenon-sandbox",
     connectMs,
   });
 }
 
-/** Makes a server writable, as no agent does: for tests that need a source without a cluster. */
+/** Makes a server writable, for tests that need a replication source without a cluster. */
 export async function openForWrites(sandbox: Sandbox): Promise<void> {
   await using connection = await connectAsRoot(sandbox, answerMs);
   await connection.query("SET GLOBAL super_read_only=OFF", { deadlineMs: answerMs });
   await connection.query("SET GLOBAL read_only=OFF", { deadlineMs: answerMs });
 }
 
-/** Below the kernel's range for outgoing connections, one of which could take such a port. */
+/** Below the kernel's ephemeral range, so that no outgoing connection takes the port. */
 const portFirst = 20_000;
 const portLast = 31_999;
 const portTriesMax = 1_000;
 
-/** Finds ports of this machine on which nobody listens, each another one. */
+/** Finds distinct free ports on this machine. */
 export function findFreePorts(count: number, address = "127.0.0.1"): readonly number[] {
   const listeners: Deno.Listener[] = [];
   try {
@@ -175,13 +175,13 @@ interface InitialiseOptions extends CreateSandbox {
   readonly rootPassword: string;
 }
 
-/** The template for this version and password, made if there is none yet. Only one makes it. */
+/** Returns the template for this version and password, creating it under a lock if needed. */
 async function initialise(options: InitialiseOptions): Promise<string> {
   Deno.mkdirSync(options.cacheFolder, { recursive: true });
   const cache = Deno.realPathSync(options.cacheFolder);
   const template = `${cache}/${await templateName(options)}`;
   using lock = Deno.openSync(`${cache}/template.lock`, { write: true, create: true });
-  // The kernel drops this lock with its holder, so a killed run blocks nobody.
+  // The kernel releases the lock when its holder dies, so a killed run cannot block others.
   await lock.lock(true);
   if (!exists(template)) await makeTemplate(template, options);
   return template;
@@ -215,15 +215,17 @@ async function makeTemplate(template: string, options: InitialiseOptions): Promi
   Deno.removeSync(accounts);
   if (!succeeded(result)) {
     throw new Error(
-      `Cannot initialise a data folder: ${describeResult(result)}\n${result.stderrTail.trimEnd()}`,
+      `Cannot initialize a data directory: ${
+        describeResult(result)
+      }\n${result.stderrTail.trimEnd()}`,
     );
   }
-  // Every copy gets a server UUID of its own at its first start.
+  // Each server then generates its own server_uuid at first start.
   Deno.removeSync(`${unfinished}/data/auto.cnf`);
   Deno.renameSync(unfinished, template);
 }
 
-/** Run while the binary log does not exist yet, so this is no transaction. */
+/** Runs before the binary log exists, so it gets no GTID. */
 function accountStatements(rootPassword: string): string {
   const quoted = `'${rootPassword.replaceAll("\\", "\\\\").replaceAll("'", "''")}'`;
   return `ALTER USER root@localhost IDENTIFIED BY ${quoted};\n`;
@@ -234,7 +236,9 @@ async function copyTemplate(template: string, dataFolder: string): Promise<void>
     ["cp", "-a", "--reflink=auto", "--", `${template}/data`, dataFolder],
     { deadlineMs: copyMs },
   );
-  if (!succeeded(result)) throw new Error(`Cannot copy a data folder: ${describeResult(result)}`);
+  if (!succeeded(result)) {
+    throw new Error(`Cannot copy a data directory: ${describeResult(result)}`);
+  }
 }
 
 function optionFileOf(sandbox: Sandbox, extraLines: readonly string[]): string {
@@ -252,7 +256,7 @@ async function answers(sandbox: Sandbox): Promise<boolean> {
     await connection.query("SELECT 1", { deadlineMs: answerMs });
     return true;
   } catch (error) {
-    // Not yet: it still starts. A wrong password will not become right by waiting.
+    // Retry while the server is starting, but not after a wrong password.
     if (error instanceof DatabaseError && error.kind !== "denied") return false;
     throw error;
   }

@@ -1,7 +1,7 @@
 /**
- * The option file of a throwaway server: what a node of a cluster needs, in little memory. Places are named
- * because many servers share one machine; names are resolved, and the relay log has the host's name, as on
- * any host.
+ * Generates the my.cnf of a sandbox server: the settings that a cluster node needs, with little
+ * memory. Paths are explicit because many servers share a machine. Name resolution and the relay
+ * log name keep MySQL's defaults, as on a typical host.
  */
 
 import { has } from "../mysql/capabilities.ts";
@@ -16,26 +16,26 @@ export interface SandboxOptions {
   readonly dataFolder: string;
   readonly pidFile: string;
   readonly errorLog: string;
-  /** True when the server is to run as root, which it refuses unless it is told so. */
+  /** mysqld refuses to run as root unless configured to. */
   readonly asRoot: boolean;
-  /** Lines for the group [mysqld] that go after all others, and so override them. */
+  /** Extra [mysqld] lines. They come last and so override the others. */
   readonly extraLines: readonly string[];
 }
 
-/** Writes the text of a my.cnf. No plugin is named, as in no package's file. */
+/** Loads no plugins, like the my.cnf of a distribution package. */
 export function sandboxOptionFile(options: SandboxOptions): string {
   const { version } = options;
   return [
     "[mysqld]",
     ...(options.asRoot ? ["user=root"] : []),
     ...placeLines(options),
-    // The folder that a package makes for it is not there, and no server starts without it.
+    // The default directory is created by a package. Without it the server does not start.
     "secure_file_priv=",
     "loose_mysqlx=0",
     ...replicationLines(version),
     // Small, because a demo or a test starts several of them on one machine.
     "performance_schema=ON",
-    // Nothing reads these tables, and to allocate them takes 140 MB and a third of a start.
+    // Nothing reads these tables, and allocating them costs 140 MB and a third of the start time.
     "loose_performance_schema_digests_size=100",
     "loose_performance_schema_error_size=0",
     ...["waits", "stages", "statements", "transactions"].map((events) =>
@@ -49,7 +49,7 @@ export function sandboxOptionFile(options: SandboxOptions): string {
   ].join("\n");
 }
 
-/** A small redo log, because every new server is a copy of a whole data folder. */
+/** A small redo log, because every new server copies a whole data directory. */
 export function redoLogLine(version: Version): string {
   return has(version, "the variable innodb_redo_log_capacity")
     ? "innodb_redo_log_capacity=32M"
@@ -68,7 +68,7 @@ function placeLines(options: SandboxOptions): readonly string[] {
   ];
 }
 
-/** What the promise of no lost write needs from a server. */
+/** The settings required for lossless failover. */
 function replicationLines(version: Version): readonly string[] {
   const renamed = has(version, "variables with replica and source");
   const ordered = has(version, "appliers that keep the order of commits by themselves");
@@ -79,7 +79,7 @@ function replicationLines(version: Version): readonly string[] {
     renamed ? "log_replica_updates=ON" : "log_slave_updates=ON",
     "sync_binlog=1",
     "innodb_flush_log_at_trx_commit=1",
-    // A restart of the server alone must not forget what it acknowledged.
+    // Acknowledged transactions must survive a restart of mysqld.
     "relay_log_recovery=OFF",
     renamed ? "replica_parallel_workers=16" : "slave_parallel_workers=16",
     ...(ordered ? [] : ["slave_parallel_type=LOGICAL_CLOCK"]),

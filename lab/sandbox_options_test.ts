@@ -19,7 +19,7 @@ const options: SandboxOptions = {
   extraLines: ["sync_binlog=0"],
 };
 
-Deno.test("sandboxOptionFile() writes the places of the server and what no lost write needs", () => {
+Deno.test("sandboxOptionFile() writes the paths and the settings for lossless failover", () => {
   const lines = sandboxOptionFile(options).split("\n");
   for (
     const line of [
@@ -35,12 +35,12 @@ Deno.test("sandboxOptionFile() writes the places of the server and what no lost 
   assert.ok(sandboxOptionFile({ ...options, asRoot: true }).includes("\nuser=root\n"));
 });
 
-Deno.test("sandboxOptionFile() lets the caller's lines win, as a later line overrides", () => {
+Deno.test("sandboxOptionFile() puts the caller's lines last, so that they override", () => {
   const text = sandboxOptionFile(options);
   assert.ok(text.lastIndexOf("sync_binlog=0") > text.lastIndexOf("sync_binlog=1"));
 });
 
-Deno.test("sandboxOptionFile() uses the old words for a server before 8.0.26", () => {
+Deno.test("sandboxOptionFile() uses the old variable names before 8.0.26", () => {
   const text = sandboxOptionFile({ ...options, version: version(8, 0, 20) });
   assert.match(text, /\nlog_slave_updates=ON\n/);
   assert.match(text, /\nslave_parallel_type=LOGICAL_CLOCK\nslave_preserve_commit_order=ON\n/);

@@ -1,16 +1,15 @@
 /**
- * Where the time of a failover went: the agents' own log lines, put on one clock. All of them run on
- * this machine, so their clocks are the same.
+ * Builds a failover timeline from the agents' logs. All agents run on this machine, so they share
+ * one clock.
  */
 
-/** Whose log is read, and where it is. */
 interface LoggedNode {
   readonly id: string;
   readonly logPath: string;
 }
 
 export interface LogLine {
-  /** Milliseconds of the wall clock. */
+  /** Unix time in milliseconds. */
   readonly at: number;
   readonly node: string;
   readonly sentence: string;
@@ -52,13 +51,13 @@ const noticed =
 const resigned = /^closing my server|^handing over/;
 const consent = /^named \S+ as successor/;
 
-/** The lines that the agents wrote since a moment of the wall clock, in order of time. */
+/** All log lines written since the given Unix time, oldest first. */
 export function readLogs(nodes: readonly LoggedNode[], sinceAt: number): readonly LogLine[] {
   const lines = nodes.flatMap((node) => linesOf(node).filter(({ at }) => at >= sinceAt));
   return lines.sort((left, right) => left.at - right.at);
 }
 
-/** The phases of the first failover (or hand-over) among these lines; few when there was none. */
+/** The phases of the first failover or switchover in these lines. Incomplete if there was none. */
 export function phasesOf(lines: readonly LogLine[], faultAt: number): readonly Phase[] {
   const since = lines.filter(({ at }) => at >= faultAt);
   const phase = (name: PhaseName, line: LogLine | undefined): readonly Phase[] => {
@@ -68,7 +67,7 @@ export function phasesOf(lines: readonly LogLine[], faultAt: number): readonly P
   const opened = since.find(({ sentence }) => writable.test(sentence));
   const after = since.filter(({ at }) => at <= (opened?.at ?? Infinity));
   const winner = after.filter(({ node }) => node === opened?.node);
-  // A lost round leaves the same lines behind, so the last ones before the opening count.
+  // A lost election logs the same lines, so use the last ones before the promotion.
   const rounds = roundPhases.map(([name, pattern]) =>
     phase(name, winner.findLast(({ sentence }) => pattern.test(sentence)))
   );
@@ -94,7 +93,7 @@ function stepName(sentence: string): PhaseName {
   return /appl|receive/.test(sentence) ? "applied" : "prepared";
 }
 
-/** One line a phase, the time since the fault in front. */
+/** One line per phase, prefixed with the time since the fault. */
 export function describePhases(phases: readonly Phase[]): readonly string[] {
   return phases.map(({ name, afterMs, node, sentence }) => {
     const time = `+${Math.round(afterMs)} ms`.padStart(10);
@@ -122,7 +121,7 @@ function lineOf(node: string, line: string): readonly LogLine[] {
       ? [{ at: Date.parse(time), node, sentence }]
       : [];
   } catch {
-    // The last line of a killed agent may be cut.
+    // The last line of a killed agent may be truncated.
     return [];
   }
 }

@@ -1,4 +1,4 @@
-/** Looks for every acknowledged integer on every server that should have it. */
+/** Verifies that every acknowledged write is on the primary and on every replica. */
 import type { Connection } from "../mysql/client/client.ts";
 import type { Lab } from "./lab.ts";
 import type { LabNode } from "./lab_node.ts";
@@ -9,44 +9,44 @@ export interface Verdict {
   readonly acknowledged: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Acknowledged but absent on the leader or on a follower that caught up. */
+  /** Acknowledged, but missing on the primary or on a replica that has caught up. */
   readonly lost: number;
-  /** A few of them, for whoever looks for the reason. */
+  /** A sample of the lost writes, for debugging. */
   readonly examples: readonly number[];
-  /** Refused but present: no loss, and still a lie of the server. */
+  /** Rejected by the server, yet present. */
   readonly ghosts: number;
-  /** Whose tables were read. */
+  /** The servers that were checked. */
   readonly checked: readonly string[];
-  /** Followers that did not catch up in time, so that nothing can be said about them. */
+  /** Replicas that did not catch up in time and were not checked. */
   readonly behind: readonly string[];
 }
 
 const connectMs = 2_000;
 const statementMs = 10_000;
-/** A new copy applies every write since the beginning. */
+/** A rebuilt replica has to apply every write from the start. */
 const catchUpSeconds = 60;
 const rowsMax = 20_000;
 const examplesMax = 5;
 
-/** Call it when no writer runs any more. */
+/** Call this after all writers have stopped. */
 export async function verifyWrites(lab: Lab, ledger: Ledger): Promise<Verdict> {
   const leader = await lab.waitForLeader(30_000);
-  if (leader === null) throw new Error("Cannot count the writes as nobody leads");
+  if (leader === null) throw new Error("Cannot verify the writes: the cluster has no primary");
   const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
-  const followers = lab.nodes.filter((node, index) =>
+  const replicas = lab.nodes.filter((node, index) =>
     node !== leader && statuses[index]?.role === "FOLLOWER"
   );
   await using connection = await leader.root(connectMs);
   const [row] = await connection.query("SELECT @@GLOBAL.gtid_executed AS executed", {
     deadlineMs: statementMs,
   });
-  const onLeader = await integers(connection);
-  const absent = new Set(absentOf(ledger, onLeader));
+  const onPrimary = await integers(connection);
+  const absent = new Set(absentOf(ledger, onPrimary));
   const behind: LabNode[] = [];
-  for (const follower of followers) {
-    const there = await integersOfFollower(follower, String(row?.["executed"] ?? ""));
-    if (there === null) behind.push(follower);
-    else for (const integer of absentOf(ledger, there)) absent.add(integer);
+  for (const replica of replicas) {
+    const onReplica = await integersOnReplica(replica, String(row?.["executed"] ?? ""));
+    if (onReplica === null) behind.push(replica);
+    else for (const integer of absentOf(ledger, onReplica)) absent.add(integer);
   }
   return {
     acknowledged: ledger.acknowledged.length,
@@ -54,8 +54,8 @@ export async function verifyWrites(lab: Lab, ledger: Ledger): Promise<Verdict> {
     unknown: ledger.unknown.length,
     lost: absent.size,
     examples: [...absent].slice(0, examplesMax),
-    ghosts: ledger.failed.filter((integer) => onLeader.has(integer)).length,
-    checked: [leader, ...followers].filter((node) => !behind.includes(node)).map(mysqlOf),
+    ghosts: ledger.failed.filter((integer) => onPrimary.has(integer)).length,
+    checked: [leader, ...replicas].filter((node) => !behind.includes(node)).map(mysqlOf),
     behind: behind.map(mysqlOf),
   };
 }
@@ -68,8 +68,8 @@ function absentOf(ledger: Ledger, present: ReadonlySet<number>): readonly number
   return ledger.acknowledged.map(({ integer }) => integer).filter((one) => !present.has(one));
 }
 
-/** Null when it does not catch up. */
-async function integersOfFollower(
+/** Null if the replica does not catch up in time. */
+async function integersOnReplica(
   node: LabNode,
   executed: string,
 ): Promise<ReadonlySet<number> | null> {
@@ -82,7 +82,7 @@ async function integersOfFollower(
   return await integers(connection);
 }
 
-/** All integers of a server, read in pieces. */
+/** Reads all integers from a server, in batches. */
 async function integers(connection: Connection): Promise<ReadonlySet<number>> {
   const all = new Set<number>();
   let last = 0;

@@ -1,6 +1,6 @@
 /**
- * The set workload: writers insert integers that were never used before, through whichever server
- * leads, and remember what they were told. In the end nothing that was acknowledged may be absent.
+ * The set workload: writers insert unique integers on the current primary and record each outcome.
+ * At the end, every acknowledged integer must be present.
  */
 import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
@@ -8,7 +8,7 @@ import type { Ledger } from "./ledger.ts";
 import type { Locator, Target } from "./locator.ts";
 import { pause } from "../lib/time_left.ts";
 
-/** An ordinary account: one that may write while a server is read-only would prove nothing. */
+/** Must be unprivileged: an account that bypasses read_only would hide fencing bugs. */
 export interface Account {
   readonly user: string;
   readonly password: string;
@@ -19,22 +19,21 @@ export interface WorkloadOptions {
   readonly ledger: Ledger;
   readonly account: Account;
   readonly writers: number;
-  /** Milliseconds from one write of a writer to its next; 5 where none are given. */
+  /** Milliseconds between a writer's inserts. Default: 5. */
   readonly everyMs?: number;
-  /** Connects anew for each write, and waits for as long as it takes, as many a web application does. */
+  /** Reconnects for each write and has no timeouts, like many web applications. */
   readonly patient?: true;
 }
 
-/** Where the integers go. */
 export const tableName = "xenon_demo.numbers";
 
 const defaultEveryMs = 5;
 const connectMs = 200;
-/** No client waits for longer than a person does. */
+/** A typical client timeout. */
 const patientMs = 30_000;
 /**
- * A server whose log takes no more says one of these (error during commit, while writing a file, in the engine,
- * in the binary log) in the middle of a commit, which its next start may complete.
+ * Errors during commit, in a file write, in the storage engine and in the binary log. A server that
+ * cannot write its logs returns these in mid-commit, and crash recovery may still commit.
  */
 const amidCommit = new Set([1026, 1030, 1180, 1598]);
 const readMs = 500;
@@ -54,12 +53,12 @@ export class Workload implements AsyncDisposable {
     this.#writers = Array.from({ length: this.#options.writers }, () => this.#write());
   }
 
-  /** The latest error that a writer saw; for people who wonder why nothing is written. */
+  /** The most recent write error, for diagnosis. */
   get lastTrouble(): string {
     return this.#lastTrouble;
   }
 
-  /** Lets the writes under way come to their end. */
+  /** Waits for the writes in progress. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#writers);
@@ -81,7 +80,7 @@ export class Workload implements AsyncDisposable {
     await session?.connection.close();
   }
 
-  /** One try: connect where that is needed, then one insert. Gives the session to go on with. */
+  /** Connects if necessary and inserts once. Returns the session for the next attempt. */
   async #attempt(before: Session | null): Promise<Session | null> {
     const { locator } = this.#options;
     const target = locator.best();
@@ -127,10 +126,11 @@ export class Workload implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       this.#noteTrouble(error);
-      // Only the server's own refusal is certain; a broken connection leaves the outcome open.
+      // Only an error from the server is definite. After a broken connection the outcome is
+      // unknown.
       const refused = error.kind === "sql" && !amidCommit.has(error.errno);
       (refused ? ledger.failed : ledger.unknown).push(integer);
-      // A server that is read-only now may be open a moment later: the connection is still good.
+      // The connection is still usable: a read-only server may soon become writable.
       return refused ? session : null;
     }
   }

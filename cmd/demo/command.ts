@@ -1,4 +1,4 @@
-/** The words of `xenon demo`. */
+/** Command definition of `xenon demo`. */
 import type { DemoOptions } from "../ports.ts";
 import { examples, type Found, type Tree, wholeNumber } from "../arguments.ts";
 
@@ -8,13 +8,12 @@ export interface DemoCommand extends DemoOptions {
 
 const writersMax = 64;
 
-/** Adds `demo`. */
 export function addDemo(tree: Tree, found: Found<DemoCommand>): void {
   tree.command("demo")
-    .description("Three real servers on this machine, two killed leaders, and nothing lost")
-    .option("--keep", "Leave servers and data behind to look at", false)
-    .option("--mysqld <path>", "The MySQL server program to start")
-    .option("--writers <n>", "Clients that write all the time", wholeNumber(1, writersMax), 4)
+    .description("Run a local three-node cluster through two failovers")
+    .option("--keep", "Leave the cluster running afterwards", false)
+    .option("--mysqld <path>", "Path of the mysqld to use")
+    .option("--writers <n>", "Number of concurrent writers", wholeNumber(1, writersMax), 4)
     .addHelpText("after", examples("xenon demo --mysqld /usr/sbin/mysqld"))
     .action(({ keep, mysqld, writers }) => found({ group: "demo", keep, mysqld, writers }));
 }

@@ -2,7 +2,7 @@ import { expectCommands, expectRefusals } from "../../tests/fakes/expect_command
 
 const group = "demo";
 
-Deno.test("the words of xenon demo are understood", () => {
+Deno.test("xenon demo parses its options", () => {
   expectCommands({
     "demo": { group, keep: false, mysqld: undefined, writers: 4 },
     "demo --keep --mysqld /m --writers 7": { group, keep: true, mysqld: "/m", writers: 7 },

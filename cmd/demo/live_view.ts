@@ -1,6 +1,6 @@
 /**
- * What people see while the demonstration runs. On a terminal the status table stays at the bottom
- * and is drawn again and again, and the story scrolls above it; elsewhere there are lines only.
+ * The demo's output. On a terminal, progress lines scroll above a status table that is refreshed in
+ * place. Otherwise only lines are printed.
  */
 import type { NodeAnswer } from "../calls/gather.ts";
 import { statusBrief } from "../cluster/brief.ts";
@@ -12,7 +12,6 @@ import { pause } from "../../lib/time_left.ts";
 const redrawMs = 500;
 const columnsDefault = 160;
 
-/** Shows a cluster on the terminal while it runs. */
 export class LiveView implements AsyncDisposable {
   readonly #terminal = Deno.stdout.isTerminal();
   readonly #startedAt = performance.now();
@@ -21,14 +20,14 @@ export class LiveView implements AsyncDisposable {
   #loop: Promise<void> = Promise.resolve();
   #block: readonly string[] = [];
 
-  /** One line of the story. */
-  say(sentence: string): void {
+  /** Prints a progress line with the elapsed time. */
+  say(message: string): void {
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
-    writeOut(`${this.#erase()}${seconds} s  ${sentence}\n`);
+    writeOut(`${this.#erase()}${seconds} s  ${message}\n`);
     this.#draw();
   }
 
-  /** Begins to draw the table; only a terminal shows it all the time. */
+  /** Starts refreshing the table, if the output is a terminal. */
   watch(lab: Lab, ledger: Ledger): void {
     if (this.#terminal) this.#loop = this.#redraw(lab, ledger);
   }
@@ -49,7 +48,7 @@ export class LiveView implements AsyncDisposable {
     while (!this.#stopped) {
       const table = await tableOf(lab);
       const { acknowledged, failed, unknown } = ledger;
-      const counts = `${acknowledged.length} acknowledged, ${failed.length} refused, ` +
+      const counts = `${acknowledged.length} acknowledged, ${failed.length} rejected, ` +
         `${unknown.length} with unknown outcome`;
       this.#block = [...table.trimEnd().split("\n"), counts];
       writeOut(this.#erase());
@@ -68,7 +67,7 @@ export class LiveView implements AsyncDisposable {
     this.#shown = lines.length;
   }
 
-  /** Control characters that remove the table: up so many rows, then everything below. */
+  /** Escape sequence that removes the table: cursor up, then clear to the end of the screen. */
   #erase(): string {
     const up = this.#shown === 0 ? "" : `\x1b[${this.#shown}A\r\x1b[J`;
     this.#shown = 0;
@@ -80,7 +79,7 @@ async function tableOf(lab: Lab): Promise<string> {
   const answers = await Promise.all(lab.nodes.map(async (node): Promise<NodeAnswer> => {
     const status = await node.status();
     return status === null
-      ? { kind: "missing", id: node.id, because: "no answer" }
+      ? { kind: "missing", id: node.id, because: "no response" }
       : { kind: "answered", id: node.id, status };
   }));
   const statuses = answers.flatMap((node) => node.kind === "answered" ? [node.status] : []);
@@ -92,7 +91,7 @@ function columnsOf(): number {
   try {
     return Deno.consoleSize().columns;
   } catch {
-    // Not every terminal says how wide it is.
+    // Some terminals do not report their size.
     return columnsDefault;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * `xenon demo`: three real servers and agents on this machine, writers that never stop, a killed
- * server, a killed node, and a count of every acknowledged write at the end.
+ * `xenon demo`: starts three MySQL servers with their agents on this machine, kills the primary
+ * twice under write load, and checks that every acknowledged write is on every server.
  */
 import { type Failover, failOver, watchReturn } from "../../lab/failover.ts";
 import { findMysqld, programOf, templateFolder } from "./find_mysqld.ts";
@@ -15,14 +15,14 @@ import { exitCodes } from "../exit.ts";
 import type { DemoOptions, World } from "../ports.ts";
 import { pause } from "../../lib/time_left.ts";
 
-/** How long the writers write undisturbed before and after each fault. */
-const calmMs = 3_000;
-/** A killed node stays away for a moment, so that the cluster is seen running without it. */
-const awayMs = 2_000;
+/** Duration of undisturbed writing before and after each fault. */
+const steadyMs = 3_000;
+/** How long a killed node stays down, to show the cluster running without it. */
+const nodeDownMs = 2_000;
 
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Runs the demonstration. The number is the exit code: 1 when anything was lost or stood still. */
+/** Returns the exit code: 1 if a write was lost, a replica fell behind or a failover failed. */
 export async function runDemo(options: DemoOptions, world: World): Promise<number> {
   const mysqld = await findMysqld(options.mysqld, world);
   const view = new LiveView();
@@ -34,33 +34,33 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
     timing: "default",
     say: (sentence) => view.say(sentence),
   });
-  const interrupt = interrupted();
+  const interrupt = listenForStop();
   let kept = false;
   try {
-    const played = play(lab, { view, writers: options.writers });
-    // Where the interrupt wins, the play fails soon after, as its servers are ended below.
-    played.catch(() => {});
-    const ended = await Promise.race([played, interrupt.signalled]);
+    const scenario = runScenario(lab, { view, writers: options.writers });
+    // After a signal the scenario fails, because its servers are stopped below.
+    scenario.catch(() => {});
+    const ended = await Promise.race([scenario, interrupt.signalled]);
     if (typeof ended === "string") {
-      view.say(`Stopped by ${ended}: ending all servers and agents`);
+      view.say(`Received ${ended}: stopping all servers and agents`);
       return exitCodes.failed;
     }
     kept = options.keep;
     return ended;
   } finally {
     await view[Symbol.asyncDispose]();
-    if (kept) explainKept(lab, { view, program });
+    if (kept) printKeptCluster(lab, { view, program });
     else await lab.close();
-    interrupt.forget();
+    interrupt.stopListening();
   }
 }
 
-interface Stage {
+interface ScenarioOptions {
   readonly view: LiveView;
   readonly writers: number;
 }
 
-async function play(lab: Lab, { view, writers }: Stage): Promise<number> {
+async function runScenario(lab: Lab, { view, writers }: ScenarioOptions): Promise<number> {
   await lab.open();
   await lab.waitWhole(20_000);
   await lab.warm();
@@ -74,19 +74,19 @@ async function play(lab: Lab, { view, writers }: Stage): Promise<number> {
     workload.start();
     await using table = view;
     table.watch(lab, ledger);
-    view.say(`${writers} writers insert integers that were never used before, every 5 ms each`);
-    await pause(calmMs);
+    view.say(`Started ${writers} writers; each inserts a unique integer every 5 ms`);
+    await pause(steadyMs);
     failovers.push(await killServer(lab, ledger, view));
-    await pause(calmMs);
+    await pause(steadyMs);
     failovers.push(await killNode(lab, ledger, view));
-    await pause(calmMs);
+    await pause(steadyMs);
   }
   await view.table(lab);
-  view.say("The writers stopped: counting what they were promised on every server");
-  return conclude(await verifyWrites(lab, ledger), failovers, view);
+  view.say("Writers stopped; checking every acknowledged write on every server");
+  return reportResult(await verifyWrites(lab, ledger), failovers, view);
 }
 
-/** The first act: the leader's server dies, its agent stays. */
+/** First fault: the primary's mysqld crashes while its agent keeps running. */
 async function killServer(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failover> {
   const say = (sentence: string) => view.say(sentence);
   const failover = await failOver({
@@ -96,11 +96,11 @@ async function killServer(lab: Lab, ledger: Ledger, view: LiveView): Promise<Fai
     what: "kill -9 of mysqld",
     fault: (leader) => leader.signalServer("SIGKILL"),
   });
-  await bringBack(lab, failover.former, view);
+  await rejoin(lab, failover.former, view);
   return failover;
 }
 
-/** The second act: server and agent of the leader die together, as with a host. */
+/** Second fault: the primary's mysqld and agent die together, as in a host failure. */
 async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failover> {
   const say = (sentence: string) => view.say(sentence);
   const failover = await failOver({
@@ -113,67 +113,66 @@ async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failo
       await leader.signalServer("SIGKILL");
     },
   });
-  await pause(awayMs);
-  say(`Starting the agent ${failover.former.id} again; it starts its server by itself`);
+  await pause(nodeDownMs);
+  say(`Restarting agent ${failover.former.id}, which starts its MySQL server`);
   await failover.former.startAgent();
-  await bringBack(lab, failover.former, view);
+  await rejoin(lab, failover.former, view);
   return failover;
 }
 
-/** A server may come back with writes that nobody was told of; then it gets an empty new copy. */
-async function bringBack(lab: Lab, former: LabNode, view: LiveView): Promise<void> {
+/** Waits for the old primary to become a replica. Rebuilds it if it has diverged. */
+async function rejoin(lab: Lab, former: LabNode, view: LiveView): Promise<void> {
   const say = (sentence: string) => view.say(sentence);
   if (await watchReturn(lab, former, say) !== "invalid") return;
-  say(`Its copy holds writes that were never acknowledged: it begins again with an empty server`);
+  say(`${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`);
   await former.replaceCopy();
   await watchReturn(lab, former, say);
 }
 
-function conclude(
+function reportResult(
   verdict: Verdict,
   failovers: readonly Failover[],
   view: LiveView,
 ): number {
   const seen = failovers.filter(({ leader }) => leader !== null).length;
   view.say(
-    `${verdict.unknown} writes had an unknown outcome, ${verdict.failed} were refused; ` +
-      `read back from ${verdict.checked.join(", ")}`,
+    `${verdict.unknown} writes had an unknown outcome, ${verdict.failed} were rejected; ` +
+      `verified on ${verdict.checked.join(", ")}`,
   );
-  for (const server of verdict.behind) view.say(`${server} did not catch up with the leader`);
+  for (const server of verdict.behind) view.say(`${server} did not catch up with the primary`);
   const outages = failovers.map(({ outageMs }) => `${Math.round(outageMs)} ms`).join(" and ");
-  view.say(`${seen} of ${failovers.length} failovers seen; writers were silent for ${outages}`);
-  const examples = verdict.lost === 0 ? "" : `, for instance ${verdict.examples.join(", ")}`;
+  view.say(`${seen} of ${failovers.length} failovers completed. Write downtime: ${outages}`);
+  const examples = verdict.lost === 0 ? "" : `, for example ${verdict.examples.join(", ")}`;
   view.say(`${verdict.acknowledged} acknowledged, ${verdict.lost} lost${examples}`);
   const complete = verdict.lost === 0 && verdict.behind.length === 0;
   const good = complete && verdict.acknowledged > 0 && seen === failovers.length;
   return good ? exitCodes.ok : exitCodes.failed;
 }
 
-function explainKept(lab: Lab, stage: { view: LiveView; program: readonly string[] }): void {
-  const { view, program } = stage;
+function printKeptCluster(lab: Lab, output: { view: LiveView; program: readonly string[] }): void {
+  const { view, program } = output;
   const [node] = lab.nodes;
   if (node === undefined) return;
   const xenon = program.join(" ");
-  const pids = "its agents and servers are the processes that name this folder";
-  view.say(`The cluster keeps running in ${lab.folder}; ${pids}`);
+  view.say(`The cluster is still running in ${lab.folder}`);
   for (const { configPath, mysql, sandbox } of lab.nodes) {
     view.say(`  config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
   }
-  view.say(`Ask it:  ${xenon} --config ${node.configPath} cluster status`);
-  view.say(`The password of root stands in ${lab.folder}/root.password`);
-  view.say(`End it:  pkill -9 -f ${lab.folder}; rm -r ${lab.folder}`);
+  view.say(`Status:  ${xenon} --config ${node.configPath} cluster status`);
+  view.say(`The root password is in ${lab.folder}/root.password`);
+  view.say(`To stop it:  pkill -9 -f ${lab.folder}; rm -r ${lab.folder}`);
 }
 
-/** The first signal that asks this program to stop; later ones change nothing any more. */
-function interrupted() {
+/** Resolves on the first stop signal. Later signals are ignored so that cleanup can finish. */
+function listenForStop() {
   const { promise, resolve } = Promise.withResolvers<Deno.Signal>();
   const listeners = stopSignals.map((signal) => {
     const listener = () => resolve(signal);
     Deno.addSignalListener(signal, listener);
     return { signal, listener };
   });
-  const forget = () => {
+  const stopListening = () => {
     for (const { signal, listener } of listeners) Deno.removeSignalListener(signal, listener);
   };
-  return { signalled: promise, forget };
+  return { signalled: promise, stopListening };
 }
