@@ -20,19 +20,7 @@ import type { State } from "../raft/state.ts";
 import type { Position } from "../raft/types.ts";
 import type { LoginProbeResult } from "../mysql/client/login_probe.ts";
 
-/** Monotonic time and timers of this process. */
-export interface Clock {
-  /** Milliseconds since an arbitrary start; never goes back. */
-  now(): number;
-  /** Calls back once after at least `ms`; the result cancels it. */
-  after(ms: number, call: () => void): () => void;
-}
-
-/** For what goes on as long as the agent. */
-export interface SteadyClock extends Clock {
-  /** Calls back again and again, which costs half of as many calls of `after`; the result ends it. */
-  every(ms: number, call: () => void): () => void;
-}
+export type { Clock } from "../lib/clock.ts";
 
 /** Small files that must survive. `call` names the place that asks, so that a test can break one. */
 export interface Files {
@@ -227,8 +215,6 @@ export interface Server {
   stranger?(): string | null;
   /** Synchronous and cheap (well under a millisecond); meant for every 20 ms. */
   glance(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
-  /** True where the kernel tells of its death: then `mayBeDead` is called, and glances may be rare. */
-  tellsDeath?(identity: ServerIdentity, mayBeDead: () => void): boolean;
   /** Is it the main process `pid` of a systemd unit, or was it started by that process? */
   belongsTo?(identity: ServerIdentity, pid: number): boolean;
   bootId?(): string;

@@ -1,6 +1,6 @@
 /** Ends processes that outlived whoever started them and may still write into a folder of a job. */
 import { argumentsOf } from "../mysql/server/server_process.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 const lookEveryMs = 50;
 

@@ -12,7 +12,7 @@ import { Ledger, longestGap, median } from "../lab/ledger.ts";
 import { tableName, Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 import { versionOf } from "../mysql/server/server.ts";
 import { faultNamed } from "./fault_list.ts";
 import { GroupLab, GroupLocator } from "./group_replication.ts";

@@ -5,7 +5,7 @@
 import { type Ledger, longestGap, median } from "../lab/ledger.ts";
 import { count, parse } from "../mysql/gtid.ts";
 import type { Connection } from "../mysql/client/client.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 const statementMs = 600_000;
 const calmMs = 10_000;

@@ -3,7 +3,7 @@ import { readConfig } from "../cmd/real/cluster.ts";
 import { openCluster } from "../cmd/real/cluster.ts";
 import type { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 export interface Scene {
   readonly lab: Lab;

@@ -16,7 +16,7 @@ import {
   type Sandbox,
   startSandbox,
 } from "../lab/sandbox.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 import { papersTable } from "./heavy_load.ts";
 
 const memberCount = 3;

@@ -6,7 +6,7 @@ import type { Locator } from "../lab/locator.ts";
 import type { Account } from "../lab/workload.ts";
 import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 /** Where it writes. */
 export const papersName = "xenon_demo.papers";

@@ -10,7 +10,7 @@ import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
 import { median } from "../lab/ledger.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
 
 const root = new URL("../", import.meta.url).pathname;

@@ -13,7 +13,7 @@ import { FixedLocator } from "../lab/locator.ts";
 import { Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 const wholeMs = 60_000;
 /** New sessions and caches have settled by then. */

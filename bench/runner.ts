@@ -12,7 +12,7 @@ import type { Fault } from "./fault_list.ts";
 import { HeavyLoad, papersTable } from "./heavy_load.ts";
 import { type Place, Watchers } from "./watchers.ts";
 import { messageOf } from "../lib/message_of.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 export interface RunnerOptions {
   readonly mysqld: string;

@@ -20,7 +20,7 @@ import {
   type Sandbox,
   startSandbox,
 } from "../lab/sandbox.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 const statementMs = 60_000;
 const connectMs = 5_000;

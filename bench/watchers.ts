@@ -4,7 +4,7 @@
  */
 import { Connection, type Endpoint } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 import { overlapMs, runsOf } from "../lab/ledger.ts";
 import type { Account } from "../lab/workload.ts";
 

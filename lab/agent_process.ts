@@ -2,7 +2,7 @@
 import { startDetached } from "../lib/process.ts";
 import { livenessOf } from "../mysql/server/process_stat.ts";
 import { readStat } from "../mysql/server/server_process.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 export class AgentProcess {
   readonly pid: number;

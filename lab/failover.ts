@@ -4,7 +4,7 @@ import { poll } from "./lab.ts";
 import type { LabNode } from "./lab_node.ts";
 import { type Ledger, longestGap } from "./ledger.ts";
 import { describePhases, phasesOf, readLogs } from "./timeline.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 export interface FailoverOptions {
   readonly lab: Lab;

@@ -9,7 +9,7 @@ import { findFreePorts } from "./sandbox.ts";
 import { LabNode } from "./lab_node.ts";
 import type { Timing } from "./node_config.ts";
 import { type Account, tableName } from "./workload.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 export interface LabOptions {
   readonly mysqld: string;

@@ -12,7 +12,7 @@ import { redoLogLine, sandboxOptionFile } from "./sandbox_options.ts";
 import { look, MysqlServer, versionOf } from "../mysql/server/server.ts";
 import type { ServerProcess } from "../mysql/server/server_process.ts";
 import type { Version } from "../mysql/version.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 export interface CreateSandbox {
   /** Path of mysqld, version 5.7 or later. */

@@ -6,7 +6,7 @@ import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Locator, Target } from "./locator.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 
 /** Must be unprivileged: an account that bypasses read_only would hide fencing bugs. */
 export interface Account {

@@ -46,7 +46,7 @@ import {
 } from "./operations/statement_runner.ts";
 import { sqlOf } from "./sql/sysvars.ts";
 import { isReadOnlyForClients, latePoll, pollServer } from "./facts/read_facts.ts";
-import { endOf, within } from "../lib/time_left.ts";
+import { endOf, within } from "../lib/real_clock.ts";
 import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/temporary_accounts.ts";
 import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
 import { busy, settledRound, WorkQueue } from "./operations/work_queue.ts";

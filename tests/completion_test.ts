@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { completionScripts, type Shell } from "../cmd/completion/scripts.ts";
 import { type Agents, main, withAgents } from "./fakes/agents.ts";
-import { pause } from "../lib/time_left.ts";
+import { pause } from "../lib/real_clock.ts";
 import { skippable, whyMissing } from "./programs.ts";
 
 /** A start from source on a busy machine for each TAB. */

@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import type { Clock, Peers } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 import { collectTopology, type Topology } from "./topology.ts";
 import {
   decodeNodeReplication,

@@ -16,7 +16,7 @@ import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { Store } from "../state/store.ts";
 import type { VirtualIp } from "../vip/vip.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
 import { type AdoptionJournal, emptyJournal } from "./journal.ts";
 import { type AdoptionStep, stepMethod, stepSchema } from "./wire_steps.ts";

@@ -18,7 +18,7 @@ import { lookUp } from "./lookup.ts";
 import * as record from "./record.ts";
 import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
 import { commitSchema } from "./wire_errant.ts";
-import { atMost } from "../waiting.ts";
+import { atMost } from "../../lib/clock.ts";
 
 export interface ErrantReconcilerOptions extends TrackerOptions {
   readonly clock: Clock;

@@ -23,7 +23,7 @@ import {
   ofLeader,
 } from "./node_info.ts";
 import { gtidPositions } from "../positions.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 /** How often a founding is tried while others found a cluster of some of the same nodes. */
 const turnsMax = 5;

@@ -24,7 +24,7 @@ import {
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 export interface MembershipOptions
   extends Omit<FormationOptions, "prove">, Omit<PreflightCallsOptions, "self"> {

@@ -12,7 +12,7 @@ import type { Clock, Peers } from "../ports.ts";
 import type { Joiner } from "../adoption/joining.ts";
 import type { PreflightNodes } from "./preflight.ts";
 import { heldOf } from "../watch/view.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 /** How often, and how many times, an agent that has just started is asked: five seconds at most. */
 const startingEveryMs = 100;

@@ -1,5 +1,6 @@
 /** How late the agent comes to its work: a timer that should ring every so often, and does so later. */
-import type { SteadyClock } from "../ports.ts";
+import type { Clock } from "../ports.ts";
+import { Periodic } from "../../lib/periodic.ts";
 import type { Metric, Sample } from "./exposition.ts";
 
 /** As often as a follower has a reason to wake anyway. */
@@ -9,17 +10,17 @@ const limits = [0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
 
 /** Measures until it is disposed of. */
 export class LoopDelay implements Disposable {
-  readonly #clock: Pick<SteadyClock, "now" | "every">;
+  readonly #clock: Clock;
   /** One for each limit, and one for what is beyond all of them. */
   readonly #counts: number[] = Array.from({ length: limits.length + 1 }, () => 0);
-  readonly #cancel: () => void;
+  readonly #task: Periodic;
   #sum = 0;
   #dueAt: number;
 
-  constructor(clock: Pick<SteadyClock, "now" | "every">) {
+  constructor(clock: Clock) {
     this.#clock = clock;
     this.#dueAt = clock.now() + everyMs;
-    this.#cancel = clock.every(everyMs, () => this.#ring());
+    this.#task = new Periodic({ clock, run: () => this.#ring(), intervalMs: everyMs }).start();
   }
 
   get metric(): Metric {
@@ -41,7 +42,7 @@ export class LoopDelay implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#cancel();
+    this.#task.stop();
   }
 
   #ring(): void {

@@ -1,7 +1,7 @@
 /** Closes the server at any price: by SQL where that works in time, else by SIGKILL. */
 import type { Millis } from "../../raft/types.ts";
 import type { Clock, Database, Log, Server } from "../ports.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
 
 export interface FencerOptions {

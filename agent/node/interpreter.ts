@@ -32,7 +32,7 @@ import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip
 import { acceptsWrites, incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { atMost, wait } from "../waiting.ts";
+import { atMost, wait } from "../../lib/clock.ts";
 import type { ErrantTracker } from "../errant/tracker.ts";
 
 export interface InterpreterOptions {

@@ -6,7 +6,7 @@ import { formatEndpoint } from "../config/endpoint.ts";
 import type { Config } from "../../raft/types.ts";
 import type { Clock, Hooks, Log } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 /** What every command of the operator finds in its environment. */
 export function hookFacts(

@@ -6,6 +6,7 @@ import type { ConfigTraits } from "../members/compatibility.ts";
 import type { PurgeSettings } from "../operations/operations.ts";
 import type {
   Administration,
+  Clock,
   Database,
   HistoryRecorder,
   Hooks,
@@ -14,7 +15,6 @@ import type {
   Logins,
   Peers,
   Server,
-  SteadyClock,
   TakesConnections,
   TemporaryAccountsPort,
 } from "../ports.ts";
@@ -27,7 +27,7 @@ import type { WatchOptions } from "../watch/watch_options.ts";
 
 export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly config: Config;
-  readonly clock: SteadyClock;
+  readonly clock: Clock;
   /** The wall clock, by which a pause outlives the host's restart. */
   readonly date: () => number;
   readonly store: Store;

@@ -22,7 +22,7 @@ import type { Store } from "../state/store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { UnitStop } from "./unit_stop.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 /** What these commands see of the node around them. */
 export interface Leadership {

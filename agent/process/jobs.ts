@@ -22,7 +22,7 @@ import type { Endpoint } from "../../mysql/client/client.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
 import { backupKinds, createXtrabackup } from "./backups.ts";
 import { localTime, type ServerPlace } from "./server.ts";
-import { waitUnless } from "../waiting.ts";
+import { waitUnless } from "../../lib/clock.ts";
 
 export interface JobParts {
   readonly config: FileConfig;

@@ -7,14 +7,14 @@ import { jobMetrics } from "../metrics/job_metrics.ts";
 import { LoopDelay } from "../metrics/loop_delay.ts";
 import { nodeMetrics } from "../metrics/node_metrics.ts";
 import type { Node } from "../node/node.ts";
-import type { SteadyClock } from "../ports.ts";
+import type { Clock } from "../ports.ts";
 import type { Certificates } from "../troubles/certificate_troubles.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { OpenHistory } from "./history.ts";
 
 export interface MetricSources {
   readonly node: Node;
-  readonly clock: SteadyClock;
+  readonly clock: Clock;
   readonly jobs: Pick<Jobs, "list">;
   readonly history: Pick<OpenHistory, "changes">;
   readonly vip: Pick<VirtualIp, "address" | "holds">;

@@ -15,7 +15,7 @@ import {
 } from "../../mysql/accounts/replication_account.ts";
 import { readReplicationState, type ReplicationState } from "../../mysql/replication/state.ts";
 import { readUnit } from "../../mysql/server/server_service.ts";
-import { pause, TimeLeft } from "../../lib/time_left.ts";
+import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import { channelSummary } from "../adoption/topology_text.ts";
 import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../adoption/wire_release.ts";
 import type { Config } from "../config/config_shape.ts";

@@ -10,7 +10,7 @@ import { gtidPositions } from "../positions.ts";
 import { VipLease } from "../vip/lease.ts";
 import { VipWatchdog } from "../vip/watchdog.ts";
 import { IpBatch } from "../vip/ip_batch.ts";
-import { createClock, type RealClock } from "../host/clock.ts";
+import { createClock, type RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../host/files.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { createHooks } from "../hooks/runner.ts";

@@ -9,7 +9,6 @@ import {
   type RunningServer,
   runningServers,
 } from "../../mysql/server/running_servers.ts";
-import { DeathNotice } from "../../mysql/server/death_notice.ts";
 import { livenessOf } from "../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../mysql/server/server.ts";
 import {
@@ -135,7 +134,6 @@ const foldersMs = 300_000;
 
 export function serverPort(server: MysqlServer): NodeOptions["server"] {
   const glance = new ProcessCheck();
-  const notice = new DeathNotice();
   let known = { at: -Infinity, folders: [] as readonly string[] };
   const folderIf = async (is: (folder: string) => Promise<boolean>) => {
     const { dataFolder } = await server.paths();
@@ -145,7 +143,6 @@ export function serverPort(server: MysqlServer): NodeOptions["server"] {
     identify: () => server.identify(),
     stranger: () => server.stranger,
     glance: ({ pid, startTime }) => livenessOf(glance.read(pid), startTime),
-    tellsDeath: ({ pid }, mayBeDead) => notice.covers(pid, mayBeDead),
     belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
     bootId: readBootId,
     start: () => server.start(),

@@ -6,7 +6,7 @@ import type { Config, NodeId } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
 import { leaderOf } from "./snapshot.ts";
 import { decodeNodeStatus } from "./wire_status.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 export interface DisabledOptions {
   readonly config: Config;

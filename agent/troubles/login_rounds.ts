@@ -9,7 +9,7 @@ import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { type Door, isOpen, loginTroubles, noted, type Outcome } from "./login_troubles.ts";
 import type { Clock, Logins, Peers } from "../ports.ts";
-import { Rounds } from "./rounds.ts";
+import { Periodic } from "../../lib/periodic.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import type { Trouble } from "./trouble.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";
@@ -40,12 +40,12 @@ export class LoginRounds {
   #outcomes: readonly Outcome[] = [];
   #next = 0;
   #last: Door | null = null;
-  readonly #rounds: Rounds;
+  readonly #rounds: Periodic;
 
   constructor(options: LoginRoundsOptions) {
     this.#options = options;
     const { clock } = options;
-    this.#rounds = new Rounds({ clock, round: () => this.#round(), failedMs: roundMs });
+    this.#rounds = new Periodic({ clock, run: () => this.#round(), intervalMs: roundMs });
   }
 
   start(): void {

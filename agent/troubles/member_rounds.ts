@@ -8,7 +8,7 @@ import { noOutsiders, outsiderTroubles } from "./outsider_troubles.ts";
 import { noSince, releaseTroubles, unlikeTroubles } from "./member_troubles.ts";
 import type { Administration, Clock, Peers } from "../ports.ts";
 import { position } from "../positions.ts";
-import { Rounds } from "./rounds.ts";
+import { Periodic } from "../../lib/periodic.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { ReaderTracker } from "../status/readers.ts";
 import type { Store } from "../state/store.ts";
@@ -42,12 +42,12 @@ export class MemberRounds {
   #lacking = 0;
   readonly #readers = new ReaderTracker();
   #readersAt = -Infinity;
-  readonly #rounds: Rounds;
+  readonly #rounds: Periodic;
 
   constructor(options: MemberRoundsOptions) {
     this.#options = options;
     const round = () => this.#round().then(() => roundMs);
-    this.#rounds = new Rounds({ clock: options.clock, round, failedMs: roundMs });
+    this.#rounds = new Periodic({ clock: options.clock, run: round, intervalMs: roundMs });
   }
 
   start(): void {

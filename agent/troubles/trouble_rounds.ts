@@ -1,6 +1,6 @@
 /** The rounds that look for troubles beyond the own server: new logins, the other members, certificates. */
 import { type Certificates, certificateTroubles } from "./certificate_troubles.ts";
-import { Rounds } from "./rounds.ts";
+import { Periodic } from "../../lib/periodic.ts";
 import { LoginRounds, type LoginRoundsOptions } from "./login_rounds.ts";
 import { MemberRounds, type MemberRoundsOptions } from "./member_rounds.ts";
 import type { Trouble } from "./trouble.ts";
@@ -18,7 +18,7 @@ const firstCertificatesMs = 5_000;
 export class TroubleRounds {
   readonly #logins: LoginRounds;
   readonly #members: MemberRounds;
-  readonly #certificates: Rounds;
+  readonly #certificates: Periodic;
   readonly #witness: boolean;
 
   constructor(options: TroubleRoundsOptions) {
@@ -28,7 +28,7 @@ export class TroubleRounds {
       found("certificates", certificateTroubles(certificates?.known ?? [], date()));
       return certificatesMs;
     };
-    this.#certificates = new Rounds({ clock, round, failedMs: certificatesMs });
+    this.#certificates = new Periodic({ clock, run: round, intervalMs: certificatesMs });
     this.#witness = config.witness;
     this.#logins = new LoginRounds({ ...options, found: (all) => found("logins", all) });
     this.#members = new MemberRounds({ ...options, found: (all) => found("members", all) });

@@ -14,7 +14,7 @@ import {
   resetCommand,
 } from "./client_reset_commands.ts";
 import type { Command, ListedAddress } from "./vip_commands.ts";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 import type { VipWatchdog } from "./watchdog.ts";
 import { whyFailed } from "./announcer.ts";
 

@@ -20,7 +20,7 @@ import {
 } from "./vip_commands.ts";
 import { whyFailed } from "./announcer.ts";
 import { createSocket } from "node:dgram";
-import { wait } from "../waiting.ts";
+import { wait } from "../../lib/clock.ts";
 
 export interface ConflictProbeOptions {
   readonly vip: VipConfig;

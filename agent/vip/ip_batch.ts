@@ -3,7 +3,7 @@
  * an idle leader more than a third of all that it needs. It acts only when it is told to, and ends with its agent.
  */
 import { endFromStatus, type ProcessEnd, type ProcessResult } from "../../lib/process.ts";
-import { timers } from "../../lib/timers.ts";
+import { after } from "../../lib/real_clock.ts";
 import type { VipConfig } from "../config/config_shape.ts";
 import { addLines, batchCommand, type Command, receiptLine } from "./vip_commands.ts";
 
@@ -94,7 +94,7 @@ class Batch {
     };
     const abort = stop({ how: "aborted", forced: true });
     const late = stop({ how: "timeout", afterMs: deadlineMs, forced: true });
-    const cancel = timers.after(deadlineMs, late);
+    const cancel = after(deadlineMs, late);
     signal.addEventListener("abort", abort, { once: true });
     this.#awaits = (...heard) => resolve(heard);
     if (signal.aborted) abort();

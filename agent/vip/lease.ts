@@ -21,7 +21,7 @@ import {
   type VirtualIp,
   waitBeforeAddMs,
 } from "./vip.ts";
-import { atMost, waitUnless } from "../waiting.ts";
+import { atMost, waitUnless } from "../../lib/clock.ts";
 import { KernelAddress } from "./kernel_address.ts";
 import { ClientReset, type ClientResetOptions } from "./client_reset.ts";
 import { VipAnnouncer, whyFailed } from "./announcer.ts";

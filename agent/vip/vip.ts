@@ -5,7 +5,7 @@
  * loses it without being asked. That only helps when two things hold: a leader renews only on the word
  * of a quorum that is fresh, and a new leader waits until the old lease must have run out.
  */
-import { waitUnless } from "../waiting.ts";
+import { waitUnless } from "../../lib/clock.ts";
 
 /** The address of the cluster on this host. `real/address.ts` fits, and `noVirtualIp`. */
 export interface VirtualIp {

@@ -8,8 +8,6 @@ import type { LeaderEnd } from "./view.ts";
 const restingEveryMs = 1_000;
 /** A killed server's sockets stay open for a tenth of a second and more; its process tells at once. */
 const leaderGlanceMs = 20;
-/** Where the kernel tells of a death, only a SIGSTOP is left to see. */
-const toldGlanceMs = 100;
 /** Nobody waits for the death of a follower's. */
 const followerGlanceMs = 200;
 /** How often a server is looked for that is not there. */
@@ -17,9 +15,9 @@ export const searchEveryMs = 100;
 
 /** How often the process of a server is glanced at. Each time costs a sleeping agent a fifth of a millisecond. */
 export function processCheckEveryMs(
-  { follows, runs, told }: Readonly<Record<"follows" | "runs" | "told", boolean>>,
+  { follows, runs }: Readonly<Record<"follows" | "runs", boolean>>,
 ): number {
-  if (!follows) return told ? toldGlanceMs : leaderGlanceMs;
+  if (!follows) return leaderGlanceMs;
   return runs ? followerGlanceMs : searchEveryMs;
 }
 

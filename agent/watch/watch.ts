@@ -25,7 +25,7 @@ import {
 } from "./poll_failure.ts";
 import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
 import type { ServerIdentity } from "../ports.ts";
-import { Repeated } from "./repeated.ts";
+import { Periodic, type PeriodicOptions } from "../../lib/periodic.ts";
 import { PollInterval, processCheckEveryMs, searchEveryMs } from "./poll_interval.ts";
 import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
@@ -71,7 +71,6 @@ export class Watch {
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #stopped = false;
-  readonly #repeated: Repeated;
   #unfit = { because: null as Reason | null, until: -Infinity };
   /** It was started here and has not answered since. */
   #starting = false;
@@ -80,17 +79,22 @@ export class Watch {
   /** Somebody waits for a start that he asked for, whatever the monitor thinks. */
   #startWish: PromiseWithResolvers<void> | null = null;
   #soughtAt = -Infinity;
-  #findNow: () => void = () => {};
-  /** Runs the next look at once. */
-  #lookNow: () => void = () => {};
+  readonly #tasks: Readonly<Record<"find" | "poll" | "data" | "process", Periodic>>;
 
   constructor(options: WatchOptions) {
     this.#options = options;
     this.#reach = new SourceReach(options);
     this.#rest = new PollInterval(options.lookEveryMs);
-    const failed = (error: unknown) =>
+    const onError = (error: unknown) =>
       options.log.write("error", `Cannot watch the server: ${messageOf(error)}`, {});
-    this.#repeated = new Repeated({ ...options, failed });
+    const task = (run: PeriodicOptions["run"], intervalMs: PeriodicOptions["intervalMs"]) =>
+      new Periodic({ clock: options.clock, run, intervalMs, onError });
+    this.#tasks = {
+      find: task(() => this.#findProcess(), null),
+      poll: task(() => this.#look(), () => this.#rest.everyMs),
+      data: task(() => this.#checkData(), dataEveryMs),
+      process: task(() => this.#glance(), () => this.#glanceMs()),
+    };
   }
 
   get facts(): ServerFacts | null {
@@ -130,23 +134,20 @@ export class Watch {
 
   start(): void {
     this.#factsAt = this.#options.clock.now();
-    this.#findNow = this.#repeated.repeat(() => this.#findProcess(), null);
-    this.#lookNow = this.#repeated.repeat(() => this.#look(), () => this.#rest.everyMs);
-    this.#repeated.repeat(() => this.#checkData(), () => dataEveryMs);
-    this.#repeated.often(() => this.#glanceMs(), () => this.#glance());
+    for (const task of Object.values(this.#tasks)) task.start();
   }
 
   stop(): void {
     this.#stopped = true;
     this.#startWish?.reject(new Error("Cannot start the server as the agent ends"));
-    this.#repeated.stop();
+    for (const task of Object.values(this.#tasks)) task.stop();
   }
 
   /** Starts the server unless it runs, at once; rejects with the reason when that cannot be done. */
   startNow(): Promise<void> {
     if (this.#identity !== null) return Promise.resolve();
     this.#startWish ??= Promise.withResolvers<void>();
-    this.#findNow();
+    this.#tasks.find.runNow();
     return this.#startWish.promise;
   }
 
@@ -162,20 +163,17 @@ export class Watch {
 
   /** Something waits for the next look: it is taken at once. */
   hurry(): void {
-    this.#lookNow();
+    this.#tasks.poll.runNow();
   }
 
   /** Something was heard of the leader: where it writes, a follower is looked at as often as ever. */
   heard(): void {
-    if (this.#rest.ends(this.#options.leaderEnd())) this.#lookNow();
+    if (this.#rest.ends(this.#options.leaderEnd())) this.#tasks.poll.runNow();
   }
 
   #glanceMs(): number {
-    const { server, following } = this.#options;
-    const identity = this.#identity;
-    const told = identity !== null && this.#stoppedSince === null &&
-      server.tellsDeath?.(identity, () => this.#glance()) === true;
-    return processCheckEveryMs({ follows: following(), runs: identity !== null, told });
+    const follows = this.#options.following();
+    return processCheckEveryMs({ follows, runs: this.#identity !== null });
   }
 
   #glance(): void {
@@ -183,7 +181,7 @@ export class Watch {
     const identity = this.#identity;
     const { clock, server } = this.#options;
     if (identity === null) {
-      if (clock.now() - this.#soughtAt >= searchEveryMs) this.#findNow();
+      if (clock.now() - this.#soughtAt >= searchEveryMs) this.#tasks.find.runNow();
       return;
     }
     const life = server.glance(identity);

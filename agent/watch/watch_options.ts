@@ -2,7 +2,7 @@
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { ServerView } from "../../raft/types.ts";
-import type { Database, Log, Server, SteadyClock, TakesConnections } from "../ports.ts";
+import type { Clock, Database, Log, Server, TakesConnections } from "../ports.ts";
 import type { LeaderEnd } from "./view.ts";
 
 export interface WatchOptions {
@@ -11,7 +11,7 @@ export interface WatchOptions {
   readonly hungMs: () => number;
   /** For how long its binary log may stand still, where that is longer. */
   readonly stillMs: () => number;
-  readonly clock: SteadyClock;
+  readonly clock: Clock;
   readonly database: Database;
   readonly server: Server;
   readonly log: Log;

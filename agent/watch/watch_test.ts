@@ -17,9 +17,7 @@ class Stage {
   runs = true;
   follows = true;
   frozen = false;
-  kernelTells = false;
   glances = 0;
-  tell = () => {};
   startable = true;
   startError: string | null = null;
   emptyFolder: string | null = null;
@@ -48,10 +46,6 @@ class Stage {
       glance: () => {
         this.glances++;
         return !this.runs ? "dead" : this.frozen ? "stopped" : "running";
-      },
-      tellsDeath: (_, tell) => {
-        this.tell = tell;
-        return this.kernelTells;
       },
       start: () => {
         this.done.push("start");
@@ -345,24 +339,21 @@ Deno.test("a leader whose replicas are still logging in is not held up, for a mi
   stage.watch.stop();
 });
 
-for (const [kernelTells, glances, deathMs] of [[false, 50, 20], [true, 10, 0]] as const) {
-  Deno.test(`${glances} glances a second see a leader's server stop and die`, async () => {
-    const look = { kind: "seen", facts: followerFacts };
-    const stage = Object.assign(new Stage(), { follows: false, kernelTells, look });
-    stage.watch.start();
-    await stage.clock.advance(1_000);
-    stage.glances = 0;
-    await stage.clock.advance(1_000);
-    assert.equal(stage.glances, glances);
-    Object.assign(stage, { frozen: true, lookMs: 5_000 });
-    await stage.clock.advance(250);
-    assert.equal(stage.watch.condition, "alive");
-    await stage.clock.advance(110);
-    assert.match(stage.watch.condition, /SIGSTOP/);
-    stage.runs = false;
-    if (kernelTells) stage.tell();
-    await stage.clock.advance(deathMs);
-    assert.equal(stage.watch.condition, "dead: the server process is gone");
-    stage.watch.stop();
-  });
-}
+Deno.test("the primary's process is checked every 20 ms for a SIGSTOP or a crash", async () => {
+  const look = { kind: "seen", facts: followerFacts };
+  const stage = Object.assign(new Stage(), { follows: false, look });
+  stage.watch.start();
+  await stage.clock.advance(1_000);
+  stage.glances = 0;
+  await stage.clock.advance(1_000);
+  assert.equal(stage.glances, 50);
+  Object.assign(stage, { frozen: true, lookMs: 5_000 });
+  await stage.clock.advance(250);
+  assert.equal(stage.watch.condition, "alive");
+  await stage.clock.advance(110);
+  assert.match(stage.watch.condition, /SIGSTOP/);
+  stage.runs = false;
+  await stage.clock.advance(20);
+  assert.equal(stage.watch.condition, "dead: the server process is gone");
+  stage.watch.stop();
+});

@@ -19,7 +19,7 @@ import type { Isolate, Isolation } from "../isolation.ts";
 import type { Directories } from "../ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { formatAddress } from "../../lib/format_address.ts";
 
 export interface CloneOptions {

@@ -12,7 +12,7 @@ import { killOrphans } from "../orphan_processes.ts";
 import type { Directories, Owner } from "../ports.ts";
 import { scratchOptionFile } from "./scratch_options.ts";
 import type { ScratchTemplate } from "./scratch_template.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 export interface ScratchOptions {
   readonly mysqld: string;

@@ -1,6 +1,6 @@
 /** Whole folders: how large they are, their modes, and their way to the disk. Links are never followed. */
 import { lchown } from "node:fs/promises";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const folderMode = 0o750;
 const fileMode = 0o640;

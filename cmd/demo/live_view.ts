@@ -7,7 +7,7 @@ import { statusBrief } from "../cluster/brief.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { writeOut } from "../real/terminal.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const redrawMs = 500;
 const columnsDefault = 160;

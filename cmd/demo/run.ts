@@ -13,7 +13,7 @@ import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
 import { Workload } from "../../lab/workload.ts";
 import { exitCodes } from "../exit.ts";
 import type { DemoOptions, World } from "../ports.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 /** Duration of undisturbed writing before and after each fault. */
 const steadyMs = 3_000;

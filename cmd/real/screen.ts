@@ -1,6 +1,6 @@
 /** The terminal of a command that shows something as it happens. */
 import type { Screen } from "../ports.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { Leaving, writeOut } from "./terminal.ts";
 
 /** Without a terminal a line of progress is printed only so often. */

@@ -1,7 +1,7 @@
 /** The process a command really runs in. */
 import type { World } from "../ports.ts";
 import { decodeFileText } from "../../agent/config/file_text.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 /** The world of this process; `version` is what `xenon version` says. */
 export function createWorld(version: string): World {

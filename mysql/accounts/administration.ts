@@ -27,7 +27,7 @@ import { flag, integer, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteString } from "../sql/quote.ts";
-import { pause, within } from "../../lib/time_left.ts";
+import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
 
 /** An account as `getuser` shows it. */

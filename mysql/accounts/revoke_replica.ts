@@ -17,7 +17,7 @@ import {
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import type { Statement } from "../plans/plan.ts";
 import { quoteString } from "../sql/quote.ts";
-import { pause, TimeLeft } from "../../lib/time_left.ts";
+import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import { plural } from "../../lib/plural.ts";
 
 export interface ReplicaRevocation {

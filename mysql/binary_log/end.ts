@@ -8,7 +8,7 @@ import { newestLogFile } from "./files.ts";
 import type { Row } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { endOf } from "../../lib/time_left.ts";
+import { endOf } from "../../lib/real_clock.ts";
 
 /** The server has no binary log. */
 const noBinaryLogging = 1381;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { BinaryLogEnd } from "./end.ts";
 import type { Connection, Row } from "../client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../client/client_error.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const sql = "SHOW BINARY LOG STATUS";
 const row = { File: "binlog.000002", Position: 900, Binlog_Do_DB: "shop" };

@@ -10,8 +10,7 @@ import type { Socket } from "node:net";
 import type { Connection as WireConnection, QueryError } from "mysql2";
 import { DatabaseError, detailsOf, shownMessage, shownSql } from "./client_error.ts";
 import { type ConnectOptions, openWire, type Wire } from "./client_wire.ts";
-import { pause } from "../../lib/time_left.ts";
-import { timers } from "../../lib/timers.ts";
+import { after, pause } from "../../lib/real_clock.ts";
 
 export type { ConnectOptions, Endpoint } from "./client_wire.ts";
 
@@ -122,7 +121,7 @@ export class Connection implements AsyncDisposable {
       reject(new RangeError(`Cannot run "${shownSql(sql)}" as ${reason}`));
       return promise;
     }
-    const cancel = timers.after(options.deadlineMs, () => this.#late(sql, options.deadlineMs));
+    const cancel = after(options.deadlineMs, () => this.#late(sql, options.deadlineMs));
     const fail = (reason: DatabaseError) => {
       cancel();
       this.#waiting.delete(fail);

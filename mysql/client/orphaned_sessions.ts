@@ -10,7 +10,7 @@ import { fenceSql, type Session } from "../plans/plan_fence.ts";
 import { integer, type Row, rowsOf, text } from "../sql/rows.ts";
 import { programName, type Sessions } from "./sessions.ts";
 import { quoteString } from "../sql/quote.ts";
-import { pause, TimeLeft } from "../../lib/time_left.ts";
+import { pause, TimeLeft } from "../../lib/real_clock.ts";
 
 /** Only sessions of this very account, whatever other programs or people are connected. */
 const ourAccount = "SELECT DISTINCT PROCESSLIST_ID AS id FROM " +

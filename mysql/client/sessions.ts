@@ -12,7 +12,7 @@ import { KilledAppliers } from "../replication/killed_appliers.ts";
 import type { ReplicationThreads } from "../replication/threads.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { lookupMsMax } from "./slow_logins.ts";
-import { within } from "../../lib/time_left.ts";
+import { within } from "../../lib/real_clock.ts";
 
 /**
  * "look" reads facts, "log" the one that waits for writes to the binary log. "work" runs the one queue of

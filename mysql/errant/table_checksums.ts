@@ -4,7 +4,7 @@ import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { rowsOf, text } from "../sql/rows.ts";
 import { quoteIdentifier, quoteString } from "../sql/quote.ts";
-import { timers } from "../../lib/timers.ts";
+import { after as afterDelay } from "../../lib/real_clock.ts";
 
 export interface TableName {
   readonly schema: string;
@@ -88,7 +88,7 @@ export class TableChecksums {
       if (after !== "") await applied(connection, after);
       if (!lock) return await readChecksum(connection, quoted);
       this.unlock();
-      const cancel = timers.after(lockMs, release);
+      const cancel = afterDelay(lockMs, release);
       this.#unlock = () => {
         cancel();
         release();

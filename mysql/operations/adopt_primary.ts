@@ -16,7 +16,7 @@ import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { ReplicaName } from "../accounts/replication_account.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 import type { Sysvars } from "../sql/sysvars.ts";
-import { pause, TimeLeft } from "../../lib/time_left.ts";
+import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { TemporaryAccountsParts } from "../accounts/temporary_accounts.ts";
 import { whyIneligible } from "../eligibility.ts";
 

@@ -6,7 +6,7 @@ import { changeSource, type SourceAddress, sourceKeyword } from "../sql/dialect.
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { statement } from "../plans/plan.ts";
 import { flag, integer, rowsOf, text } from "../sql/rows.ts";
-import { pause, TimeLeft } from "../../lib/time_left.ts";
+import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { TemporaryAccountsParts } from "../accounts/temporary_accounts.ts";
 
 export interface AdoptingReplicaParts

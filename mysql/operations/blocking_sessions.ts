@@ -14,7 +14,7 @@ import {
 } from "../plans/plan_blocking_sessions.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { pause, TimeLeft } from "../../lib/time_left.ts";
+import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
 
 export interface BlockingSessionsParts {

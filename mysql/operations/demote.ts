@@ -19,7 +19,7 @@ import {
 import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import { purposeUuid } from "../sql/purpose_uuid.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { endOf, TimeLeft } from "../../lib/time_left.ts";
+import { endOf, TimeLeft } from "../../lib/real_clock.ts";
 
 /** The request for super_read_only: one at a time, as it may hang behind commits that wait. */
 export class DemoteRequest {

@@ -18,7 +18,7 @@ import {
 import { killSessions } from "../client/orphaned_sessions.ts";
 import { seesSessions } from "../accounts/privileges.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { pause, TimeLeft, within } from "../../lib/time_left.ts";
+import { pause, TimeLeft, within } from "../../lib/real_clock.ts";
 
 export interface FenceParts {
   readonly sessions: Sessions;

@@ -8,7 +8,7 @@ import { freeze } from "../plans/plan_freeze.ts";
 import { relayLogEmptied } from "../binary_log/relay_log.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 import { refresh } from "../facts/read_facts.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 export interface FreezingParts {
   readonly runner: StatementRunner;

@@ -28,7 +28,7 @@ import {
 import { fenceSql } from "../plans/plan_fence.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "./statement_runner.ts";
-import { helpUntil } from "../../lib/time_left.ts";
+import { helpUntil } from "../../lib/real_clock.ts";
 
 export interface PromotionParts {
   readonly runner: StatementRunner;

@@ -7,7 +7,8 @@ import type { Connection } from "../client/client.ts";
 import { DatabaseError, secretReason } from "../client/client_error.ts";
 import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "../plans/plan.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { every, stopwatch } from "../../lib/time_left.ts";
+import { Periodic } from "../../lib/periodic.ts";
+import { after, stopwatch } from "../../lib/real_clock.ts";
 
 /** How long a commit may wait for its acknowledgements. */
 export type CommitTimeout =
@@ -123,7 +124,11 @@ export class StatementRunner implements AsyncDisposable {
     }
     patience.progress(next.what);
     const sliceMs = waitSliceSeconds * 1_000;
-    using _slices = every(sliceMs, () => patience.progress(`still waiting: ${next.what}`));
+    using _slices = new Periodic({
+      clock: { after },
+      run: () => patience.progress(`still waiting: ${next.what}`),
+      intervalMs: sliceMs,
+    }).start();
     await connection.query(next.sql, { deadlineMs: longestMs });
   }
 

@@ -7,7 +7,7 @@
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { has } from "../capabilities.ts";
-import { helpUntil } from "../../lib/time_left.ts";
+import { helpUntil } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
 
 const unknownThread = 1094;

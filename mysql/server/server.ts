@@ -33,7 +33,7 @@ import {
   writtenPaths,
 } from "./server_settings.ts";
 import { parseVersion, type Version } from "../version.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 export type ShutdownResult =
   | { readonly kind: "notRunning" }

@@ -6,7 +6,7 @@ import { messageOf } from "../../lib/message_of.ts";
 import { takesConnections } from "./reach.ts";
 import { type Row, text } from "../sql/rows.ts";
 import { below, errorLogBelow, type ServerPaths } from "./server_paths.ts";
-import { within } from "../../lib/time_left.ts";
+import { within } from "../../lib/real_clock.ts";
 
 export interface ReportedIdentity extends ServerPaths {
   readonly uuid: string;

@@ -2,7 +2,7 @@
 
 import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
 import { findStart } from "./server_location.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
 
 /** One life of a server: another start is another incarnation, also with the same process id. */

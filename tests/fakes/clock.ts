@@ -13,18 +13,6 @@ export class FakeClock {
     return () => this.#timers = this.#timers.filter((one) => one !== timer);
   };
 
-  readonly every = (ms: number, call: () => void): () => void => {
-    let cancel = () => {};
-    const again = () => {
-      cancel = this.after(ms, () => {
-        again();
-        call();
-      });
-    };
-    again();
-    return () => cancel();
-  };
-
   get waiting(): number {
     return this.#timers.length;
   }

@@ -5,7 +5,7 @@
  *
  * With "mute" it has no last will. It says "taken", and "given up" when its leadership was over because it was frozen.
  */
-import { createClock } from "../../agent/host/clock.ts";
+import { createClock } from "../../lib/real_clock.ts";
 import { VipLease } from "../../agent/vip/lease.ts";
 import { VipWatchdog } from "../../agent/vip/watchdog.ts";
 import { IpBatch } from "../../agent/vip/ip_batch.ts";

@@ -4,7 +4,7 @@
  */
 import { overlapMs, runsOf } from "../../lab/ledger.ts";
 import { startDetached } from "../../lib/process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import type { Host } from "./hosts.ts";
 import { signalOne } from "./hosts_sweep.ts";
 

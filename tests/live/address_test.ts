@@ -1,7 +1,7 @@
 /** The virtual address in the kernels of real hosts, seen by their neighbours. */
 import assert from "node:assert/strict";
 import { VipLease } from "../../agent/vip/lease.ts";
-import { createClock } from "../../agent/host/clock.ts";
+import { createClock, pause } from "../../lib/real_clock.ts";
 import {
   connectedCommand,
   refusalMs,
@@ -13,7 +13,6 @@ import { noWill } from "./address_holder.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
 import { must } from "./hosts_sweep.ts";
 import { TemporaryFolder } from "./lab.ts";
-import { pause } from "../../lib/time_left.ts";
 import { whyNotRealRoot } from "../programs.ts";
 
 /** The agents run beside this test on a busy machine, and must renew within it. */

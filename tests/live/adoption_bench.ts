@@ -4,7 +4,7 @@
  *     deno run -A tests/live/adoption_bench.ts [RUNS]
  */
 import { print } from "../../cmd/real/print.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { add, outputOf } from "./adoption_checks.ts";
 import { ExistingTopology, type TopologyOptions, type WriterReport } from "./existing_topology.ts";
 

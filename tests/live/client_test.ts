@@ -6,7 +6,7 @@ import { Connection, killAndVerify } from "../../mysql/client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../mysql/client/client_error.ts";
 import { connectAsRoot, findFreePorts, openForWrites } from "../../lab/sandbox.ts";
 import { LabServer } from "./lab.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { probeLogin } from "../../mysql/client/login_probe.ts";
 
 /** A busy machine is slow. */

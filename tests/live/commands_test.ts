@@ -5,7 +5,7 @@ import type { LabNode } from "../../lab/lab_node.ts";
 import { stackPrograms } from "../../cmd/mysql/stacks.ts";
 import { type ProcessResult, run as runProgram } from "../../lib/process.ts";
 import { cacheFolder, findMysqld } from "./lab.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const program = new URL("../../dist/xenon", import.meta.url).pathname;
 const waitMs = 60_000;

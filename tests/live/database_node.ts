@@ -5,7 +5,7 @@ import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { ReplicaName } from "../../mysql/accounts/replication_account.ts";
 import { parseSysvars } from "../../mysql/sql/sysvars.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import type { LabServer } from "./lab.ts";
 
 const replication = { user: "repl", password: "geheim'1" };

@@ -7,7 +7,7 @@ import { dialectOf } from "../../mysql/sql/dialect.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { has } from "../../mysql/capabilities.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

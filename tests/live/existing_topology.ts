@@ -13,7 +13,7 @@ import { type ProcessResult, startDetached } from "../../lib/process.ts";
 import { readReplicationState, type ReplicationState } from "../../mysql/replication/state.ts";
 import { startSandbox } from "../../lab/sandbox.ts";
 import { has } from "../../mysql/capabilities.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { cacheFolder, findMysqld, program } from "./lab.ts";
 
 export interface TopologyOptions {

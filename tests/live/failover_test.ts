@@ -9,7 +9,7 @@ import { tableName, Workload } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 /** A busy machine is slow; how fast a failover is, is the bench's business. */
 const patienceMs = 60_000;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { contains, parse } from "../../mysql/gtid.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

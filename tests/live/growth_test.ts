@@ -4,7 +4,7 @@ import { poll } from "../../lab/lab.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const statementMs = 10_000;
 const patienceMs = 30_000;

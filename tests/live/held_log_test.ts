@@ -1,14 +1,13 @@
 /** What the watch over a real server makes of a binary log that is held for long, for a good reason. */
 import assert from "node:assert/strict";
 import type { Database } from "../../agent/ports.ts";
-import { createClock } from "../../agent/host/clock.ts";
+import { createClock, pause } from "../../lib/real_clock.ts";
 import { Watch } from "../../agent/watch/watch.ts";
 import { poll } from "../../lab/lab.ts";
 import type { ServerView } from "../../raft/types.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { look } from "../../mysql/server/server.ts";
-import { pause } from "../../lib/time_left.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";

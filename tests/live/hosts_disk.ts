@@ -6,7 +6,7 @@
  */
 import { freeBytes } from "../../mysql/server/data_directory.ts";
 import { run, succeeded } from "../../lib/process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { disksFolder, imagesOf, memoryFolder, must, removeDisk, unmount } from "./hosts_sweep.ts";
 import { whyNotRealRoot } from "../programs.ts";
 

@@ -5,7 +5,7 @@
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { isReleased } from "../../mysql/server/process_stat.ts";
 import { readStat } from "../../mysql/server/server_process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const commandMs = 10_000;
 /** A killed server leaves only when its disk has taken what it wrote. */

@@ -8,7 +8,7 @@ import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts
 import { isolated, lossy, oneWay, parted, portCut } from "./hosts_faults.ts";
 import { listDisks, listNamespaces, must, sweepDeadRuns } from "./hosts_sweep.ts";
 import { cacheFolder, findMysqld, TemporaryFolder } from "./lab.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;

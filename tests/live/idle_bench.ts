@@ -6,7 +6,7 @@
  */
 import { readMeter, useOf } from "../../bench/process_use.ts";
 import { print } from "../../cmd/real/print.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { HostsLab } from "./hosts_lab.ts";
 
 const settledMs = 45_000;

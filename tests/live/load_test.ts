@@ -4,7 +4,7 @@ import { Ledger } from "../../lab/ledger.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { act } from "../proof/act.ts";
 import { type Fault, nothing, type Scene } from "../proof/fault.ts";
 import { isBroken } from "../proof/outcome.ts";

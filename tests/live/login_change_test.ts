@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 
 const patienceMs = 60_000;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { tableName } from "../../lab/workload.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { testWithHosts } from "./hosts.ts";
 import { isolated } from "./hosts_faults.ts";
 import { HostsLab } from "./hosts_lab.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { tableName } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import { mysqlPort } from "./hosts_member.ts";

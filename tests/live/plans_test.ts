@@ -22,7 +22,7 @@ import { parseSysvars } from "../../mysql/sql/sysvars.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { LabServer } from "./lab.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const deadlineMs = 10_000;
 const asksMax = 60;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { succeeded } from "../../lib/process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { createShop, sql, Writer } from "./existing_topology.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";

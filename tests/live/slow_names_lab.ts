@@ -13,7 +13,7 @@ import {
   type Sandbox,
   startSandbox,
 } from "../../lab/sandbox.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { cacheFolder, findMysqld } from "./lab.ts";
 
 const patienceMs = 60_000;

@@ -3,7 +3,7 @@
  * `xenon mysql shutdown`, at a leader: it has just handed over, and begins to follow.
  */
 import assert from "node:assert/strict";
-import { TimeLeft } from "../../lib/time_left.ts";
+import { TimeLeft } from "../../lib/real_clock.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 

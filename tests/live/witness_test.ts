@@ -5,7 +5,7 @@ import { Locator } from "../../lab/locator.ts";
 import { tableName, Workload } from "../../lab/workload.ts";
 import { describeResult } from "../../lib/process.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 import { assertSafe } from "./safety.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { findFreePorts } from "../../lab/sandbox.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 import { XSession } from "./x_session.ts";

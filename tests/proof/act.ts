@@ -14,7 +14,7 @@ import { type Fault, type Scene } from "./fault.ts";
 import type { Outcome } from "./outcome.ts";
 import { converge } from "./converge.ts";
 import { countLost } from "./count.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { assertSameData } from "../live/safety.ts";
 
 export interface Stage<Node extends Member = HostNode> {

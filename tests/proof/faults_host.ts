@@ -1,7 +1,7 @@
 /** Faults of hosts and disks: power, space, and a device that fails. */
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 /** Hosts that lost their power come back so long after each other. */
 const betweenBootsMs = 500;

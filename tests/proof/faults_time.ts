@@ -1,7 +1,7 @@
 /** Faults of time: clocks that jump, and a network on which every answer is late. */
 import assert from "node:assert/strict";
 import { startDetached } from "../../lib/process.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import { must, signalOne } from "../live/hosts_sweep.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import { agentPort, mysqlPort } from "../live/hosts_member.ts";

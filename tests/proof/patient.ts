@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { tableName } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import { mysqlPort } from "../live/hosts_member.ts";
 

@@ -13,7 +13,7 @@ import { faultNamed } from "./menu.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
 import { describeUse, type Sample, usesOf } from "./soak_use.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { pause } from "../../lib/time_left.ts";
+import { pause } from "../../lib/real_clock.ts";
 
 const wholeMs = 90_000;
 const awayMs = 5_000;

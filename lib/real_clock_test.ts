@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { Clock } from "../ports.ts";
-import { createClock } from "./clock.ts";
+import { after, createClock, pause } from "./real_clock.ts";
 
 Deno.test("createClock() counts the time a host was suspended", () => {
   let awakeMs = 1000;
@@ -53,7 +52,7 @@ Deno.test("createClock() of this host goes forward", () => {
 });
 
 Deno.test("after() calls back once, and not at all when it was cancelled", async () => {
-  const clock: Clock = createClock();
+  const clock = createClock();
   const called: string[] = [];
   const done = Promise.withResolvers<void>();
   const cancel = clock.after(1, () => called.push("cancelled"));
@@ -90,4 +89,12 @@ Deno.test("createClock() reads the uptime once a second, and when the wall clock
   wallMs -= 3_600_000;
   assert.equal(readsWithin(10), 1);
   assert.equal(clock.suspendedMs(), 0);
+});
+
+Deno.test("after() accepts a delay beyond the 32 bits of setTimeout", async () => {
+  let called = false;
+  const cancels = [2 ** 31, Infinity].map((ms) => after(ms, () => called = true));
+  await pause(5);
+  for (const cancel of cancels) cancel();
+  assert.equal(called, false);
 });

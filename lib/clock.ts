@@ -1,13 +1,24 @@
-/** Waiting by the agent's clock, which tests move. */
-import type { Clock } from "./ports.ts";
+/**
+ * The clock interface, and waiting on a clock. Code that takes a `Clock` can be tested with a fake
+ * one; `real_clock.ts` has the implementation.
+ */
+
+/** Monotonic time and timers. */
+export interface Clock {
+  /** Milliseconds since an arbitrary origin; never decreases. */
+  now(): number;
+  /** Calls back once after `ms`. The returned function cancels the timer. */
+  after(ms: number, call: () => void): () => void;
+}
 
 type Timers = Pick<Clock, "after">;
 
+/** Resolves after `ms`. */
 export function wait(clock: Timers, ms: number): Promise<void> {
   return new Promise((resolve) => void clock.after(ms, resolve));
 }
 
-/** The same; rejected with the signal's reason as soon as that is aborted. */
+/** Like `wait`, but rejects with the signal's reason as soon as the signal is aborted. */
 export function waitUnless(signal: AbortSignal, clock: Timers, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const stop = () => {
@@ -23,7 +34,7 @@ export function waitUnless(signal: AbortSignal, clock: Timers, ms: number): Prom
   });
 }
 
-/** Ends with the work, however that ends, and after `limitMs` at the latest. */
+/** Resolves when `work` settles or after `limitMs`, whichever is first. Never rejects. */
 export function atMost(limitMs: number, clock: Timers, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const cancel = clock.after(limitMs, resolve);
