@@ -39,16 +39,16 @@ export interface Phase {
 
 /** What a log line must say to mark a phase, on the node that won in the end. */
 const roundPhases: readonly (readonly [PhaseName, RegExp])[] = [
-  ["asking", /^Standing for term \d+, asking/],
-  ["freezing", /^Standing for term \d+, freezing/],
-  ["voting", /^Standing for term \d+, voting/],
-  ["elected", /^Opening the server for term/],
+  ["asking", /^Candidate in term \d+, requesting pre-votes/],
+  ["freezing", /^Candidate in term \d+, stopping/],
+  ["voting", /^Candidate in term \d+, requesting votes/],
+  ["elected", /^Promoting MySQL for term/],
 ];
 const writable = /^leading term \d+, writable/i;
 /** The first sign, on whichever node, that something is wrong or wanted. */
 const noticed =
-  /MySQL is (dead|hung|unknown)|^closing my server|^Closing my server|^No leader|^Standing for|^handing over/;
-const resigned = /^closing my server|^handing over/;
+  /MySQL is (dead|hung|unknown)|^[Ff]encing MySQL|^No leader|^Candidate in|^switching over/;
+const resigned = /^fencing MySQL|^switching over/;
 const consent = /^named \S+ as successor/;
 
 /** All log lines written since the given Unix time, oldest first. */
@@ -71,7 +71,7 @@ export function phasesOf(lines: readonly LogLine[], faultAt: number): readonly P
   const rounds = roundPhases.map(([name, pattern]) =>
     phase(name, winner.findLast(({ sentence }) => pattern.test(sentence)))
   );
-  const elected = winner.findLastIndex(({ sentence }) => /^Opening the server/.test(sentence));
+  const elected = winner.findLastIndex(({ sentence }) => /^Promoting MySQL/.test(sentence));
   const steps = elected < 0
     ? []
     : winner.slice(elected + 1).filter((line) =>

@@ -1,4 +1,4 @@
-/** One line for a state, an event, an effect. Logs, status and scenarios share these words. */
+/** One-line descriptions of states, events and effects, used by logs, status and scenario tests. */
 import type { Effect } from "./effect.ts";
 import type { Event } from "./event.ts";
 import type { Message } from "./message.ts";
@@ -12,12 +12,12 @@ import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 
-/** The cycle's sentence: who I am, what I do, why not more. */
+/** The node's status message: its role, its activity and anything that blocks it. */
 export function describe(config: Config, state: State): string {
   const because = state.why === null ? "" : `: ${reasonMessage(state.why)}`;
   const { term, membership } = state.durable;
   if (membership === null) {
-    return `In no cluster yet: the agent only observes, and the server is not protected before "xenon cluster add"`;
+    return `Not in a cluster yet: the agent only monitors MySQL, and there is no failover until "xenon cluster add" is run`;
   }
   if (!isManaged(state.durable)) {
     return `The cluster is not yet protected: "xenon cluster add" has not finished; repeat it if it failed`;
@@ -26,22 +26,24 @@ export function describe(config: Config, state: State): string {
     case "leader":
       return describeLeader(config, state) + because;
     case "candidate":
-      return `Standing for term ${state.term}, ${state.phase}${because}`;
+      return `Candidate in term ${state.term}, ${phaseLabels[state.phase]}${because}`;
     case "fencing":
       if (state.lookBy !== null) return `No leader in term ${term}${because}`;
-      return `Closing my server: ${reasonMessage(state.because)}`;
+      return `Fencing MySQL: ${reasonMessage(state.because)}`;
     case "follower": {
       const uncertain = state.durable.uncertain;
-      if (state.durable.disabled) return "Disabled by an operator: I neither vote nor acknowledge";
+      if (state.durable.disabled) {
+        return "Disabled by an operator: this node does not vote or acknowledge writes";
+      }
       if (state.invalid !== null) {
         const unfit = ineligibleReason(config, state);
         if (unfit?.name === "acknowledged_only_here") {
-          return `Not following ${state.leader?.id ?? "anybody"}: ${reasonMessage(unfit)}`;
+          return `Not following ${state.leader?.id ?? "a leader"}: ${reasonMessage(unfit)}`;
         }
-        return `Not following ${state.leader?.id ?? "anybody"}: ${unfollowable(state.invalid)}; ` +
-          "this copy must be replaced: xenon mysql rebuildme";
+        return `Not following ${state.leader?.id ?? "a leader"}: ${unfollowable(state.invalid)}; ` +
+          "rebuild this replica: xenon mysql rebuildme";
       }
-      if (state.why?.name === "left_out") return `Left out: ${reasonMessage(state.why)}`;
+      if (state.why?.name === "left_out") return `Not a member: ${reasonMessage(state.why)}`;
       if (state.leader === null) return `No leader in term ${term}${because}`;
       if (uncertain !== null) return `Following ${state.leader.id}, uncertain: ${uncertain}`;
       return `Following ${state.leader.id} in term ${state.leader.term}${because}`;
@@ -49,53 +51,63 @@ export function describe(config: Config, state: State): string {
   }
 }
 
-/** What stands behind that sentence; null where nothing keeps the node from doing its part. */
+const phaseLabels = {
+  asking: "requesting pre-votes",
+  freezing: "stopping the replication receiver",
+  voting: "requesting votes",
+} as const;
+
+/** The reason behind the status message, or null if nothing blocks the node. */
 export function reasonOf(config: Config, state: State): Reason | null {
   const { membership, disabled, uncertain } = state.durable;
   if (membership === null) return { name: "no_cluster" };
   if (state.role === "fencing") return state.because;
   const follows = state.role === "follower" && state.leader !== null;
-  const apart = state.role === "follower" && (disabled || state.invalid !== null);
-  return apart || (follows && uncertain !== null) ? ineligibleReason(config, state) : state.why;
+  const excluded = state.role === "follower" && (disabled || state.invalid !== null);
+  return excluded || (follows && uncertain !== null) ? ineligibleReason(config, state) : state.why;
 }
 
 function unfollowable({ kind, set }: Unfollowable): string {
   return kind === "extra"
-    ? `only here are ${set}`
-    : `my server lacks ${set}, written under its own server_id, which replication never brings back`;
+    ? `only this server has ${set}`
+    : `this server lacks ${set}, which replication skips because they carry its own server_id`;
 }
 
-/** A leader names who is with it, and, while it cannot open, who keeps it waiting and why. */
+/**
+ * Reports the reachable voters and, if commits are blocked, why each voter does not acknowledge.
+ */
 function describeLeader(config: Config, state: Leader): string {
   const { term, membership } = state.durable;
   if (membership === null) return `Leading term ${term}`;
   const { n, k } = quorum(membership);
   const closed = state.stage !== "leading" && readOnlyBy(config, state) !== null;
-  const doing = closed
-    ? "Closed for writes, leading"
+  const activity = closed
+    ? "Read-only, leading"
     : state.stage === "leading"
     ? "Leading"
-    : "Opening the server for";
-  const present = answering(config, state);
-  const said = `${doing} term ${term}, ${present.length + 1} of ${n} voters with me`;
-  if (closed || state.server.health !== "blocked") return said;
+    : "Promoting MySQL for";
+  const reachable = answering(config, state);
+  const summary = `${activity} term ${term}, ${reachable.length + 1} of ${n} voters reachable`;
+  if (closed || state.server.health !== "blocked") return summary;
   const others = otherVoters(membership, config.id);
   const unable = others.flatMap((id) => {
-    const because = present.includes(id) ? hindrance(config, state, id) : "it does not answer";
+    const because = reachable.includes(id)
+      ? acknowledgementBlocker(config, state, id)
+      : "unreachable";
     return because === null ? [] : [`${id}: ${because}`];
   });
-  return [`${said}, writes wait for ${counted(k, "acknowledgement")}`, ...unable].join("; ");
+  return [`${summary}, writes wait for ${counted(k, "acknowledgement")}`, ...unable].join("; ");
 }
 
-/** Why a voter that answers does not acknowledge; null for one that seems to, and for a witness. */
-function hindrance(config: Config, state: Leader, id: NodeId): string | null {
+/** Why a reachable voter does not acknowledge. Null if it appears to, or if it is a witness. */
+function acknowledgementBlocker(config: Config, state: Leader, id: NodeId): string | null {
   if (memberOf(state.durable.membership, id)?.kind === "witness") return null;
   const reply = state.replies[id];
   if (reply === undefined || reply.unfit !== null) return reply?.unfit ?? null;
   if (unreplicableSet(config, state, id) !== "") {
-    return "it lacks transactions that the binary log here does not have";
+    return "lacks transactions that the primary's binary log does not have";
   }
-  return replicates(config, state, id) ? null : "it does not replicate from me";
+  return replicates(config, state, id) ? null : "not replicating from the primary";
 }
 
 /** The other voters that answered a recent heartbeat. */
@@ -108,7 +120,7 @@ export function answering(config: Config, state: Leader): readonly NodeId[] {
   );
 }
 
-/** A state as scenarios print it. */
+/** Formats a state for scenario files. */
 export function describeState(config: Config, state: State): string {
   const { term, votedFor } = state.durable;
   const where = state.role === "leader"
@@ -119,7 +131,7 @@ export function describeState(config: Config, state: State): string {
   return `${state.role}${where} term=${term} voted=${votedFor ?? "-"} (${describe(config, state)})`;
 }
 
-/** An event in one line. */
+/** Formats an event as one line. */
 export function describeEvent(event: Event): string {
   switch (event.kind) {
     case "received":
@@ -132,7 +144,7 @@ export function describeEvent(event: Event): string {
   }
 }
 
-/** An effect in one line. */
+/** Formats an effect as one line. */
 export function describeEffect(effect: Effect): string {
   switch (effect.kind) {
     case "persist": {
@@ -153,14 +165,14 @@ export function describeEffect(effect: Effect): string {
     case "follow": {
       const { following } = effect;
       if (following === null) return "follow nobody";
-      const half = following.acknowledge ? "acknowledging" : "silently";
+      const mode = following.acknowledge ? "acknowledging" : "silently";
       const { source, term, replica } = following;
-      return `follow ${source.id} term=${term} ${half}${sinceOf(replica)}`;
+      return `follow ${source.id} term=${term} ${mode}${sinceOf(replica)}`;
     }
     case "arrange": {
       const { op, k, cutOff, term } = effect;
-      const whom = cutOff === null ? "-" : `${cutOff.id}${sinceOf(cutOff)}`;
-      return `arrange op=${op} k=${k} cutOff=${whom} term=${term}`;
+      const revoked = cutOff === null ? "-" : `${cutOff.id}${sinceOf(cutOff)}`;
+      return `arrange op=${op} k=${k} cutOff=${revoked} term=${term}`;
     }
     case "log":
       return `log ${effect.sentence}`;
@@ -168,8 +180,8 @@ export function describeEffect(effect: Effect): string {
       return `fence op=${effect.op} why=${reasonMessage(effect.why)}`;
     case "answer": {
       const { request, refused, passing } = effect;
-      const said = refused === null ? "-" : reasonMessage(refused);
-      return `answer request=${request} refused=${said}${passing ? " passing=true" : ""}`;
+      const summary = refused === null ? "-" : reasonMessage(refused);
+      return `answer request=${request} refused=${summary}${passing ? " passing=true" : ""}`;
     }
     default:
       return Object.entries(effect).filter(([key]) => key !== "kind")
@@ -181,7 +193,7 @@ function sinceOf({ since }: Replica): string {
   return since === 0 ? "" : ` since=${since}`;
 }
 
-/** A message in one line: kind, term and what decides. */
+/** Formats a message as one line, omitting nested objects and default values. */
 function describeMessage(message: Message): string {
   const shown = Object.entries(message).filter(([key, value]) =>
     !["kind", "refusedName", "unfitName"].includes(key) &&
@@ -190,9 +202,9 @@ function describeMessage(message: Message): string {
     (!["unapplied", "applyingMs"].includes(key) || value !== 0) &&
     (key !== "trouble" || value !== null) && (!["loaded", "purged"].includes(key) || value !== "")
   );
-  const words = shown.map(([key, value]) => `${key}=${text(value)}`);
+  const fields = shown.map(([key, value]) => `${key}=${text(value)}`);
   const spare = message.kind === "heartbeat" && message.forHeld?.spare === true;
-  return [message.kind, ...words, ...spare ? ["spare"] : []].join(" ");
+  return [message.kind, ...fields, ...spare ? ["spare"] : []].join(" ");
 }
 
 function text(value: unknown): string {

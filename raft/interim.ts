@@ -26,7 +26,9 @@ export function interim(
   const [stood, told] = finishRequest(next, { kind: "stand", refused: because });
   const [settled, more] = finishRequest(stood, { kind: "disable", refused: again });
   const [after, effects] = transferFromInterim(config, settled, at);
-  const sentence = `elected for term ${state.durable.term} to hand over: ${reasonMessage(because)}`;
+  const sentence = `elected for term ${state.durable.term} as an interim leader: ${
+    reasonMessage(because)
+  }`;
   return [after, [
     ...heartbeats(config, next, at),
     { kind: "log", sentence },
@@ -60,7 +62,7 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
   const op = state.op + 1;
   const giveUpAt = at + config.handoverMs;
   const rest = { repointed: [], giveUpAt, closeOp: op, takeover: null } as const;
-  const sentence = `handing over to ${candidate}`;
+  const sentence = `switching over to ${candidate}`;
   return [{ ...state, op, why: null, handover: { candidate, stage: "closing", ...rest } }, [
     { kind: "log", sentence },
     { kind: "close", op },

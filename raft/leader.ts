@@ -246,8 +246,8 @@ function overtake(
   const list: Membership = { ...membership, term, epoch, unsettled: true };
   const durable: Durable = { ...state.durable, membership: list };
   const next: Leader = { ...state, durable };
-  const sentence = `${from} stored member list ${reply.epoch}, which too few have: ` +
-    `mine is now number ${list.epoch}`;
+  const sentence = `${from} stored member list ${reply.epoch}, which no quorum stored: ` +
+    `renumbered the current list to ${list.epoch}`;
   return [next, [
     persisting(durable),
     ...heartbeats(config, next, at),
@@ -341,7 +341,7 @@ export function fenceServer(state: State, why: Reason): Step {
   };
   // A fence that is tried again for the same reason is not said again.
   const again = state.role === "fencing" && reasonMessage(state.because) === reasonMessage(why);
-  const said = { kind: "log", sentence: `closing my server: ${reasonMessage(why)}` } as const;
+  const said = { kind: "log", sentence: `fencing MySQL: ${reasonMessage(why)}` } as const;
   return [next, [{ kind: "fence", op, why }, ...(again ? [] : [said]), ...pending]];
 }
 

@@ -62,7 +62,10 @@ function differs(state: State, { leftMs }: PauseNotice, at: Millis): boolean {
 }
 
 function pauseOver(config: Config, state: State, at: Millis): Step {
-  const said = [{ kind: "log", sentence: "the pause is over: failovers happen again" }] as const;
+  const said = [{
+    kind: "log",
+    sentence: "the pause has ended: automatic failover is enabled",
+  }] as const;
   const next = { ...state, paused: false };
   if (next.role !== "follower") return [next, said];
   // A leader that was not heard for long, and only now looks at its lease, closes its server first.

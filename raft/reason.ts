@@ -1,14 +1,14 @@
 /**
- * Why a node refuses, gives up or does not do more, as data. The names are an interface: scripts find them in
- * JSON, and a name is never given another meaning. The sentences are for people and may change: no code reads them.
+ * Reasons for a refusal, a resignation or a wait, as data. Reason names appear in JSON output and
+ * never change their meaning. The messages are for operators and may change; no code parses them.
  */
 import type { State } from "./state.ts";
 import type { MemberKind, Millis, NodeId, Position, ServerView } from "./types.ts";
 
-/** One of our own reasons, or the words of somebody else: of MySQL, or of another node. */
+/** A structured reason, or a message from MySQL or another node. */
 export type Cause = Reason | string;
 
-/** A name, and the facts that belong to it. */
+/** A reason name with its details. */
 export type Reason =
   | { readonly name: keyof typeof fixedMessages }
   | { readonly [Name in keyof Facts]: { readonly name: Name } & Facts[Name] }[keyof Facts];
@@ -16,67 +16,68 @@ export type Reason =
 export type ReasonName = Reason["name"];
 
 type Because = { readonly because: Cause };
-/** What another node said: its sentence, and the name of its reason; null from an earlier version. */
-type Told = { readonly because: string; readonly reason: string | null };
+/** A reason reported by another node. Older releases send only the message, so `reason` is null. */
+type Reported = { readonly because: string; readonly reason: string | null };
 type Node = { readonly node: NodeId };
 type Term = { readonly term: number };
 type Transactions = { readonly transactions: Position };
 
-/** Reasons that say nothing besides their name, and their sentences. */
+/** Reasons without details, and their messages. */
 export const fixedMessages = {
   // The agent and its server.
-  agent_stopping: "the agent is told to stop",
-  server_unseen: "the server has not been seen yet",
-  server_stopped: "an operator stopped it",
-  server_restarted: "my server was restarted",
-  server_closed: "my server was closed by somebody else",
-  server_open: "my server is open without a term",
-  divergence_cleared: "an operator accepted the data of this server, so it may take writes now",
-  server_changed: "the server changed meanwhile",
-  vote_interrupted: "my server changed during the vote",
-  replicas_unconnected: "no quorum can replicate from my server",
-  server_closing: "I am closing my server first",
-  agent_returns: "the agent starts in a pause, and looks whether its server still leads",
-  // What this node is.
-  disabled: "I am disabled by an operator",
-  witness: "a witness never stands",
-  member_leaving: "I am leaving",
-  super_idle: "it is set to stay idle by [raft] super-idle",
-  priority_zero: "I never take writes, as my [raft] priority is 0",
-  member_removed: "I was removed from the cluster",
-  no_cluster: "this node is in no cluster yet",
-  no_member: "I am not a member of this cluster",
-  state_file_new: "my state file is new, I must be added again",
+  agent_stopping: "the agent is stopping",
+  server_unseen: "MySQL has not been polled yet",
+  server_stopped: "an operator stopped MySQL",
+  server_restarted: "MySQL was restarted",
+  server_closed: "MySQL was made read-only outside xenon",
+  server_open: "MySQL is writable although its agent is not the leader",
+  divergence_cleared: "an operator accepted the data of this server, so it can become the primary",
+  server_changed: "the state of MySQL changed during the operation",
+  vote_interrupted: "the state of MySQL changed during the election",
+  replicas_unconnected: "too few voters can replicate from the primary",
+  server_closing: "MySQL is still being fenced",
+  agent_returns:
+    "the agent started while failovers are paused and is checking whether MySQL is still the primary",
+  // The node's membership and configuration.
+  disabled: "the node is disabled by an operator",
+  witness: "a witness cannot be elected",
+  member_leaving: "the node is being removed from the cluster",
+  super_idle: "[raft] super-idle keeps the node read-only",
+  priority_zero: "[raft] priority = 0 keeps the node read-only",
+  member_removed: "the node was removed from the cluster",
+  no_cluster: "the node is not in a cluster yet",
+  no_member: "the node is not a member of this cluster",
+  state_file_new: "the node has a new state file and must be added again",
   // Elections.
-  majority_given_up: "an operator gives the lost majority up",
+  majority_given_up: "an operator is forcing a failover",
   majority_silent: "no majority answered in time",
-  vote_pending: "I am busy with another vote",
-  candidate_unknown: "the candidate is no member",
+  vote_pending: "another vote is in progress",
+  candidate_unknown: "the candidate is not a member",
   candidate_replaced: "the candidate lost its state file",
-  pause_unknown: "failovers are paused, which the candidate hears only now",
-  // The founding.
-  founding_unfinished: "the founding of the cluster is not complete",
-  founding_unknown: "I did not promise myself to this founding",
-  member_list_missing: "I have not stored the member list of this founding",
-  // What operators ask for.
+  pause_unknown: "failovers are paused, and the candidate had not been notified",
+  // Bootstrap.
+  founding_unfinished: "the cluster bootstrap is not complete",
+  founding_unknown: "the node is not reserved for this bootstrap",
+  member_list_missing: "the node has not stored the member list of this bootstrap",
+  // Operator requests.
   request_pending: "another request is in progress",
-  request_expired: "it took too long",
-  election_pending: "I stand for election already, and too few voters answer or agree",
-  promotion_pending: "the leader's own promotion is not complete",
-  handover_failed: "the hand-over did not come about; it is not switched off, try again",
-  elected_again: "the hand-over did not come about: I was elected again",
-  successor_not_found: "nobody could take over: the server is closed",
-  voter_missing: "there is no other voter with a server",
-  member_unknown: "it is no member",
-  removal_pending: "its removal is not finished",
-  member_replaced: "it has a new state file: remove it first, then add it again",
+  request_expired: "the request timed out",
+  election_pending: "the node is already a candidate, but too few voters have granted a vote",
+  promotion_pending: "the leader's promotion is not complete",
+  handover_failed: "the switchover failed, so the node was not disabled; try again",
+  elected_again: "the switchover failed: the same node was elected again",
+  successor_not_found: "no other node could take over; MySQL is now read-only",
+  voter_missing: "there is no other voter with a MySQL server",
+  member_unknown: "the node is not a member",
+  removal_pending: "the node is still being removed",
+  member_replaced: "the node has a new state file: remove it first, then add it again",
   writer_missing:
-    "it is the last voter that takes writes: set [raft] priority above 0 on another one and restart " +
-    "its agent first",
+    "the node is the last voter that can become the primary: set [raft] priority above 0 on another " +
+    "voter and restart its agent first",
   member_leads: "the leader cannot be removed: switch over first",
 } as const;
 
-/** The facts of all others; their sentences are in reason_messages.ts. */
+/** Details of all other reasons. Their messages are in reason_messages.ts. */
 export interface Facts {
   // The agent and its server.
   agent_started: { readonly witness: boolean };
@@ -94,10 +95,10 @@ export interface Facts {
   freeze_failed: Because;
   promotion_failed: Because;
   last_promotion_failed: Because;
-  /** The operator's own command said no. */
+  /** The operator's leader-check-command failed. */
   leading_vetoed: Because;
   fence_failed: Because;
-  // The end of a leadership.
+  // Loss of leadership.
   quorum_silent: { readonly ms: Millis };
   successor_missing: Because & { readonly wish: "leave" | "disable" };
   leader_resigned: Because;
@@ -106,7 +107,7 @@ export interface Facts {
   // Elections.
   not_standing: Because;
   not_elected: Because;
-  vote_refused: Node & Told;
+  vote_refused: Node & Reported;
   votes_conditional: { readonly nodes: readonly NodeId[] };
   votes_missing: {
     readonly nodes: readonly NodeId[];
@@ -131,7 +132,7 @@ export interface Facts {
   standing: Term;
   leading: Term;
   // Other refused messages.
-  heartbeat_refused: Node & Told;
+  heartbeat_refused: Node & Reported;
   stranger_refused: Node & Because;
   other_cluster: { readonly cluster: string; readonly theirs: string | null };
   not_leading: { readonly role: State["role"] };
@@ -140,14 +141,17 @@ export interface Facts {
   consent_outdated: Term & { readonly consentTerm: number };
   cluster_joined: { readonly cluster: string };
   founding_promised: Node & { readonly nodes: readonly NodeId[] };
-  // A lost majority that is given up.
+  // Forced failover.
   cluster_led: Node;
   election_possible: { readonly nodes: readonly NodeId[] };
-  survivor_unready: Node & Told;
+  survivor_unready: Node & Reported;
   survivors_changed: { readonly nodes: readonly NodeId[] };
   survivor_ahead: Node & Transactions;
   survivor_stray: Node & Transactions;
-  /** `self` is out, and `node` leads the others. Null: no leader is known, or not what the server holds. */
+  /**
+   * `self` was evicted and `node` is the leader. Null means that the leader, or the GTID set, is
+   * unknown.
+   */
   left_out: {
     readonly self: NodeId;
     readonly node: NodeId | null;
@@ -156,10 +160,10 @@ export interface Facts {
   // Following.
   leader_lacks: Node & Transactions;
   voted: Node;
-  // A planned hand-over.
+  // Switchover.
   handed_over: Node;
   handover_given_up: Because;
-  takeover_refused: Told;
+  takeover_refused: Reported;
   handover_pending: Node;
   handover_vetoed: Because;
   successors_refused: { readonly causes: readonly Cause[] };
@@ -167,7 +171,7 @@ export interface Facts {
   successor_without_vote: Node & { readonly kind: MemberKind | null };
   successor_silent: Node & { readonly before: boolean };
   successor_list_outdated: Node;
-  successor_unfit: Node & Told;
+  successor_unfit: Node & Reported;
   successor_login_failed: Node;
   successor_out_of_reach: Node & Transactions;
   successor_errant: Node & Transactions;
@@ -176,7 +180,7 @@ export interface Facts {
   successor_behind: Node & { readonly unapplied: number };
   successor_applying: Node & { readonly seconds: number };
   successor_not_in_step: Node;
-  // Changes of the member list.
+  // Membership changes.
   change_pending: Node;
   change_waiting: Node & { readonly acknowledgements: number };
   change_failed: Node & Because;
@@ -197,13 +201,13 @@ export interface Facts {
   };
 }
 
-/** A reason with its own facts alone. */
+/** One reason with its details, without nested causes. */
 export interface Link {
   readonly name: ReasonName;
   readonly [fact: string]: unknown;
 }
 
-/** A reason and what stands behind it, the outermost first. */
+/** Flattens a reason and its nested causes, outermost first. */
 export function chain(cause: Cause): readonly Link[] {
   if (typeof cause === "string") return [];
   const { because = [], causes = [], ...own } = { because: [], causes: [], ...cause };

@@ -1,17 +1,20 @@
-/** The sentences of reasons, in the first person of the node that has them. */
+/**
+ * Operator-facing messages for the reasons in reason.ts. Many are shown after a node name, on any
+ * host.
+ */
 import { counted } from "./quorum.ts";
 import { type Cause, type Facts, fixedMessages, type Reason, type ReasonName } from "./reason.ts";
-import type { Millis } from "./types.ts";
+import type { MemberKind, Millis, ServerView } from "./types.ts";
 
-/** The sentence of a reason, in the first person of the node that has it. */
+/** Formats a reason. */
 export function reasonMessage(cause: Cause): string {
   if (typeof cause === "string") return cause;
-  if (isPlain(cause)) return fixedMessages[cause.name];
-  // Each name has the words for its own facts, which the compiler cannot follow through the union.
-  return (words[cause.name] as (facts: Reason) => string)(cause);
+  if (hasFixedMessage(cause)) return fixedMessages[cause.name];
+  // The compiler cannot match each name to its details across the union.
+  return (formatters[cause.name] as (facts: Reason) => string)(cause);
 }
 
-/** A span of time as people say it: "1 h 58 min". */
+/** Formats a duration, for example "1 h 58 min". */
 export function formatDuration(ms: Millis): string {
   const minutes = Math.round(ms / 60_000);
   if (minutes < 1) return `${Math.ceil(ms / 1000)} s`;
@@ -19,20 +22,18 @@ export function formatDuration(ms: Millis): string {
   return [...hours > 0 ? [`${hours} h`] : [], ...rest > 0 ? [`${rest} min`] : []].join(" ");
 }
 
-/** What the others are told of this node, in the third person where that differs. */
-const ofOthers: { readonly [Name in ReasonName]?: string } = {
-  disabled: "it is disabled by an operator",
+/** Messages that are worded differently when a node reports why it is ineligible. */
+const ineligibilityMessages: { readonly [Name in ReasonName]?: string } = {
   witness: "a witness holds no data",
-  priority_zero: "it never takes writes, as its [raft] priority is 0",
-  vote_pending: "busy",
 };
 
-/** The sentence of a reason as the others say it of this node. */
+/** Formats the reason why a node cannot become the primary. */
 export function peerReasonMessage(cause: Cause): string {
-  return (typeof cause === "string" ? undefined : ofOthers[cause.name]) ?? reasonMessage(cause);
+  return (typeof cause === "string" ? undefined : ineligibilityMessages[cause.name]) ??
+    reasonMessage(cause);
 }
 
-/** A refusal for another node: agents of earlier versions send, and understand, the sentence alone. */
+/** The wire form of a refusal. Older releases send and read only the message. */
 export function reportedRefusal(
   refused: Reason | null,
 ): { readonly refused: string | null; readonly refusedName?: ReasonName } {
@@ -41,211 +42,225 @@ export function reportedRefusal(
     : { refused: reasonMessage(refused), refusedName: refused.name };
 }
 
-/** The same for the reason why this node could not lead. */
+/** The wire form of the reason why this node cannot become the primary. */
 export function reportedIneligibility(
   unfit: Reason | null,
 ): { readonly unfit: string | null; readonly unfitName?: ReasonName } {
   return unfit === null ? { unfit } : { unfit: peerReasonMessage(unfit), unfitName: unfit.name };
 }
 
-function isPlain(reason: Reason): reason is { readonly name: keyof typeof fixedMessages } {
+function hasFixedMessage(reason: Reason): reason is { readonly name: keyof typeof fixedMessages } {
   return Object.hasOwn(fixedMessages, reason.name);
 }
 
-const words: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } = {
-  agent_started: ({ witness }) => witness ? "started" : "the agent starts",
-  server_unavailable: ({ health }) => `my server is ${health ?? "not alive"}`,
+const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => string } = {
+  agent_started: ({ witness }) => witness ? "started" : "the agent is starting",
+  server_unavailable: ({ health }) =>
+    `MySQL is ${health === undefined ? "not available" : healthLabels[health]}`,
   server_unfit: ({ because }) => reasonMessage(because),
   replication_held: ({ because }) => reasonMessage(because),
-  replica_delayed: ({ seconds }) => `it is a delayed replica (${seconds} s)`,
+  replica_delayed: ({ seconds }) => `the server is a delayed replica (${seconds} s)`,
   transactions_lost: ({ transactions }) =>
-    `my server lost ${transactions}, which it may have acknowledged`,
+    `the server lost ${transactions}, which it may have acknowledged`,
   committed_missing: ({ self, transactions }) =>
     `this server lacks ${transactions}, which the former primary committed; if no server has ` +
-    `them any more, "xenon cluster failover --to ${self} --allow-data-loss" gives them up`,
+    `them any more, accept the loss with "xenon cluster failover --to ${self} --allow-data-loss"`,
   acknowledged_only_here: ({ transactions }) =>
     `only this server has ${transactions}, which clients saw committed: keep its data, and see ` +
     "docs/snapshots.md",
-  transactions_extra: ({ transactions }) => `it holds ${transactions}, which the leader lacks`,
+  transactions_extra: ({ transactions }) =>
+    `the server has ${transactions}, which the primary lacks`,
   transactions_skipped: ({ transactions }) =>
-    `it lacks ${transactions}, written under its own server_id`,
+    `the server lacks ${transactions}, written under its own server_id`,
   transactions_uncertain: ({ because }) => reasonMessage(because),
   diverged: ({ node, transactions }) =>
     `errant transactions may have changed data on ${node}: ${transactions}`,
-  freeze_failed: ({ because }) => `I could not freeze my server: ${reasonMessage(because)}`,
+  freeze_failed: ({ because }) =>
+    `could not stop the replication receiver: ${reasonMessage(because)}`,
   promotion_failed: ({ because }) => `the promotion failed: ${reasonMessage(because)}`,
-  last_promotion_failed: ({ because }) => `its last promotion failed: ${reasonMessage(because)}`,
-  leading_vetoed: ({ because }) => `its leader-check-command said no: ${reasonMessage(because)}`,
+  last_promotion_failed: ({ because }) => `the last promotion failed: ${reasonMessage(because)}`,
+  leading_vetoed: ({ because }) =>
+    `leader-check-command rejected the node: ${reasonMessage(because)}`,
   fence_failed: ({ because }) => reasonMessage(because),
 
   quorum_silent: ({ ms }) => `no quorum answered for ${ms} ms`,
   successor_missing: ({ because, wish }) =>
-    `${wish === "leave" ? "the agent stops" : "it leads"} and nobody could take over: ${
-      reasonMessage(because)
-    }`,
-  leader_resigned: ({ because }) => `the leader gave up: ${reasonMessage(because)}`,
+    `${
+      wish === "leave" ? "the agent is stopping" : "the node is the leader"
+    } and no other node can take over: ${reasonMessage(because)}`,
+  leader_resigned: ({ because }) => `the leader resigned: ${reasonMessage(because)}`,
   later_term: ({ node, term }) => `${node} is in term ${term}`,
-  later_leader: ({ node, term }) => `${node} leads term ${term}`,
+  later_leader: ({ node, term }) => `${node} is the leader of term ${term}`,
 
-  not_standing: ({ because }) => `not standing: ${reasonMessage(because)}`,
+  not_standing: ({ because }) => `not a candidate: ${reasonMessage(because)}`,
   not_elected: ({ because }) => `not elected: ${reasonMessage(because)}`,
   vote_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
   votes_conditional: ({ nodes }) =>
-    `the votes of ${
-      nodes.join(", ")
-    } count only together with all others, as a restart may have cost ` +
-    "them what they received",
+    `${nodes.join(", ")} may have lost received transactions in a restart, ` +
+    "so an election needs the votes of all voters",
   votes_missing: ({ nodes, needed, voters }) =>
-    `no answer from ${nodes.join(" and ")}, and it takes ${needed} of ${voters} votes`,
-  member_list_outdated: ({ node, epoch }) => `${node} has the newer member list ${epoch}`,
+    `no answer from ${nodes.join(" and ")}; an election needs ${needed} of ${voters} votes`,
+  member_list_outdated: ({ node, epoch }) => `${node} has a newer member list (version ${epoch})`,
   paused: ({ node }) =>
-    `failovers are paused, and ${node} led last: "xenon cluster resume" lets others take over`,
-  rival_asking: ({ node }) => `${node} asks for the same term`,
-  rival_standing: ({ node, term }) => `${node} stands in term ${term}`,
+    `failovers are paused and ${node} was the last leader; run "xenon cluster resume" to allow a failover`,
+  rival_asking: ({ node }) => `${node} is requesting pre-votes for the same term`,
+  rival_standing: ({ node, term }) => `${node} is a candidate in term ${term}`,
 
-  term_passed: ({ term }) => `my term is ${term} already`,
-  vote_given: ({ node, term }) => `I voted for ${node ?? "nobody"} in term ${term}`,
-  leader_known: ({ node, term }) => `term ${term} has leader ${node}`,
-  leader_alive: ({ node, ms }) => `I heard leader ${node} ${ms} ms ago`,
-  no_vote: ({ kind }) => `I am ${kind} and have no vote`,
-  candidate_list_outdated: ({ epoch }) => `my member list is newer: ${epoch}`,
-  candidate_without_vote: ({ kind }) => `the candidate is ${kind}`,
+  term_passed: ({ term }) => `already in term ${term}`,
+  vote_given: ({ node, term }) =>
+    `already voted${node === null ? "" : ` for ${node}`} in term ${term}`,
+  leader_known: ({ node, term }) => `${node} is already the leader of term ${term}`,
+  leader_alive: ({ node, ms }) => `received a heartbeat from leader ${node} ${ms} ms ago`,
+  no_vote: ({ kind }) => `the node is ${kindLabels[kind]} and has no vote`,
+  candidate_list_outdated: ({ epoch }) => `the member list has changed (now version ${epoch})`,
+  candidate_without_vote: ({ kind }) => `the candidate is ${kindLabels[kind]}`,
   candidate_outdated: ({ term, candidateTerm }) =>
-    `my data is of term ${term}, the candidate's of term ${candidateTerm}`,
+    `the voter has data from term ${term}, the candidate only from term ${candidateTerm}`,
   candidate_stray: ({ transactions }) =>
-    `the candidate holds ${transactions}, which the cluster went on without`,
+    `the candidate has diverged: it has ${transactions}, which a failover discarded`,
   candidate_lacks: ({ transactions }) =>
-    `I may have acknowledged ${transactions}, which the candidate lacks`,
-  standing: ({ term }) => `I stand myself for term ${term}`,
-  leading: ({ term }) => `I lead term ${term}`,
+    `the candidate lacks ${transactions}, which the voter may have acknowledged`,
+  standing: ({ term }) => `already a candidate in term ${term}`,
+  leading: ({ term }) => `already the leader of term ${term}`,
 
   heartbeat_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
   stranger_refused: ({ node, because }) => `${node}: ${reasonMessage(because)}`,
   other_cluster: ({ cluster, theirs }) =>
     `this node belongs to cluster ${cluster}, not to ${theirs}`,
-  not_leading: ({ role }) => `I do not lead, I am ${role}: ask the leader`,
-  busy: ({ role }) => `I am busy: ${role}`,
+  not_leading: ({ role }) =>
+    `the node is not the leader (role: ${role}); send the request to the leader`,
+  busy: ({ role }) => `the node is busy (role: ${role})`,
   not_following: ({ node, term }) =>
-    `I do not follow ${node}${term === undefined ? "" : ` in term ${term}`}`,
+    `the node is not following ${node}${term === undefined ? "" : ` in term ${term}`}`,
   consent_outdated: ({ term, consentTerm }) =>
-    `my term is ${term}, the consent is for ${consentTerm}`,
-  cluster_joined: ({ cluster }) => `I belong to cluster ${cluster} already`,
+    `the leadership transfer is for term ${consentTerm}, but the node is in term ${term}`,
+  cluster_joined: ({ cluster }) => `the node already belongs to cluster ${cluster}`,
   founding_promised: ({ node, nodes }) =>
-    `I promised myself to ${node}, which founds a cluster of ${nodes.join(", ")}`,
+    `the node is reserved for a bootstrap started by ${node} (members: ${nodes.join(", ")})`,
 
-  cluster_led: ({ node }) => `${node} leads`,
-  election_possible: ({ nodes }) =>
-    `${nodes.join(" or ")} can be elected, and nothing would be lost`,
+  cluster_led: ({ node }) => `${node} is the leader`,
+  election_possible: ({ nodes }) => `${nodes.join(" or ")} can be elected without data loss`,
   survivor_unready: ({ node, because, reason }) =>
     reason === "server_unavailable"
-      ? `the MySQL of ${node} is down, so nobody knows what it holds`
-      : `${node} answers and cannot take part: ${because}`,
+      ? `MySQL on ${node} is down, so its GTID set is unknown`
+      : `${node} is reachable but cannot take part: ${because}`,
   survivors_changed: ({ nodes }) =>
-    `${nodes.join(", ")} ${nodes.length === 1 ? "has" : "have"} come or gone meanwhile: look again`,
+    `the reachability of ${nodes.join(", ")} has changed since the check; run the command again`,
   survivor_stray: ({ node, transactions }) =>
-    `${node} holds ${transactions}, which the cluster went on without`,
-  survivor_ahead: ({ node, transactions }) => `${node} holds ${transactions}, which would be lost`,
+    `${node} has diverged: it has ${transactions}, which a failover discarded`,
+  survivor_ahead: ({ node, transactions }) => `${node} has ${transactions}, which would be lost`,
   left_out: ({ self, node, transactions }) => {
-    const said = "the cluster went on without me, as an operator gave its lost majority up";
-    if (node === null) return said;
-    if (transactions === null) return `${said}; start my MySQL to see what only it has`;
+    const evicted = "this node was evicted by a forced failover";
+    if (node === null) return evicted;
+    if (transactions === null) {
+      return `${evicted}; start MySQL here to check for transactions that the cluster lacks`;
+    }
     const add = `xenon cluster add ${self} on ${node}`;
     return transactions === ""
-      ? `${said}; to take me back, run ${add}`
-      : `${said}; only here are ${transactions}, which clients may have been promised: run xenon mysql ` +
+      ? `${evicted}; to rejoin, run ${add}`
+      : `${evicted}; only this server has ${transactions}, which clients may have seen committed: run xenon mysql ` +
         `rebuildme --from=${node} --force here, which saves them first, then ${add}`;
   },
 
-  leader_lacks: ({ node, transactions }) => `leader ${node} lacks ${transactions}`,
+  leader_lacks: ({ node, transactions }) => `primary ${node} lacks ${transactions}`,
   voted: ({ node }) => `voted for ${node}`,
 
-  handed_over: ({ node }) => `handed over to ${node}`,
+  handed_over: ({ node }) => `transferred leadership to ${node}`,
   handover_given_up: ({ because }) =>
-    `hand-over given up, I go on leading: ${reasonMessage(because)}`,
+    `switchover aborted, the leader is unchanged: ${reasonMessage(because)}`,
   takeover_refused: ({ because }) => reasonMessage(because),
-  handover_pending: ({ node }) => `a hand-over to ${node} is in progress`,
+  handover_pending: ({ node }) => `a switchover to ${node} is in progress`,
   handover_vetoed: ({ because }) =>
-    `the handover-check-command of the leader said no: ${reasonMessage(because)}`,
+    `the leader's handover-check-command rejected the switchover: ${reasonMessage(because)}`,
   successors_refused: ({ causes }) => [...new Set(causes.map(reasonMessage))].join("; "),
   successor_awaited: ({ because, causes }) => {
-    if (typeof because === "object" && because.name === "diverged") {
-      return [
-        `${reasonMessage(because)}; it stays read-only until another node can take over`,
-        ...causes,
-      ]
-        .map(reasonMessage).join("; ");
+    const cause = reasonMessage(because);
+    const name = typeof because === "object" ? because.name : null;
+    const refusals = causes.map(reasonMessage);
+    if (name === "diverged") {
+      return [`${cause}; it stays read-only until another node can take over`, ...refusals].join(
+        "; ",
+      );
     }
     if (causes.length === 0) {
-      return `${
-        reasonMessage(because)
-      }, and no other voter takes any: set [raft] priority above 0 on one of them ` +
+      return `${cause}, and no other voter can become the primary: set [raft] priority above 0 on one of them ` +
         "and restart its agent";
     }
-    const setting = typeof because === "object" && because.name === "super_idle"
-      ? "super-idle = false"
-      : "priority above 0";
-    return `${reasonMessage(because)}, and nobody can take over yet: ${
-      causes.map(reasonMessage).join("; ")
-    }; to write here, ` +
-      `set [raft] ${setting} and restart my agent`;
+    const setting = name === "super_idle" ? "super-idle = false" : "priority above 0";
+    return `${cause}, and no other node can take over yet: ${refusals.join("; ")}; ` +
+      `to make this node the primary, set [raft] ${setting} and restart its agent`;
   },
-  successor_without_vote: ({ node, kind }) => `${node} is ${kind ?? "no member"}`,
-  successor_silent: ({ node, before }) => `${node} does not answer${before ? " any more" : ""}`,
-  successor_list_outdated: ({ node }) => `${node} has not stored the present member list yet`,
-  successor_unfit: ({ node, because }) => `${node} cannot lead: ${reasonMessage(because)}`,
+  successor_without_vote: ({ node, kind }) =>
+    `${node} is ${kind === null ? "not a member" : kindLabels[kind]}`,
+  successor_silent: ({ node, before }) => `${node} ${before ? "became" : "is"} unreachable`,
+  successor_list_outdated: ({ node }) => `${node} has not stored the current member list yet`,
+  successor_unfit: ({ node, because }) =>
+    `${node} cannot become the primary: ${reasonMessage(because)}`,
   successor_login_failed: ({ node }) =>
-    `the agent of ${node} could not open its MySQL, as new logins fail there: see its status`,
+    `${node} cannot be promoted because new logins to its MySQL fail: see its status`,
   successor_out_of_reach: ({ node, transactions }) =>
-    `${node} lacks ${transactions}, which my binary log does not have: it must be copied anew from here`,
-  successor_errant: ({ node, transactions }) =>
-    `${node} has transactions of its own: ${transactions}`,
+    `${node} lacks ${transactions}, which the primary's binary log does not have: rebuild it from the primary`,
+  successor_errant: ({ node, transactions }) => `${node} has errant transactions: ${transactions}`,
   successor_emptied: ({ node }) =>
     `a restart emptied a MEMORY table on ${node}: compare it with "xenon errant accept ${node}"`,
-  successor_unconnected: ({ node }) => `${node} does not replicate from me`,
+  successor_unconnected: ({ node }) => `${node} is not replicating from the primary`,
   successor_behind: ({ node, unapplied }) =>
-    `${node} has ${unapplied} transactions to apply, and nobody could write meanwhile`,
+    `${node} has ${unapplied} transactions to apply, and writes would be down until it has caught up`,
   successor_applying: ({ node, seconds }) =>
-    `${node} has been applying one large transaction for ${seconds} s, and nobody could ` +
-    "write until it is done: try again then",
-  successor_not_in_step: ({ node }) => `${node} has not read all of my log yet`,
+    `${node} has been applying one large transaction for ${seconds} s, and writes would be down ` +
+    "until it finishes; try again afterwards",
+  successor_not_in_step: ({ node }) =>
+    `${node} has not yet received the leader's entire binary log`,
 
-  change_pending: ({ node }) => `the change of ${node} is not finished`,
-  change_waiting: ({ node, acknowledgements }) => {
-    const [one, many] = [
-      "voter replicates from here and acknowledges",
-      "voters replicate from here and acknowledge",
-    ];
-    return `the change of ${node} waits until ${counted(acknowledgements, one, many)}`;
-  },
+  change_pending: ({ node }) => `the membership change for ${node} is still in progress`,
+  change_waiting: ({ node, acknowledgements }) =>
+    `the membership change for ${node} is waiting for ${
+      counted(acknowledgements, "semi-sync replica")
+    } to connect`,
   change_failed: ({ node, because }) =>
-    `membership change of ${node} waits: ${reasonMessage(because)}`,
+    `the membership change for ${node} failed and will be retried: ${reasonMessage(because)}`,
   agents_outdated: ({ nodes }) =>
-    `an earlier version of xenon still runs on ${nodes.join(", ")}: update all agents first`,
+    `an earlier version of xenon still runs on ${nodes.join(", ")}: upgrade all agents first`,
   member_not_idle: ({ kind }) =>
-    `it is no idle node but a ${kind}: "xenon cluster remove" takes its vote away`,
+    `the node is ${kindLabels[kind]}, not idle: remove it with "xenon cluster remove"`,
   member_already: ({ kind, wanted }) => {
-    if (wanted === "learner") return "it is a member already";
+    if (wanted === "learner") return "the node is already a member";
     return kind === "idle"
-      ? "it is idle already"
-      : `it is a ${kind}: remove it first, then add it as idle`;
+      ? "the node is already idle"
+      : `the node is ${kindLabels[kind]}: remove it first, then add it as idle`;
   },
   voters_missing: ({ acknowledgements, voters, witness }) =>
-    `writes need ${counted(acknowledgements, "acknowledgement")} and only ` +
-    `${counted(voters, "other voter")} could give one: ` +
+    `writes need ${counted(acknowledgements, "acknowledgement")}, but only ` +
+    `${counted(voters, "other voter")} could acknowledge: ` +
     (witness === null ? "add another voter first" : `remove ${witness} first`),
   voters_away: ({ acknowledgements, voters }) =>
-    `writes need ${counted(acknowledgements, "acknowledgement")} and only ` +
-    `${counted(voters, "other voter gives", "other voters give")} one now: ` +
+    `writes need ${counted(acknowledgements, "acknowledgement")}, but only ` +
+    `${counted(voters, "other voter is", "other voters are")} acknowledging: ` +
     "bring the others back first",
   voters_behind: ({ acknowledgements, nodes }) => {
     const [are, they] = nodes.length === 1 ? ["is", "it has"] : ["are", "they have"];
-    return `writes need ${counted(acknowledgements, "acknowledgement")}, and ${
-      nodes.join(", ")
-    } ${are} not in step: wait until ${they} caught up`;
+    return `writes need ${counted(acknowledgements, "acknowledgement")}, but ` +
+      `${nodes.join(", ")} ${are} lagging: wait until ${they} caught up`;
   },
   voters_silent: ({ needed, voters, nodes }) => {
-    const [does, them] = nodes.length === 1 ? ["does", "it"] : ["do", "them"];
-    return `a new member list must be stored by ${needed} of ${voters} voters, and ` +
-      `${nodes.join(", ")} ${does} not answer: bring ${them} back first`;
+    const [are, them] = nodes.length === 1 ? ["is", "it"] : ["are", "them"];
+    return `a new member list must be stored by ${needed} of ${voters} voters, but ` +
+      `${nodes.join(", ")} ${are} unreachable: bring ${them} back first`;
   },
+};
+
+const healthLabels: Readonly<Record<ServerView["health"], string>> = {
+  unknown: "in an unknown state",
+  alive: "running",
+  blocked: "waiting for semi-sync acknowledgements",
+  hung: "not responding",
+  dead: "down",
+};
+
+const kindLabels: Readonly<Record<MemberKind, string>> = {
+  voter: "a voter",
+  witness: "a witness",
+  leaving: "being removed",
+  learner: "a learner",
+  idle: "idle",
 };

@@ -60,13 +60,15 @@ function emptied(
   return movedOn(before.relayLog, view.relayLog) ?? (whole ? null : anew);
 }
 
-const anew = "somebody emptied its relay log";
+const anew = "its relay log was purged";
 
 /** Why the log that is seen now does not go on where it was; null when it does. */
 function movedOn(before: RelayLog | null, now: RelayLog | null): string | null {
   if (before === null) return null;
-  if (now === null) return "somebody made it forget its source, and what it received";
-  if (now.name !== before.name) return `its relay log was ${before.name} and is ${now.name} now`;
+  if (now === null) return "its replication was reset, which deleted the relay log";
+  if (now.name !== before.name) {
+    return `its relay log was renamed from ${before.name} to ${now.name}`;
+  }
   return now.file < before.file ? anew : null;
 }
 
@@ -75,7 +77,7 @@ function lacking(config: Config, promised: Position, view: ServerView): string |
 }
 
 function lackingSet(set: Position): string | null {
-  return set === EMPTY_POSITION ? null : `it lacks ${set}, which it held before`;
+  return set === EMPTY_POSITION ? null : `it lacks ${set}, which it had before`;
 }
 
 function sameLog(one: RelayLog | null, other: RelayLog | null): boolean {

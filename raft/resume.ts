@@ -60,7 +60,7 @@ export function onResumed(
     acks: {},
   };
   const { term } = state.durable;
-  const sentence = `leading term ${term} on: my server was open all the time`;
+  const sentence = `resumed leading term ${term}: MySQL stayed writable`;
   return [leader, [
     { kind: "leadOn", term },
     ...heartbeats(config, leader, at),

@@ -44,7 +44,7 @@ export function beginTransfer(
     takeover,
   };
   const next: Leader = { ...state, handover };
-  const said = { kind: "log", sentence: `handing over to ${candidate}` } as const;
+  const said = { kind: "log", sentence: `switching over to ${candidate}` } as const;
   const [after, effects] = transferOnView(config, next, at);
   return [after, [said, ...heartbeats(config, next, at), ...effects]];
 }

@@ -175,7 +175,10 @@ Deno.test("a founding whose founder does not answer stays, and says where to fin
   nodes.away = "a:1";
   const refused = await nodes.form("c:1", ["b:1"]);
   assert.ok(refused.kind === "refused");
-  assert.match(refused.because.join("; "), /b:1: I promised myself to a:1, which founds .*on a:1/);
+  assert.match(
+    refused.because.join("; "),
+    /b:1: .*reserved for a bootstrap started by a:1 .*on a:1/,
+  );
   assert.equal(nodes.state("c:1").durable.founding, null);
   nodes.away = "";
   assert.equal((await nodes.form("a:1", ids)).kind, "done");

@@ -11,7 +11,7 @@ const config = configOf(id);
 Deno.test("a node that got its first member list no longer says that it is in no cluster", () => {
   let [state] = start(config, freshDurable("m"), { at: 0, date: 0, seed: 7 });
   [state] = step(config, state, { kind: "tick", at: 5_000 });
-  assert.match(describe(config, state), /^In no cluster yet/);
+  assert.match(describe(config, state), /^Not in a cluster yet/);
   const members = [{ id, member: "m", kind: "voter" }] as const;
   const membership = { cluster: "cluster", epoch: 1, members };
   const message = { kind: "foundingStore", membership, begun: true } as const;

@@ -44,11 +44,11 @@ Deno.test("a higher marker wins, then the candidate must hold what the voter pro
     ["", "", null],
     ["m1,b1", "m1,b1", null],
     ["m1,b1,b2", "m1,b1", null],
-    ["m1,b1", "m1,b1,b2", /I may have acknowledged b2, which the candidate lacks/],
+    ["m1,b1", "m1,b1,b2", /the candidate lacks b2, which the voter may have acknowledged/],
     // Neither contains the other, and the marker decides.
     ["m2,c1", "m1,b1", null],
-    ["m1,b1", "m2,c1", /my data is of term 2, the candidate's of term 1/],
-    ["m1,c1", "m1,b1", /which the candidate lacks/],
+    ["m1,b1", "m2,c1", /data from term 2, the candidate only from term 1/],
+    ["m1,c1", "m1,b1", /the candidate lacks/],
   ];
   for (const [candidate, promised, expected] of cases) {
     const sets = { candidate: candidate as Position, promised: promised as Position };
@@ -108,13 +108,13 @@ Deno.test("who cannot be voted for is refused with the reason", () => {
     }));
   assert.equal(refused("b"), null);
   assert.equal(refused("b", { epoch: 5 }), null);
-  assert.equal(refused("b", { epoch: 3 }), "my member list is newer: 4");
+  assert.equal(refused("b", { epoch: 3 }), "the member list has changed (now version 4)");
   assert.equal(refused("b", { epoch: 3, term: 1 }), null, "a later leader wrote it");
   assert.equal(refused("b", { member: "another" }), "the candidate lost its state file");
   assert.equal(refused("c"), "the candidate is idle");
-  assert.equal(refused("d"), "the candidate is leaving");
+  assert.equal(refused("d"), "the candidate is being removed");
   assert.equal(refused("w"), "the candidate is witness");
-  assert.equal(refused("x"), "the candidate is no member");
+  assert.equal(refused("x"), "the candidate is not a member");
 });
 
 Deno.test("an uncertain voter votes fully only for the leader that it followed last", () => {

@@ -103,10 +103,10 @@ Deno.test("nothing is stored where the operator agreed to something else", async
   const named = new Named({ [d]: survey() });
   await assert.rejects(
     named.call("cluster.failover", { without: [a, b, d, e] }),
-    /d:1 has come or gone meanwhile: look again/,
+    /the reachability of d:1 has changed/,
   );
   const led = new Named({ [d]: survey({ leader: a as NodeId }) });
-  await assert.rejects(led.call("cluster.failover", { without: [a, b, e] }), /a:1 leads/);
+  await assert.rejects(led.call("cluster.failover", { without: [a, b, e] }), /a:1 is the leader/);
   assert.deepEqual([...named.stored, ...led.stored], []);
 });
 
@@ -115,7 +115,7 @@ Deno.test("an agent that answers with an error is not given up", async () => {
   const named = new Named({ [d]: busy });
   await assert.rejects(
     named.call("cluster.survey"),
-    /d:1 answers and cannot take part: too many calls/,
+    /d:1 is reachable but cannot take part: too many calls/,
   );
 });
 
@@ -123,6 +123,6 @@ Deno.test("an agent of an earlier version has to be updated first", async () => 
   const named = new Named({ [d]: outdated });
   await assert.rejects(
     named.call("cluster.survey"),
-    /an earlier version of xenon still runs on d:1: update all agents first/,
+    /an earlier version of xenon still runs on d:1: upgrade all agents first/,
   );
 });

@@ -30,8 +30,8 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
   await t.step("the leader's command keeps it leading", async () => {
     say("keep", first, "month end runs");
     const words = ["cluster", "switchover", "--yes", "--to", second.id];
-    await refused(third.xenon(...words), /handover-check-command of the leader said no: month end/);
-    await refused(first.xenon("raft", "disable"), /said no: month end runs \(exit code 1\)/);
+    await refused(third.xenon(...words), /check-command rejected the switchover: month end/);
+    await refused(first.xenon("raft", "disable"), /: month end runs \(exit code 1\)/);
     // Also where nobody sits at a terminal.
     await done(third.xenon("cluster", "switchover", "--at", "2s"));
     await until(async () => {
@@ -43,11 +43,11 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
 
   await t.step("the next leader's command is asked before anything stops", async () => {
     say("never", second, "no backup space");
-    await refused(second.xenon("raft", "trytoleader"), /leader-check-command said no: no backup/);
+    await refused(second.xenon("raft", "trytoleader"), /rejected the node: no backup/);
     say("never", third, "no backup space");
     await refused(
       first.xenon("raft", "disable"),
-      /cannot take over: its leader-check-command said no/,
+      /cannot take over: leader-check-command rejected the node/,
     );
     say("never", third, null);
     assert.equal(first.state().match(/"term":(\d+)/)?.[1], term);
@@ -64,7 +64,7 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
     await first.startAgent();
     await first.until((status) => status?.leader === third.id && status.mysql.receiverRunning);
     await kill(third);
-    const vetoed = /its leader-check-command said no: no backup space/;
+    const vetoed = /leader-check-command rejected the node: no backup space/;
     await until(async () => vetoed.test((await second.xenon("cluster", "status")).stdoutTail));
     say("never", second, null);
     say("never", first, null);

@@ -53,7 +53,7 @@ Deno.test("a delayed replica is a member that never becomes the primary", async 
     const rows = await countRows(a);
     await a.end();
     await b.startAgent();
-    await untilStatus(lab, b, /not elected: .*I may have acknowledged/);
+    await untilStatus(lab, b, /not elected: .*the voter may have acknowledged/);
     await untilStatus(lab, c, /"xenon mysql release --clear-delay"/);
     await xenon(lab, c, "mysql", "release", "--clear-delay");
     assertSafe(await countRows(await primaryOf(lab)) === rows, "acknowledged rows were lost");

@@ -35,7 +35,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   const outcome = await poll(patienceMs, async () => {
     const status = await other.status();
     if (status?.role === "LEADER") return "won";
-    return status?.sentence.includes("count only together with all others") ? "lost" : null;
+    return status?.sentence.includes("needs the votes of all voters") ? "lost" : null;
   });
   assert.equal(outcome, "lost", await sentencesOf(lab));
 
@@ -54,7 +54,7 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   for (const sql of ["STOP REPLICA", "RESET REPLICA"]) await ask(hands, sql);
   const noticed = await poll(patienceMs, async () => {
     const status = await follower.status();
-    return status?.sentence.includes("uncertain: somebody emptied its relay log") ? true : null;
+    return status?.sentence.includes("uncertain: its relay log was purged") ? true : null;
   });
   assert.ok(noticed, await sentencesOf(lab));
   await xenon(lab, follower, "mysql", "release");

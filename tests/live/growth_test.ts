@@ -45,12 +45,12 @@ Deno.test("two nodes grow to three and shrink again without a write that hangs",
   // Its server would go on acknowledging without its agent.
   await leader.until((status) => status?.members.length === 2);
   await write(leader, "CREATE DATABASE of_two_again");
-  assert.doesNotMatch(leader.log(), /hung/);
+  assert.doesNotMatch(leader.log(), /hung|not responding/);
   await isRefused(third);
 
   const again = await second.xenon("cluster", "remove", third.id);
   assert.deepEqual(again.ended, { how: "exit", code: 1 });
-  assert.match(again.stderrTail, /is no member/);
+  assert.match(again.stderrTail, /is not a member/);
   await loseSecond(leader, second, third);
 });
 

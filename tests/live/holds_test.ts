@@ -171,7 +171,7 @@ async function onlyHolder(lab: Lab): Promise<void> {
   const rows = await countRows(a);
   await a.end();
   await b.startAgent();
-  await untilStatus(lab, b, /not elected: .*I may have acknowledged/);
+  await untilStatus(lab, b, /not elected: .*the voter may have acknowledged/);
   await untilStatus(lab, c, /no member is promoted until .*"xenon mysql release"/);
   assertSafe((await replica(c)).applier === "No", "the applier was started");
   await xenon(lab, c, "mysql", "release");

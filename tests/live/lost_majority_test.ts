@@ -80,7 +80,10 @@ async function returned({ lab, led, last }: Cast): Promise<void> {
     return reason?.name === "left_out" && reason.transactions !== null ? seen : null;
   });
   assert.ok(status !== undefined, await sentencesOf(lab));
-  assert.match(status.sentence, /^Left out: .*only here are .*xenon mysql rebuildme --from=/);
+  assert.match(
+    status.sentence,
+    /^Not a member: .*only this server has .*xenon mysql rebuildme --from=/,
+  );
   assert.equal(status.mysql.option, "READONLY");
   const rows = await execute(led, `SELECT number FROM ${tableName} WHERE number = ${lostNumber}`);
   assertSafe(rows.length === 1, "an acknowledged write was rewound");

@@ -25,7 +25,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     for (const words of [["cluster", "switchover", "--to", closed.id], ["raft", "trytoleader"]]) {
       const result = await lab.xenon(closed, words);
       assert.ok(!succeeded(result), describeResult(result));
-      assert.match(describeResult(result), /takes? writes, as (its|my) \[raft\] priority is 0/);
+      assert.match(describeResult(result), /\[raft\] priority = 0 keeps the node read-only/);
     }
     assert.equal(await lab.leader(), leader);
   });

@@ -38,7 +38,7 @@ const superviseEveryMs = 1_000;
 const beforeMs = 300;
 const saidMax = 40;
 /** Pre-votes: whoever was named by its leader does not ask. */
-const asks = /^Standing for term \d+, asking$/;
+const asks = /^Candidate in term \d+, requesting pre-votes$/;
 
 /** Rejects when the cluster cannot be brought to the end of it; then it is not used again. */
 export async function act<Node extends Member>(

@@ -166,7 +166,7 @@ async function removeUnderFault({ lab, leader, followers: [member] }: Scene): Pr
 
 /** The answer to the first command was lost with its leader, and the next leader finished the change. */
 function removedBefore(words: readonly string[], result: ProcessResult): boolean {
-  return words.includes("remove") && describeResult(result).includes("it is no member");
+  return words.includes("remove") && describeResult(result).includes("is not a member");
 }
 
 /** An operator who asks again, and somebody else, until it is done. */
