@@ -113,7 +113,7 @@ Deno.test("who cannot be voted for is refused with the reason", () => {
   assert.equal(refused("b", { member: "another" }), "the candidate lost its state file");
   assert.equal(refused("c"), "the candidate is idle");
   assert.equal(refused("d"), "the candidate is being removed");
-  assert.equal(refused("w"), "the candidate is witness");
+  assert.equal(refused("w"), "the candidate is a witness");
   assert.equal(refused("x"), "the candidate is not a member");
 });
 
