@@ -1,6 +1,6 @@
 /** Reads an agent's HTTP endpoint directly. `fetch` would go through the proxy in `http_proxy`. */
 import { createHttpTransport } from "../agent/http/transport.ts";
-import { readBody } from "../agent/rpc/body.ts";
+import { readBody } from "../agent/http/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../agent/rpc/wire_rpc.ts";
 
 export interface Page {

@@ -1,23 +1,15 @@
 /** What callers of an agent may do with HTTP that agents themselves never do: programs of others, and curl. */
 import assert from "node:assert/strict";
 import { serveHttp } from "../agent/http/server.ts";
-import type { Handler } from "../agent/rpc/call_handler.ts";
+import type { Handler } from "../agent/http/route.ts";
 
-/** Answers with what came in; a request for /unread leaves its body alone. */
-const echo: Handler = async ({ method, url, headers, body }) => {
-  const { pathname } = new URL(url);
-  if (pathname === "/unread") return reply(403, "no");
-  const reader = body?.getReader();
-  let text = "";
-  for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
-    text += new TextDecoder().decode(part.value);
-  }
-  return reply(200, `${method} ${pathname} ${headers.get("x-word") ?? "-"} ${text}`);
+/** Echoes the request, but does not read the body for /unread. */
+const echo: Handler = async ({ method, url: { pathname }, headers, bytes }) => {
+  if (pathname === "/unread") return { status: 403, headers: {}, body: "no" };
+  const text = new TextDecoder().decode(await bytes().catch(() => undefined));
+  const body = `${method} ${pathname} ${headers.get("x-word") ?? "-"} ${text}`;
+  return { status: 200, headers: {}, body };
 };
-
-function reply(status: number, text: string) {
-  return { status, headers: {}, body: new TextEncoder().encode(text) };
-}
 
 Deno.test("a body in chunks is read, with extensions and trailers, and the next request after it", async () => {
   const chunked = "POST /a HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n" +
@@ -42,7 +34,7 @@ Deno.test("requests that are sent without waiting are answered in their order", 
     answers.slice(0, -1).map(({ body }) => body),
     names.map((name) => `GET ${name} - `),
   );
-  assert.match(answers.at(-1)?.head ?? "", /content-length: 13/);
+  assert.equal(answers.at(-1)?.body, "");
 });
 
 Deno.test("a caller that asks before it sends its body is told to go on", async () => {
@@ -62,7 +54,7 @@ Deno.test("a caller that asks before it sends its body is told to go on", async 
 
 Deno.test("HTTP/1.0, as load balancers speak it, gets one answer and the end", async () => {
   const said = await talk(["GET /health HTTP/1.0\r\n\r\n"]);
-  assert.match(said, /^HTTP\/1\.1 200 OK\r\n[^]*\r\nconnection: close\r\n\r\nGET \/health - $/);
+  assert.match(said, /^HTTP\/1\.1 200 OK\r\n[^]*\r\nconnection: close\r\n[^]*GET \/health - $/i);
 });
 
 Deno.test("the answer to a body that nobody reads arrives", async () => {
@@ -71,14 +63,14 @@ Deno.test("the answer to a body that nobody reads arrives", async () => {
     `POST /unread HTTP/1.1\r\ncontent-length: ${length}\r\n\r\n`,
     "x".repeat(length),
   ]);
-  assert.match(said, /^HTTP\/1\.1 403 Forbidden\r\n[^]*connection: close\r\n\r\nno$/);
+  assert.match(said, /^HTTP\/1\.1 403 Forbidden\r\n[^]*connection: close\r\n[^]*\nno$/i);
 });
 
 Deno.test("what is no request, or could be read in two ways, is refused", async () => {
   const heads = [
     "\x16\x03\x01\x02\x00",
     "GET / HTTP/9.9\r\n\r\n",
-    "GET http://[ HTTP/1.1\r\n\r\n",
+    "GET http://[ HTTP/1.1\r\nconnection: close\r\n\r\n",
     "GET / HTTP/1.1\r\nno colon\r\n\r\n",
     "POST / HTTP/1.1\r\ncontent-length: 1\r\ncontent-length: 2\r\n\r\nab",
     "POST / HTTP/1.1\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n",

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createPeers, type Peers, type PeersOptions } from "../agent/rpc/peers.ts";
 import type { Transport, TransportInit } from "../agent/http/transport.ts";
 import { Secret } from "../agent/config/secret.ts";
-import type { Handler } from "../agent/rpc/call_handler.ts";
+import { fakeRequest, responseOf } from "./fakes/http_request.ts";
 import { createHandler, type HandlerOptions } from "../agent/rpc/handler.ts";
 import { HEADER_MAC } from "../agent/rpc/signing.ts";
 import { RPC_CALL_BYTES_MAX, RpcError, type RpcMethods } from "../agent/rpc/wire_rpc.ts";
@@ -179,9 +179,9 @@ Deno.test("a method's refusal, an unknown method, and a fault are told apart", a
     ["refuse", "refused", /Cannot remove node as it leads/],
     ["nothing", "methodNotFound", /knows no method "nothing"/],
     ["toString", "methodNotFound", /knows no method "toString"/],
-    ["crash", "internal", /has a fault, see its log/],
-    ["lie", "internal", /has a fault, see its log/],
-    ["huge", "internal", /the most is/],
+    ["crash", "internal", /internal error, see its log/],
+    ["lie", "internal", /internal error, see its log/],
+    ["huge", "internal", /the limit is/],
   ] as const;
   for (const [method, name, because] of cases) {
     const result = await world.peers.call(endpoint, { method, params: null }, options);
@@ -216,30 +216,63 @@ Deno.test("a body that is too large is refused at either end", async () => {
   assert.equal((await world.deliver({ ...last, headers, body })).status, 413);
 });
 
-Deno.test("a body that never ends is given up, and its place is free again", async () => {
+Deno.test("a member's large call passes while anonymous callers occupy the slots for large bodies", async () => {
   const world = createWorld();
   await world.peers.call(endpoint, { method: "echo", params: 1 }, options);
-  const last = world.sent.at(-1);
-  assert.ok(last !== undefined);
-  const headers = { ...last.headers, "xenon-nonce": "d".repeat(32) };
-  const endless = () =>
-    world.handler(
-      new Request("http://node/rpc", {
-        method: "POST",
-        headers,
-        body: new ReadableStream<Uint8Array>({ start: (c) => c.enqueue(new Uint8Array(3)) }),
-      }),
-      { remote: "10.0.0.9" },
-    );
-  const stuck = Array.from({ length: 16 }, endless);
+  const headers = {
+    ...world.sent.at(-1)?.headers,
+    "xenon-nonce": "d".repeat(32),
+    "content-length": "1000000",
+  };
+  const bodies: ReadableStreamDefaultController<Uint8Array>[] = [];
+  const endless = () => {
+    const body = new ReadableStream<Uint8Array>({ start: (one) => void bodies.push(one) });
+    const request = { method: "POST", path: "/rpc", remote: world.remote, headers, body };
+    return world.handler(fakeRequest(request));
+  };
+  const stuck = Array.from({ length: 4 }, endless);
   assert.equal((await endless()).status, 503);
-  assert.ok("ok" in await world.peers.call(endpoint, { method: "echo", params: 1 }, options));
-  world.passTime();
-  for (const response of await Promise.all(stuck)) assert.equal(response.status, 408);
+  const large = { method: "echo", params: "x".repeat(500_000) };
+  assert.ok("ok" in await world.peers.call(endpoint, large, options));
+  bodies.splice(0).forEach((body) => body.error(new Error("reset")));
+  for (const reply of await Promise.all(stuck)) assert.equal(reply.status, 408);
   const again = endless();
-  await Promise.resolve();
-  world.passTime();
-  assert.equal((await again).status, 408);
+  bodies[0]?.close();
+  assert.equal((await again).status, 403);
+});
+
+Deno.test("a signed call that is nested too deeply is refused before it is parsed", async () => {
+  const limits: string[] = [];
+  const world = createWorld({ onLimit: (_remote, limit) => limits.push(limit) });
+  const nested = JSON.parse("[".repeat(70) + "]".repeat(70));
+  for (const confidential of [false, true]) {
+    const question = { method: "count", params: nested, confidential };
+    const result = await world.peers.call(endpoint, question, options);
+    assert.match(failureOf(result, "rpc"), /nested more than 64 levels deep/);
+  }
+  const quoted = { method: "count", params: '\\"' + "[".repeat(70) };
+  assert.deepEqual(await world.peers.call(endpoint, quoted, options), { ok: 1 });
+  assert.equal(limits.length, 2);
+});
+
+Deno.test("refused logins and finished calls are reported with their caller", async () => {
+  const events: string[] = [];
+  const world = createWorld({
+    onRefusedLogin: ({ remote, reason }) => events.push(`${remote} ${reason}`),
+    onCall: ({ remote, call, error }) => events.push(`${remote} ${call.method} ${error}`),
+  });
+  for (const method of ["echo", "refuse", "raft.message"]) {
+    await world.peers.call(endpoint, { method, params: 1 }, options);
+  }
+  for (const wrong of [null, new Secret("another one")]) {
+    await world.peersWith(wrong).call(endpoint, { method: "echo", params: 1 }, options);
+  }
+  assert.deepEqual(events, [
+    "10.0.0.1 echo null",
+    "10.0.0.1 refuse Cannot remove node as it leads",
+    "10.0.0.1 no signature",
+    "10.0.0.1 wrong signature",
+  ]);
 });
 
 Deno.test("a method that never ends is given up with an error", async () => {
@@ -287,7 +320,7 @@ Deno.test("answers of other programs are not taken for a node's", async () => {
 
 interface World {
   readonly peers: Peers;
-  readonly handler: Handler;
+  readonly handler: ReturnType<typeof createHandler>;
   /** Status of every answer so far, and every request as it left the caller. */
   readonly statuses: number[];
   readonly sent: TransportInit[];
@@ -345,7 +378,7 @@ function createWorld(given: Partial<HandlerOptions> = {}): World {
     createPeers({ self: "10.0.0.1:8801", secret: own, clusterId: () => "c", transport });
   const world: World = {
     peers: peersWith(secret),
-    handler: (request, info) => handler(request, info),
+    handler: (request) => handler(request),
     statuses: [],
     sent: [],
     methodStarted: started.promise,
@@ -357,10 +390,10 @@ function createWorld(given: Partial<HandlerOptions> = {}): World {
     passTime: () => [...timers].forEach((then) => then()),
     restart: (bootId) => handler = handlerOf(bootId),
     async deliver(init) {
-      const { method, headers, body } = init;
-      const request = new Request("http://node/rpc", { method, headers, body: body.slice() });
-      const reply = await handler(request, { remote: world.remote });
-      return new Response(reply.body, reply);
+      const { method, body } = init;
+      const headers = { ...init.headers, "content-length": String(body.length) };
+      const request = { method, path: "/rpc", headers, body, remote: world.remote };
+      return responseOf(await handler(fakeRequest(request)));
     },
     peersWith,
   };

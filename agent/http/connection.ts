@@ -1,213 +1,211 @@
-/** One connection of a caller: its requests one after the other, each with its limits. */
-import type { BodyReader } from "../rpc/body.ts";
-import type { CallRequest, Handler, HttpReply } from "../rpc/call_handler.ts";
-import { readRequestHead, type RequestHead, writeHead } from "./head.ts";
-import { ChunkedBody } from "./chunked_body.ts";
-import { type HttpBody, HttpWire } from "./wire.ts";
-
-const HEADER_BYTES_MAX = 16 * 1024;
-/** A caller that does not finish its headers or its whole request in time is cut off. */
-const HEADERS_MS_MAX = 5_000;
-const REQUEST_MS_MAX = 15_000;
-/** Longer than callers keep an idle connection, so that they close it and not we. */
-const IDLE_MS_MAX = 60_000;
-/** What nobody wanted of a body is taken from the line, or the answer would be lost with it. */
-const LEFT_BYTES_MAX = 8 * 1024 * 1024;
-
-const words: Readonly<Record<number, string>> = {
-  200: "OK",
-  204: "No Content",
-  400: "Bad Request",
-  401: "Unauthorized",
-  403: "Forbidden",
-  404: "Not Found",
-  405: "Method Not Allowed",
-  408: "Request Timeout",
-  413: "Content Too Large",
-  431: "Request Header Fields Too Large",
-  500: "Internal Server Error",
-  503: "Service Unavailable",
-};
+/**
+ * One accepted connection, as the stream that `node:http` reads.
+ *
+ * The HTTP parser handles every request in a network read at once, which can be thousands. This
+ * stream therefore passes on one request at a time, when the scheduler allows it and the previous
+ * reply has been sent. Once the client has proved the cluster secret, data passes straight through.
+ */
+import { Buffer } from "node:buffer";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { IDLE_MS_MAX, PIPELINED_BYTES_MAX, READ_MS_MAX } from "./limits.ts";
+import type { Scheduler } from "./scheduler.ts";
 
 export interface ConnectionOptions {
-  readonly connection: Deno.TcpConn;
-  /** Address of the other end, without a port. */
+  readonly socket: Socket;
   readonly remote: string;
-  readonly handler: Handler;
-  readonly onFault: (error: unknown) => void;
+  readonly scheduler: Scheduler;
+  readonly onLimit: (limit: string) => void;
+  /** Performs the server's TLS handshake. Returns null if TLS is off. */
+  readonly startTls: (socket: Socket) => Promise<Secured> | null;
 }
 
-/** `waiting` for a request; `reading` one; `busy` with it. */
-type Phase = "waiting" | "reading" | "busy";
+export interface Secured {
+  readonly socket: Socket;
+  readonly peerName: string | null;
+  /** False once the CA that verified the client has been replaced. */
+  readonly isCurrent: () => boolean;
+}
 
-/** Ends by itself, and within its limits as long as `check` is called now and then. */
-export class HttpConnection {
+const sliceBytesMax = 8 * 1024;
+/** Connections that have had more turns share a second queue, so a flood delays new ones less. */
+const earlyTurns = 8;
+/** Closing a socket with unread data resets it and can lose the reply, so this much is discarded. */
+const discardedBytesMax = 8 * 1024 * 1024;
+const tlsHandshakeByte = 0x16;
+const endOfHeaders = Buffer.from("\r\n\r\n");
+const empty = Buffer.alloc(0);
+
+export class Connection extends Duplex {
+  readonly remote: string;
+  readonly openedAt = performance.now();
+  trust: "anonymous" | "client" | "member" = "anonymous";
+  secured: Secured | null = null;
   readonly #options: ConnectionOptions;
-  readonly #wire: HttpWire;
-  #phase: Phase = "waiting";
-  #until = performance.now() + HEADERS_MS_MAX;
-  #last = false;
+  #socket: Socket;
+  #pending: Buffer = empty;
+  #peerEnded = false;
+  #parserWaits = true;
+  #queued = false;
+  #turns = 0;
+  #discarded = 0;
+  /** The request whose reply has not been sent yet. */
+  #request: IncomingMessage | null = null;
+  #response: ServerResponse | null = null;
+  #streaming = false;
+  #idle = false;
+  #deadline = this.openedAt + READ_MS_MAX;
 
   constructor(options: ConnectionOptions) {
+    super({ highWaterMark: sliceBytesMax });
     this.#options = options;
-    this.#wire = new HttpWire(options.connection);
+    this.remote = options.remote;
+    this.#socket = options.socket;
+    this.#attach(options.socket);
   }
 
-  /** Serves until either side closes. Never rejects. */
-  async serve(): Promise<void> {
-    try {
-      while (!this.#last && await this.#wire.begins()) await this.#one();
-    } catch {
-      // The caller broke off, or was cut off.
-    }
-    this.#wire.close();
+  /** True from the headers of a request to the end of its reply. */
+  get busy(): boolean {
+    return this.#request !== null;
   }
 
-  /** Cuts off who takes too long. */
-  check(now: number): void {
-    if (now < this.#until) return;
-    this.#until = Infinity;
-    if (this.#phase !== "reading") return this.#wire.close();
-    this.#last = true;
-    void this.#refuse(408).catch(() => {}).finally(() => this.#wire.close());
+  begin(request: IncomingMessage, response: ServerResponse): void {
+    this.#request = request;
+    this.#response = response;
+    this.#streaming = this.#idle = false;
+    // The handler limits its own time.
+    this.#deadline = Infinity;
+    response.once("finish", () => {
+      if (this.#request !== request) return;
+      this.#request = this.#response = null;
+      this.#idle = request.complete;
+      if (this.writableEnded) return;
+      this.#deadline = performance.now() + IDLE_MS_MAX;
+      this.#advance();
+    });
   }
 
-  /** Takes no further request. */
-  finish(): void {
-    this.#last = true;
-    if (this.#phase === "waiting") this.#wire.close();
+  /** The handler has returned. A stream keeps reading, to notice when the client disconnects. */
+  replying(streaming: boolean): void {
+    this.#streaming = streaming;
+    if (streaming) this.#advance();
+    else this.#deadline = performance.now() + IDLE_MS_MAX;
   }
 
-  close(): void {
-    this.#wire.close();
+  /** Answers input that is not a request, and closes. */
+  refuse(status: string): void {
+    if (this.writableEnded) return;
+    if (this.#response?.headersSent === true) this.destroy();
+    else this.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
   }
 
-  async #one(): Promise<void> {
-    const begun = performance.now();
-    this.#enter("reading", begun + HEADERS_MS_MAX);
-    // Whoever speaks TLS would wait for an answer to it.
-    if (!this.#wire.beginsWithLetter) return await this.#refuse(400);
-    const text = await this.#wire.head(HEADER_BYTES_MAX);
-    if (text === null) return await this.#refuse(431);
-    const head = readRequestHead(text);
-    if (head === null) return await this.#refuse(400);
-    const whole = head.bodyBytes === null ? null : this.#wire.held(head.bodyBytes);
-    if (whole !== null) await this.#serveOne(head, whole);
-    else {
-      this.#enter("reading", begun + REQUEST_MS_MAX);
-      const { bodyBytes } = head;
-      await this.#serveOne(
-        head,
-        bodyBytes === null ? new ChunkedBody(this.#wire) : this.#wire.body(bodyBytes),
-      );
-    }
-    this.#enter("waiting", performance.now() + IDLE_MS_MAX);
+  /** Closes the connection if it has been idle or stalled for too long. */
+  expire(now: number): void {
+    if (now < this.#deadline) return;
+    const reading = this.#turns > 0 && !this.#idle && !this.busy && !this.writableEnded;
+    if (!reading) return void this.destroy();
+    this.#options.onLimit(`the request headers took over ${READ_MS_MAX} ms`);
+    this.refuse("408 Request Timeout");
   }
 
-  async #serveOne(head: RequestHead, body: Uint8Array | HttpBody | ChunkedBody): Promise<void> {
-    const here = body instanceof Uint8Array;
-    const request = requestOf(head, here ? body : this.#awaited(head, body));
-    if (request === null) return await this.#refuse(400);
-    if (here) this.#enter("busy", Infinity);
-    const { handler, remote, onFault } = this.#options;
-    let reply: HttpReply;
-    try {
-      reply = await handler(request, { remote });
-    } catch (error) {
-      onFault(error);
-      this.#last = true;
+  override _read(): void {
+    this.#parserWaits = true;
+    this.#advance();
+  }
+
+  override _writev(parts: { chunk: Buffer }[], done: (error?: Error | null) => void): void {
+    this.#socket.write(Buffer.concat(parts.map(({ chunk }) => chunk)), done);
+  }
+
+  override _final(done: () => void): void {
+    this.#deadline = performance.now() + READ_MS_MAX;
+    this.#pending = empty;
+    this.#socket.end(done).resume();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#pending = empty;
+    this.#socket.destroy();
+    this.#options.socket.destroy();
+    done(error);
+  }
+
+  #attach(socket: Socket): void {
+    this.#socket = socket;
+    socket.on("error", () => this.destroy()).on("close", () => this.destroy());
+    socket.on("data", (data: Buffer) => this.#receive(data)).on("end", () => {
+      this.#peerEnded = true;
+      this.#advance();
+    });
+  }
+
+  #receive(data: Buffer): void {
+    if (this.writableEnded) {
+      this.#discarded += data.length;
+      if (this.#discarded > discardedBytesMax) this.destroy();
       return;
     }
-    this.#enter("busy", performance.now() + IDLE_MS_MAX);
-    const whole = here || body.whole;
-    // What is left of a body that nobody wanted would be taken for the next request.
-    if (!head.keeps || !whole) this.#last = true;
-    await this.#answer(head, reply);
-    if (!whole) await this.#leave();
+    this.#pending = this.#pending.length === 0 ? data : Buffer.concat([this.#pending, data]);
+    this.#advance();
+    if (this.#pending.length > 0) this.#socket.pause();
   }
 
-  async #answer({ method }: RequestHead, { status, headers, body }: HttpReply): Promise<void> {
-    const lines: string[] = [];
-    for (const name in headers) lines.push(`${name}: ${headers[name]}`);
-    const untold = !("content-length" in headers) && (body !== null || method !== "HEAD");
-    if (untold && status !== noContent) lines.push(`content-length: ${body?.length ?? 0}`);
-    await this.#write(status, lines, method === "HEAD" || body === null ? nothing : body);
-  }
-
-  /** Some callers send a large body only when they are told to; the limits of a request end with its body. */
-  #awaited({ headers }: RequestHead, body: HttpBody | ChunkedBody): BodyReader {
-    let asked = headers.get("expect")?.toLowerCase() === "100-continue";
-    return {
-      read: async () => {
-        if (asked) await this.#wire.write(goOn);
-        asked = false;
-        const part = await body.read();
-        if (body.whole) this.#enter("busy", Infinity);
-        return part;
-      },
-      cancel: () => body.cancel(),
-    };
-  }
-
-  async #refuse(status: number): Promise<void> {
-    this.#last = true;
-    await this.#write(status, ["content-length: 0"], nothing);
-    await this.#leave();
-  }
-
-  async #write(status: number, lines: readonly string[], body: Uint8Array): Promise<void> {
-    const connection = this.#last ? "close" : "keep-alive";
-    const first = `HTTP/1.1 ${status} ${words[status] ?? ""}`;
-    const head = encoder.encode(writeHead(first, [...lines, `connection: ${connection}`]));
-    const message = new Uint8Array(head.length + body.length);
-    message.set(head);
-    message.set(body, head.length);
-    await this.#wire.write(message);
-  }
-
-  /** A connection that is closed with something unread takes the answer with it. */
-  async #leave(): Promise<void> {
-    this.#enter("busy", performance.now() + HEADERS_MS_MAX);
-    await this.#options.connection.closeWrite();
-    const rest = this.#wire.body(Infinity).getReader();
-    for (let left = LEFT_BYTES_MAX; left > 0;) {
-      const { done, value } = await rest.read();
-      if (done || value === undefined) return;
-      left -= value.length;
+  #advance(): void {
+    if (this.#queued || this.destroyed || !this.#parserWaits) return;
+    if (this.#pending.length === 0 && !this.#peerEnded) return;
+    if (this.trust === "member") return this.#feed(this.#pending.length);
+    if (this.#request?.complete === true && !this.#streaming) {
+      if (this.#pending.length <= PIPELINED_BYTES_MAX) return;
+      this.#options.onLimit(`more than ${PIPELINED_BYTES_MAX} bytes of pipelined requests`);
+      return void this.destroy();
     }
+    this.#queued = true;
+    const queue = `${this.remote} ${this.trust} ${this.#turns < earlyTurns}`;
+    this.#options.scheduler.add(queue, () => this.#takeTurn());
   }
 
-  #enter(phase: Phase, until: number): void {
-    this.#phase = phase;
-    this.#until = until;
+  #takeTurn(): void {
+    if (this.destroyed) return;
+    const first = this.#turns++ === 0;
+    if (first && this.#pending[0] === tlsHandshakeByte) return this.#upgrade();
+    const end = this.#pending.subarray(0, sliceBytesMax).indexOf(endOfHeaders);
+    this.#feed(end < 0 ? sliceBytesMax : end + endOfHeaders.length);
+    this.#queued = false;
+    this.#advance();
   }
-}
 
-const noContent = 204;
-const encoder = new TextEncoder();
-const nothing = new Uint8Array();
-const goOn = encoder.encode("HTTP/1.1 100 Continue\r\n\r\n");
+  #feed(bytes: number): void {
+    if (this.#pending.length === 0) {
+      this.#parserWaits = false;
+      if (this.#peerEnded) this.push(null);
+      return;
+    }
+    if (this.#idle) this.#deadline = performance.now() + READ_MS_MAX;
+    this.#idle = false;
+    const slice = this.#pending.subarray(0, bytes);
+    this.#pending = bytes < this.#pending.length ? this.#pending.subarray(bytes) : empty;
+    this.#parserWaits = this.push(slice);
+    if (this.#pending.length === 0) this.#socket.resume();
+  }
 
-/** Null where the address of the request is none. */
-function requestOf(
-  { method, target, headers }: RequestHead,
-  body: Uint8Array | BodyReader,
-): CallRequest | null {
-  const address = URL.parse(target, "http://agent");
-  if (address === null) return null;
-  const request = { method, url: address.href, path: address.pathname, headers };
-  return body instanceof Uint8Array
-    ? { ...request, whole: body, body: readerOf(body) }
-    : { ...request, body: { getReader: () => body } };
-}
-
-/** For whoever reads what is whole as if it still came. */
-function readerOf(bytes: Uint8Array): CallRequest["body"] {
-  let value: Uint8Array | undefined = bytes;
-  const read = () => {
-    const part = { done: value === undefined, value };
-    value = undefined;
-    return Promise.resolve(part);
-  };
-  return { getReader: () => ({ read, cancel: () => Promise.resolve() }) };
+  #upgrade(): void {
+    const plain = this.#socket;
+    plain.pause().removeAllListeners("data").removeAllListeners("end").unshift(this.#pending);
+    this.#pending = empty;
+    const handshake = this.#options.startTls(plain);
+    if (handshake === null) {
+      plain.resume();
+      return this.refuse("400 Bad Request");
+    }
+    // A timeout during the handshake closes the connection without an HTTP reply.
+    this.#turns = 0;
+    handshake.then((secured) => {
+      this.secured = secured;
+      this.#turns = 1;
+      this.#queued = false;
+      this.#attach(secured.socket);
+      if (this.destroyed) secured.socket.destroy();
+    }, () => this.destroy());
+  }
 }

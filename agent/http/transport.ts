@@ -1,221 +1,174 @@
 /**
- * Sends one HTTP request over a kept connection. Errors of the system carry names like ECONNREFUSED, which is
- * evidence that the process at the other end is gone. By plain sockets, as to load node:http takes longer than all
- * the rest of a short command.
+ * Sends HTTP requests to agents over keep-alive connections, with `node:http` and `node:https`.
+ * Unlike `fetch`, they ignore proxy variables and report error codes such as ECONNREFUSED, which
+ * proves that the agent's process is gone.
  */
-import type { BodyReader, Message } from "../rpc/body.ts";
-import { type HeaderLines, readResponseHead, type ResponseHead, writeHead } from "./head.ts";
-import { type HttpBody, HttpWire } from "./wire.ts";
-import { connectTcp } from "../../mysql/server/reach.ts";
+import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
+import { headerReader, type Message } from "./body.ts";
 
-/** Idle connections are closed before the server would do it. */
-const IDLE_MS_MAX = 30_000;
-const CONNECTIONS_PER_PEER_MAX = 16;
-const HEADER_BYTES_MAX = 16 * 1024;
+/** Shorter than the server's limit, so that the client closes an idle connection first. */
+const idleMsMax = 30_000;
+const connectionsPerPeerMax = 16;
+/** How long a peer that failed the TLS handshake is called without TLS, if that is allowed. */
+const plainMs = 5_000;
 
 export interface TransportInit {
   readonly method: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
+  /** Also ends the reading of the response, and closes its connection. */
   readonly signal: AbortSignal;
 }
 
-/** What came back; the web's `Response` fits too. */
+/** The web's `Response` has this shape too. */
 export interface Answer extends Message {
   readonly status: number;
 }
 
-/** Like `fetch`, which a test may put in its place. Rejects with an error that may have a `code`. */
+/** Rejects with an error that may have a `code`. The `tls` option decides about TLS, not the URL. */
 export type Transport = (url: URL, init: TransportInit) => Promise<Answer>;
 
 export interface HttpTransport {
   readonly send: Transport;
-  /** Closes idle connections. Calls under way end by their own signals. */
+  /** Closes idle connections. Running requests end by their own signals. */
   close(): void;
 }
 
-/** What answers is no agent, nor any other server of HTTP. */
+/** PEM texts. A reload replaces the whole object. */
+export interface ClientCredentials {
+  readonly ca: string;
+  readonly cert?: string;
+  readonly key?: string;
+  /** False falls back to plain HTTP if the handshake fails, as needed during a migration to TLS. */
+  readonly required: boolean;
+}
+
+/** Read for each request. Null while TLS is off. */
+export type ClientTls = () => ClientCredentials | null;
+
+/** The port belongs to a program that does not speak HTTP. */
 export class NotHttpError extends Error {
   override readonly name = "NotHttpError";
 }
 
-/** HTTP with connections that are kept for the next call. */
-export function createHttpTransport(): HttpTransport {
-  const peers = new Map<string, Peer>();
+/** The peer accepted the connection, but the TLS handshake failed. Nothing was sent. */
+export class HandshakeError extends Error {
+  override readonly name = "HandshakeError";
+}
+
+interface Pool {
+  readonly agent: Agent;
+  readonly request: (options: RequestOptions) => ClientRequest;
+  readonly encrypted: boolean;
+}
+
+export function createHttpTransport({ tls }: { readonly tls?: ClientTls } = {}): HttpTransport {
+  let plain: Promise<Pool> | null = null;
+  let secure: { readonly from: ClientCredentials; readonly pool: Promise<Pool> } | null = null;
+  const plainUntil = new Map<string, number>();
+  function securePool(from: ClientCredentials): Promise<Pool> {
+    if (secure?.from === from) return secure.pool;
+    retire(secure?.pool);
+    secure = { from, pool: openSecurePool(from) };
+    return secure.pool;
+  }
   return {
-    send(url, init) {
-      const peer = peers.get(url.host) ?? new Peer(url);
-      peers.set(url.host, peer);
-      return peer.send(url.pathname, init);
+    async send(url, init) {
+      const credentials = tls?.() ?? null;
+      const fellBack = performance.now() < (plainUntil.get(url.host) ?? 0);
+      if (credentials !== null && (credentials.required || !fellBack)) {
+        try {
+          return await send(await securePool(credentials), url, init);
+        } catch (error) {
+          if (credentials.required || !(error instanceof HandshakeError)) throw error;
+          plainUntil.set(url.host, performance.now() + plainMs);
+        }
+      }
+      return await send(await (plain ??= openPlainPool()), url, init);
     },
     close() {
-      for (const peer of peers.values()) peer.close();
-      peers.clear();
+      retire(plain);
+      retire(secure?.pool);
+      plain = secure = null;
     },
   };
 }
 
-/** The connections to one agent. */
-class Peer {
-  readonly #address: { readonly hostname: string; readonly port: number };
-  readonly #host: string;
-  readonly #idle: { readonly wire: HttpWire; readonly since: number }[] = [];
-  readonly #waiting: (() => void)[] = [];
-  #busy = 0;
-  #sweeps = false;
+const poolOptions = {
+  keepAlive: true,
+  noDelay: true,
+  maxSockets: connectionsPerPeerMax,
+  timeout: idleMsMax,
+};
 
-  constructor({ host, hostname, port }: URL) {
-    this.#host = host;
-    this.#address = { hostname: hostname.replace(/^\[|\]$/g, ""), port: Number(port || "80") };
+/** Imported on first use, so that commands that call no agent start faster. */
+async function openPlainPool(): Promise<Pool> {
+  const { Agent, request } = await import("node:http");
+  return { agent: new Agent(poolOptions), request, encrypted: false };
+}
+
+async function openSecurePool({ ca, cert, key }: ClientCredentials): Promise<Pool> {
+  const [{ Agent, request }, tls] = await Promise.all([import("node:https"), import("node:tls")]);
+  const secureContext = tls.createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
+  // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
+  const verified = { secureContext, rejectUnauthorized: true, maxCachedSessions: 0 };
+  return { agent: new Agent({ ...poolOptions, ...verified }), request, encrypted: true };
+}
+
+/** Closes the idle connections now, and the others when their requests end. */
+function retire(pool: Promise<Pool> | null | undefined): void {
+  pool?.then(({ agent }) => {
+    agent.maxFreeSockets = 0;
+    Object.values(agent.freeSockets).flat().forEach((socket) => socket?.destroy());
+  }, () => {});
+}
+
+/**
+ * A kept connection is dead if the peer has restarted or evicted it. The request is then repeated on
+ * another one. A signed call carries the same nonce again, so one process never executes it twice.
+ */
+async function send(pool: Pool, url: URL, init: TransportInit): Promise<Answer> {
+  for (;;) {
+    init.signal.throwIfAborted();
+    const response = await attempt(pool, url, init);
+    if (response === null) continue;
+    const { statusCode: status = 0, headers } = response;
+    return { status, headers: headerReader(headers), body: response };
   }
+}
 
-  /**
-   * A kept connection may have died unseen: the peer restarted. Then the same bytes go over a new
-   * one. They carry the same nonce, so one process never serves them twice.
-   */
-  async send(path: string, init: TransportInit): Promise<Answer> {
-    await this.#turn(init.signal);
-    const kept = this.#idle.pop();
-    if (kept === undefined) return await this.#exchange(path, init, null);
-    try {
-      return await this.#exchange(path, init, kept.wire);
-    } catch (error) {
-      if (init.signal.aborted || error instanceof NotHttpError) throw error;
-    }
-    await this.#turn(init.signal);
-    return await this.#exchange(path, init, null);
-  }
-
-  close(): void {
-    for (const { wire } of this.#idle.splice(0)) wire.close();
-  }
-
-  /** Waits until there may be one connection more. */
-  async #turn(signal: AbortSignal): Promise<void> {
-    while (this.#busy >= CONNECTIONS_PER_PEER_MAX) {
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    }
-    // Whoever lost patience leaves its turn to the next one.
-    if (signal.aborted) this.#waiting.shift()?.();
-    signal.throwIfAborted();
-    this.#busy++;
-  }
-
-  async #exchange(path: string, init: TransportInit, kept: HttpWire | null): Promise<Answer> {
-    const { signal } = init;
-    let wire = kept;
-    const stop = () => wire?.close();
-    const end = (keeps: boolean) => {
-      signal.removeEventListener("abort", stop);
-      this.#busy--;
-      if (wire !== null && keeps) this.#keep(wire);
-      else stop();
-      this.#waiting.shift()?.();
+/** Null if a kept connection turned out to be dead. */
+function attempt(pool: Pool, url: URL, init: TransportInit): Promise<IncomingMessage | null> {
+  const { method, headers, body, signal } = init;
+  const request = pool.request({
+    agent: pool.agent,
+    host: url.hostname.replace(/^\[|\]$/g, ""),
+    port: url.port === "" ? defaultPorts[url.protocol] : url.port,
+    path: url.pathname + url.search,
+    method,
+    headers: { ...headers, "content-length": body.length },
+  });
+  return new Promise((resolve, reject) => {
+    let shakingHands = false;
+    const abort = () => {
+      reject(signal.reason);
+      request.destroy();
     };
-    try {
-      wire ??= await this.#connect(signal);
-      signal.addEventListener("abort", stop, { once: true });
-      await wire.write(this.#messageOf(path, init));
-      const head = await readHead(wire);
-      return new Received(head, wire.body(head.bodyBytes), end);
-    } catch (error) {
-      end(false);
-      throw error;
-    }
-  }
-
-  async #connect(signal: AbortSignal): Promise<HttpWire> {
-    const connection = await connectTcp(this.#address, signal);
-    connection.setNoDelay(true);
-    return new HttpWire(connection);
-  }
-
-  #messageOf(path: string, { method, headers, body }: TransportInit): Uint8Array {
-    const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
-    const head = new TextEncoder().encode(
-      writeHead(`${method} ${path} HTTP/1.1`, [
-        `host: ${this.#host}`,
-        ...lines,
-        `content-length: ${body.length}`,
-      ]),
-    );
-    const message = new Uint8Array(head.length + body.length);
-    message.set(head);
-    message.set(body, head.length);
-    return message;
-  }
-
-  #keep(wire: HttpWire): void {
-    this.#idle.push({ wire, since: performance.now() });
-    if (!this.#sweeps) this.#sweepLater();
-  }
-
-  /** Keeps no program alive, and needs no part of Node, as the ordinary timers do. */
-  #sweepLater(): void {
-    this.#sweeps = true;
-    AbortSignal.timeout(IDLE_MS_MAX).addEventListener("abort", () => {
-      const oldest = performance.now() - IDLE_MS_MAX;
-      const young = this.#idle.findIndex(({ since }) => since > oldest);
-      const old = this.#idle.splice(0, young < 0 ? this.#idle.length : young);
-      for (const { wire } of old) wire.close();
-      this.#sweeps = false;
-      if (this.#idle.length > 0) this.#sweepLater();
-    }, { once: true });
-  }
+    signal.addEventListener("abort", abort, { once: true });
+    request.once("close", () => signal.removeEventListener("abort", abort));
+    request.once("socket", (socket) => {
+      if (!pool.encrypted || !socket.connecting) return;
+      socket.once("connect", () => shakingHands = true);
+      socket.once("secureConnect", () => shakingHands = false);
+    });
+    request.once("response", resolve).on("error", (cause: Error & { readonly code?: string }) => {
+      if (shakingHands) reject(new HandshakeError(cause.message, { cause }));
+      else if (cause.code?.startsWith("HPE_")) reject(new NotHttpError(cause.message, { cause }));
+      else if (request.reusedSocket) resolve(null);
+      else reject(cause);
+    });
+    request.end(body);
+  });
 }
 
-/** An answer whose connection serves the next call as soon as it is read. */
-class Received implements Answer, BodyReader {
-  readonly status: number;
-  readonly headers: HeaderLines;
-  readonly #keeps: boolean;
-  readonly #body: HttpBody;
-  readonly #end: (keeps: boolean) => void;
-  #ended = false;
-
-  constructor(
-    { status, headers, keeps }: ResponseHead,
-    body: HttpBody,
-    end: (keeps: boolean) => void,
-  ) {
-    this.status = status;
-    this.headers = headers;
-    this.#keeps = keeps;
-    this.#body = body;
-    this.#end = end;
-  }
-
-  get body() {
-    return { getReader: () => this };
-  }
-
-  async read() {
-    try {
-      const part = await this.#body.read();
-      if (part.done || this.#body.whole) this.#finish(this.#keeps && this.#body.whole);
-      return part;
-    } catch (error) {
-      this.#finish(false);
-      throw error;
-    }
-  }
-
-  cancel(): Promise<void> {
-    this.#finish(false);
-    return this.#body.cancel();
-  }
-
-  #finish(keeps: boolean): void {
-    if (!this.#ended) this.#end(keeps);
-    this.#ended = true;
-  }
-}
-
-async function readHead(wire: HttpWire): Promise<ResponseHead> {
-  // Many servers of other protocols speak first, and then wait.
-  const speaks = !await wire.begins() || wire.startsLike("HTTP/");
-  const text = speaks ? await wire.head(HEADER_BYTES_MAX) : null;
-  const head = text === null ? null : readResponseHead(text);
-  if (head === null) throw new NotHttpError("No answer in HTTP");
-  return head;
-}
+const defaultPorts: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };

@@ -4,7 +4,7 @@ import { createHttpTransport } from "./transport.ts";
 const calls = 30;
 
 Deno.test("a call that times out just as it connects leaves no socket open", async () => {
-  // The kernel completes each connection; nobody accepts or answers it.
+  // The kernel completes each connection; the test never accepts it.
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const url = new URL(`http://127.0.0.1:${listener.addr.port}/status`);
   const transport = createHttpTransport();
@@ -18,6 +18,8 @@ Deno.test("a call that times out just as it connects leaves no socket open", asy
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4);
     await rejected;
   }
+  // The runtime closes a descriptor at the end of the next turn of the event loop.
+  for (let turn = 0; turn < 3; turn++) await new Promise((next) => setImmediate(next));
   assert.equal(openSockets(), before);
 });
 

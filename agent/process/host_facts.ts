@@ -12,7 +12,7 @@ import { hostAddresses } from "../host/addresses.ts";
 import { missingHelpers, whyFailed } from "../vip/announcer.ts";
 import { createHttpTransport } from "../http/transport.ts";
 import { isWritable } from "../host/writable.ts";
-import { readBody } from "../rpc/body.ts";
+import { readBody } from "../http/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../rpc/wire_rpc.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";
 import { checkRewind } from "./rewind_check.ts";

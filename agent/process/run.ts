@@ -14,6 +14,7 @@ import { createClock, type RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../host/files.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { createHooks } from "../hooks/runner.ts";
+import { limitReporter } from "../http/limits.ts";
 import { type Listener, serveHttp } from "../http/server.ts";
 import { lockDirectory } from "../state/lock.ts";
 import type { Logger } from "../log/logger.ts";
@@ -346,6 +347,7 @@ async function listen(
     if (error instanceof InvariantError) fatal(logger, error);
     logger.write("error", messageOf(error), {});
   };
+  const onLimit = limitReporter((message) => logger.write("warning", message, {}), clock.now);
   const handler = createHandler({
     self: config.server.id,
     bootId: crypto.randomUUID(),
@@ -356,9 +358,10 @@ async function listen(
     methods: { ...methods, ...logMethods(ring, () => new Date().toISOString()) },
     pages,
     onFault,
+    onLimit,
   });
-  const { bindHost } = config.rpc;
-  return await serveHttp({ host: bindHost, port: config.server.endpoint.port, handler, onFault });
+  const address = { host: config.rpc.bindHost, port: config.server.endpoint.port };
+  return await serveHttp({ ...address, handler, onFault, onLimit });
 }
 
 function fatal(logger: Logger, error: Error): void {

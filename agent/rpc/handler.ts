@@ -1,66 +1,60 @@
-/**
- * The node as a function from a request to a reply: no socket here, and none in its tests.
- * POST /rpc is for agents and the command line and is signed. Every GET is open and changes
- * nothing.
- */
+/** Routes a request on the agent's port to /rpc, to an open endpoint, or to a mounted route. */
 import {
-  type CallRequest,
-  type ConnectionInfo,
-  createCallHandler,
-  type Handler,
+  HttpError,
   type HttpReply,
-  pathOf,
-  type RpcOptions,
-} from "./call_handler.ts";
-import type { EndpointReply, Endpoints } from "../status/endpoints.ts";
+  type HttpRequest,
+  jsonReply,
+  type Route,
+} from "../http/route.ts";
+import type { Endpoints } from "../status/endpoints.ts";
+import { createCallHandler, type RpcOptions } from "./call_handler.ts";
+import { OpenEndpoints } from "./open_endpoints.ts";
 
 export interface HandlerOptions extends RpcOptions {
   readonly pages: Endpoints;
+  readonly routes?: readonly Route[];
 }
 
-/** Builds the handler. It never rejects: faults go to `onFault` and are answered with 500. */
-export function createHandler(options: HandlerOptions): Handler {
-  const rpc = createCallHandler(options);
-  return async function handle(request, info) {
+/** The handler never rejects: a program error goes to `onFault` and is answered with 500. */
+export function createHandler(
+  options: HandlerOptions,
+): (request: HttpRequest) => Promise<HttpReply> {
+  const open = new OpenEndpoints(options);
+  const serveCall = createCallHandler(options, () => open.invalidate());
+  const routes = (options.routes ?? []).toSorted((a, b) => b.prefix.length - a.prefix.length);
+  function route(request: HttpRequest): HttpReply | Promise<HttpReply> {
+    const { method, url: { pathname: path } } = request;
+    if (path === "/rpc") return method === "POST" ? serveCall(request) : allow(method, "POST");
+    const page = options.pages.get(path);
+    if (page !== undefined) {
+      const reads = method === "GET" || method === "HEAD";
+      return reads ? open.serve(request, page) : allow(method, "GET, HEAD");
+    }
+    const found = routes.find(({ prefix }) =>
+      prefix === "/" || `${path}/`.startsWith(`${prefix}/`)
+    );
+    if (found === undefined) return text(404, "Not found");
+    if (options.requiresTls?.() === true && !request.encrypted) {
+      throw new HttpError(403, `Node ${options.self} requires TLS: use https://`);
+    }
+    return found.handle(request);
+  }
+  return async function handle(request) {
     try {
-      const path = pathOf(request);
-      if (path === "/rpc") return await answerRpc(rpc, request, info);
-      const page = options.pages.get(path);
-      return page === undefined ? text(404, "Not found") : answerPage(page, request);
+      return await route(request);
     } catch (error) {
+      if (error instanceof HttpError) return jsonReply(error.status, { because: error.message });
       options.onFault(error);
-      return text(500, "Internal fault, see the log of this node");
+      return text(500, "Internal error, see the log of this node");
     }
   };
 }
 
-async function answerRpc(
-  rpc: Handler,
-  request: CallRequest,
-  info: ConnectionInfo,
-): Promise<HttpReply> {
-  if (request.method === "POST") return await rpc(request, info);
-  return allowed(request.method, "POST, OPTIONS");
-}
-
-function answerPage(page: () => EndpointReply, request: CallRequest): HttpReply {
-  if (request.method !== "GET" && request.method !== "HEAD") {
-    return allowed(request.method, "GET, HEAD, OPTIONS");
-  }
-  const rendered = page();
-  const body = request.method === "HEAD" ? null : encoder.encode(rendered.text);
-  const headers = { "content-type": rendered.contentType, "cache-control": "no-store" };
-  return { status: rendered.status, headers, body };
-}
-
-function allowed(method: string, methods: string): HttpReply {
+function allow(method: string, methods: string): HttpReply {
   const status = method === "OPTIONS" ? 204 : 405;
-  return { status, headers: { allow: methods }, body: null };
+  return { status, headers: { allow: `${methods}, OPTIONS` }, body: null };
 }
 
-function text(status: number, sentence: string): HttpReply {
-  const body = encoder.encode(`${sentence}\n`);
-  return { status, headers: { "content-type": "text/plain" }, body };
+function text(status: number, message: string): HttpReply {
+  return { status, headers: { "content-type": "text/plain" }, body: `${message}\n` };
 }
-
-const encoder = new TextEncoder();

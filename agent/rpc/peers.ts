@@ -2,19 +2,22 @@
  * Calls other agents. Every call ends by its deadline, whatever the other end does, and ends as a
  * value: a peer that does not answer is an ordinary event, not an exception.
  */
-import { readBody } from "./body.ts";
+import { readBody } from "../http/body.ts";
+import { BODY_BYTES_MAX } from "../http/route.ts";
 import { isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Secret } from "../config/secret.ts";
 import {
   createPeerClocks,
   type Hashes,
   HEADER_BOOT,
+  HEADER_LENGTH_MAC,
   HEADER_MAC,
   HEADER_NONCE,
   HEADER_TIME,
   type PeerClocks,
   sameMac,
   signAnswer,
+  signLength,
   signRequest,
   type Stamp,
 } from "./signing.ts";
@@ -27,7 +30,9 @@ import {
 } from "./wire_rpc.ts";
 import {
   type Answer,
+  type ClientTls,
   createHttpTransport,
+  HandshakeError,
   NotHttpError,
   type Transport,
 } from "../http/transport.ts";
@@ -75,7 +80,13 @@ export interface Peers {
 export interface PeersOptions {
   /** Our node id; null for the command line. */
   readonly self: string | null;
+  /** Read at each use. */
   readonly secret: Secret | null;
+  /** Also accepted in answers while the secret is being rotated. */
+  readonly otherSecrets?: () => readonly Secret[];
+  readonly tls?: ClientTls;
+  /** The operator's name, for the audit log of the receiver. */
+  readonly user?: string;
   /** The cluster we are in; every call carries it. */
   readonly clusterId?: () => string | null;
   readonly nowMs?: () => number;
@@ -104,6 +115,8 @@ interface Attempt {
   readonly url: URL;
   readonly id: number;
   readonly body: Uint8Array;
+  /** Seals and signs this call, even if the secret is rotated meanwhile. */
+  readonly secret: Secret | null;
   readonly signal: AbortSignal;
 }
 
@@ -116,7 +129,7 @@ interface Received {
 
 /** Calls of other agents, signed where there is a secret; a call never rejects. */
 export function createPeers(options: PeersOptions): Peers {
-  const http = options.transport === undefined ? createHttpTransport() : null;
+  const http = options.transport === undefined ? createHttpTransport(options) : null;
   const caller: Caller = {
     options,
     send: options.transport ?? http?.send ?? fail,
@@ -164,7 +177,10 @@ async function callWithin(
   const because = `Node ${endpoint} did not answer within ${Math.round(deadlineMs)} ms`;
   const cancelTimer = caller.after(deadlineMs, () => give(failed("timeout", because)));
   try {
-    return await Promise.race([ask(caller, question, stop.signal), end.promise]);
+    const result = await Promise.race([ask(caller, question, stop.signal), end.promise]);
+    // Closes the connection of an answer that was not read to its end.
+    if ("failed" in result && result.failed.kind === "decode") stop.abort();
+    return result;
   } finally {
     cancelTimer();
     signal?.removeEventListener("abort", cancel);
@@ -181,21 +197,23 @@ async function ask(
   if (url === null) {
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is no host:port`);
   }
-  const { self, clusterId } = caller.options;
-  if (question.confidential === true && caller.options.secret === null && leaves(endpoint, self)) {
+  const { self, clusterId, secret, user } = caller.options;
+  if (question.confidential === true && secret === null && leaves(endpoint, self)) {
     const because = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", because);
   }
   const id = caller.nextId++;
-  const sent = await sendable(question, caller.options.secret);
+  const sent = await sendable(question, secret);
   const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null };
-  const body = new TextEncoder().encode(encodeCall(call));
+  const body = new TextEncoder().encode(
+    encodeCall({ ...call, ...user === undefined ? {} : { user } }),
+  );
   if (body.length > RPC_CALL_BYTES_MAX) {
     const because = `Call of ${method} has ${body.length} bytes, the most is ${RPC_CALL_BYTES_MAX}`;
     return failed("decode", because);
   }
   try {
-    return await converse(caller, { endpoint, url, id, body, signal });
+    return await converse(caller, { endpoint, url, id, body, secret, signal });
   } catch (error) {
     return connectionFailure(endpoint, error);
   }
@@ -221,7 +239,7 @@ async function sendable(
 /** One call, repeated once when the receiver asks for a stamp with its own time. */
 async function converse(caller: Caller, attempt: Attempt): Promise<CallResult> {
   const first = await exchange(caller, attempt);
-  const signed = caller.options.secret !== null;
+  const signed = attempt.secret !== null;
   const challenged = signed && first !== null && first.status === 401 && first.proven;
   const last = challenged ? await exchange(caller, attempt) : first;
   return last === null
@@ -230,8 +248,7 @@ async function converse(caller: Caller, attempt: Attempt): Promise<CallResult> {
 }
 
 async function exchange(caller: Caller, attempt: Attempt): Promise<Received | null> {
-  const { endpoint, url, body, signal } = attempt;
-  const { secret } = caller.options;
+  const { endpoint, url, body, secret, signal } = attempt;
   const stamp: Stamp = { nonce: drawNonce(), ...caller.clocks.stampFor(endpoint, caller.nowMs()) };
   const headers: Record<string, string> = { "content-type": "application/json" };
   if (secret !== null) {
@@ -239,7 +256,11 @@ async function exchange(caller: Caller, attempt: Attempt): Promise<Received | nu
     headers[HEADER_BOOT] = stamp.boot;
     headers[HEADER_TIME] = String(stamp.timeMs);
     const request = { ...stamp, method: "POST", path: "/rpc", body };
-    headers[HEADER_MAC] = await signRequest({ secret, hashes: caller.hashes }, request);
+    const signer = { secret, hashes: caller.hashes };
+    headers[HEADER_MAC] = await signRequest(signer, request);
+    if (body.length > BODY_BYTES_MAX) {
+      headers[HEADER_LENGTH_MAC] = await signLength(signer, stamp, body.length);
+    }
   }
   const response = await caller.send(url, { method: "POST", headers, body, signal });
   const read = await readBody(response, { bytesMax: RPC_ANSWER_BYTES_MAX, signal });
@@ -266,9 +287,13 @@ async function proves(
   const answer = { nonce: stamp.nonce, status: response.status, boot, timeMs, body };
   const mac = response.headers.get(HEADER_MAC) ?? "";
   if (!Number.isSafeInteger(timeMs)) return false;
-  if (!sameMac(mac, await signAnswer({ secret, hashes: caller.hashes }, answer))) return false;
-  caller.clocks.learn(endpoint, { boot, timeMs }, caller.nowMs());
-  return true;
+  for (const accepted of [secret, ...caller.options.otherSecrets?.() ?? []]) {
+    const expected = await signAnswer({ secret: accepted, hashes: caller.hashes }, answer);
+    if (!sameMac(mac, expected)) continue;
+    caller.clocks.learn(endpoint, { boot, timeMs }, caller.nowMs());
+    return true;
+  }
+  return false;
 }
 
 function judge({ endpoint, id }: Attempt, received: Received): CallResult {
@@ -302,6 +327,11 @@ function connectionFailure(endpoint: string, error: unknown): CallResult {
   const code = error instanceof Error && "code" in error ? String(error.code) : "";
   if (code === "ECONNREFUSED") {
     return failed("refused", `Node ${endpoint} refused the connection: no agent runs there`);
+  }
+  if (error instanceof HandshakeError) {
+    const because = `The TLS handshake with node ${endpoint} failed (${error.message}): ` +
+      'run "xenon tls status" on both hosts';
+    return failed("denied", because);
   }
   if (error instanceof NotHttpError) {
     const because =

@@ -48,6 +48,7 @@ export const HEADER_NONCE = "xenon-nonce";
 export const HEADER_BOOT = "xenon-boot";
 export const HEADER_TIME = "xenon-time";
 export const HEADER_MAC = "xenon-mac";
+export const HEADER_LENGTH_MAC = "xenon-length-mac";
 
 /** Both in hexadecimal digits. An agent computes them at once, a command has no time to load what can. */
 export interface Hashes {
@@ -68,6 +69,11 @@ export async function signRequest(signer: Signer, request: SignedRequest): Promi
   const { method, path, nonce, boot, timeMs, body } = request;
   const digest = await signer.hashes.digest(body);
   return await mac(signer, ["xenon request 1", method, path, nonce, boot, timeMs, digest]);
+}
+
+/** Proves the secret before a large body is read. Versions up to 0.2.0 neither send nor check it. */
+export function signLength(signer: Signer, stamp: Stamp, bytes: number): Promise<string> {
+  return mac(signer, ["xenon length 1", stamp.nonce, stamp.boot, stamp.timeMs, bytes]);
 }
 
 /** The first word differs from a request's, so that an answer never passes for a request. */
