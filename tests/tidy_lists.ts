@@ -25,7 +25,6 @@ export const impureFiles: readonly string[] = [
   "agent/hooks/",
   "agent/host/",
   "agent/http/connection.ts",
-  "agent/http/request.ts",
   "agent/http/scheduler.ts",
   "agent/http/server.ts",
   "agent/http/tls_acceptor.ts",

@@ -1,4 +1,4 @@
-/** The limits of the agent's port. docs/security.md lists them. */
+/** The limits of the agent's port. */
 
 export const HEADER_BYTES_MAX = 16 * 1024;
 /** Time for the TLS handshake and the headers of a request, and again for its body. */

@@ -6,6 +6,8 @@ import { BODY_BYTES_MAX, HttpError, type HttpRequest } from "./route.ts";
 export interface RequestParts extends Message, Omit<HttpRequest, "bytes" | "json" | "signal"> {
   /** Called only if a handler uses the signal; few do. */
   readonly signal: () => AbortSignal;
+  /** Calls `then` after `ms`, unless the returned function is called first. */
+  readonly after: (ms: number, then: () => void) => () => void;
   readonly onLimit: (limit: string) => void;
 }
 
@@ -29,9 +31,9 @@ export function createRequest(parts: RequestParts): HttpRequest {
 
 async function readBytes(parts: RequestParts, bytesMax: number): Promise<Uint8Array> {
   const timeout = new AbortController();
-  const timer = setTimeout(() => timeout.abort(), READ_MS_MAX);
+  const cancel = parts.after(READ_MS_MAX, () => timeout.abort());
   const body = await readBody(parts, { bytesMax, signal: timeout.signal });
-  clearTimeout(timer);
+  cancel();
   if (body.kind === "read") return body.bytes;
   if (body.kind === "tooLarge") {
     parts.onLimit("the request body is too large");

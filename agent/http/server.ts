@@ -146,6 +146,7 @@ class HttpServer implements Listener {
       encrypted: secured !== null,
       peerName: secured?.peerName ?? null,
       signal: () => signal ??= closeSignal(response),
+      after,
       authenticated: (as = "client") => this.#trust(connection, as),
       onLimit: (limit) => this.#options.onLimit?.(remote, limit),
     });
@@ -163,6 +164,11 @@ class HttpServer implements Listener {
     if (whole) response.end(body ?? undefined);
     else await stream(response, body, signal ??= closeSignal(response));
   }
+}
+
+function after(ms: number, then: () => void): () => void {
+  const timer = setTimeout(then, ms);
+  return () => clearTimeout(timer);
 }
 
 const badRequest: HttpReply = { status: 400, headers: {}, body: null };

@@ -8,19 +8,23 @@ Deno.test("a call that times out just as it connects leaves no socket open", asy
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const url = new URL(`http://127.0.0.1:${listener.addr.port}/status`);
   const transport = createHttpTransport();
-  const before = openSockets();
-  for (let call = 0; call < calls; call++) {
-    const signal = AbortSignal.timeout(call % 3);
-    const init = { method: "GET", headers: {}, body: new Uint8Array(), signal };
-    const rejected = assert.rejects(transport.send(url, init), { name: /Error$|^Interrupted$/ });
-    for (let turn = 0; turn < call % 5; turn++) await new Promise((next) => setImmediate(next));
-    // A stalled process finds the timeout and the connection due at the same time.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4);
-    await rejected;
+  async function timeOutCalls(): Promise<number> {
+    for (let call = 0; call < calls; call++) {
+      const signal = AbortSignal.timeout(call % 3);
+      const init = { method: "GET", headers: {}, body: new Uint8Array(), signal };
+      const rejected = assert.rejects(transport.send(url, init), { name: /Error$|^Interrupted$/ });
+      for (let turn = 0; turn < call % 5; turn++) await new Promise((next) => setImmediate(next));
+      // A stalled process finds the timeout and the connection due at the same time.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4);
+      await rejected;
+    }
+    // The runtime closes a descriptor at the end of the next turn of the event loop.
+    for (let turn = 0; turn < 3; turn++) await new Promise((next) => setImmediate(next));
+    return openSockets();
   }
-  // The runtime closes a descriptor at the end of the next turn of the event loop.
-  for (let turn = 0; turn < 3; turn++) await new Promise((next) => setImmediate(next));
-  assert.equal(openSockets(), before);
+  // The first use of node:net opens a socket that the runtime keeps for itself.
+  const before = await timeOutCalls();
+  assert.equal(await timeOutCalls(), before);
 });
 
 function openSockets(): number {

@@ -22,6 +22,7 @@ export function fakeRequest(fake: FakeRequest): HttpRequest {
     body: new Response(body instanceof Uint8Array ? body.slice() : body).body,
     signal: () => signal,
     authenticated() {},
+    after: () => () => {},
     onLimit() {},
   });
 }
