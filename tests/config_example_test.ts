@@ -1,42 +1,85 @@
-/** The example file is the reference of all settings, so it must say the truth. */
+/**
+ * Generates config.example.toml and the key tables of docs/configuration.md from the declarations,
+ * and checks that the committed files are current. XENON_REWRITE_GOLDEN=1 rewrites them.
+ */
 import assert from "node:assert/strict";
 import { parseConfig } from "../agent/config/config.ts";
-import { keys } from "../agent/config/config_schema.ts";
+import type { Effect } from "../agent/config/config_key.ts";
+import { sectionNames, type Setting, settings } from "../agent/config/config_schema.ts";
 
-const text = Deno.readTextFileSync(new URL("../config.example.toml", import.meta.url));
+const effects: Readonly<Record<Effect, string>> = {
+  now: "reload",
+  when_refused: "login",
+  next_change: "reload",
+  next_promotion: "promotion",
+  next_round: "reload",
+  next_job: "job",
+  restart: "restart",
+};
 
-Deno.test("config.example.toml is the defaults, and parses without a warning", () => {
-  assert.deepEqual(parseConfig(text), parseConfig("#"));
-  const result = parseConfig(text);
+const example = [
+  comment(
+    "Every xenon setting with its default. A key that is commented out is unset or derived by " +
+      "default, and shows a sample value. All times are in milliseconds.",
+  ),
+  ...sectionNames.map((name) => `\n[${name}]\n${keysOf(name).map(exampleEntry).join("")}`),
+].join("");
+
+Deno.test("config.example.toml is current", () => {
+  assertCurrent("config.example.toml", () => example);
+});
+
+Deno.test("the key tables of docs/configuration.md are current", () => {
+  const head = "| Key | Default | Applies | Meaning |\n| - | - | - | - |\n";
+  const tables = sectionNames.map((name) =>
+    `### [${name}]\n\n${head}${keysOf(name).map(tableRow).join("")}\n`
+  );
+  const generated = /(?<=<!-- deno-fmt-ignore-start -->\n\n)[^]*(?=<!-- deno-fmt-ignore-end -->)/;
+  assertCurrent("docs/configuration.md", (page) => page.replace(generated, () => tables.join("")));
+});
+
+Deno.test("every key is documented", () => {
+  assert.deepEqual(settings.filter(({ doc }) => !doc.endsWith(".")).map(({ path }) => path), []);
+});
+
+Deno.test("the example equals the defaults, and parses without warnings", () => {
+  const result = parseConfig(example);
+  assert.deepEqual(result, parseConfig("#"));
   assert.ok(result.kind === "config");
   assert.deepEqual(result.warnings, []);
 });
 
-Deno.test("config.example.toml names every key in the program's order, and explains it", () => {
-  const named: string[] = [];
-  let section = "";
-  let before = "";
-  for (const line of text.split("\n")) {
-    section = /^\[(\w+)\]$/.exec(line)?.[1] ?? section;
-    const key = /^#?([a-z-]+) = /.exec(line)?.[1];
-    if (key !== undefined) {
-      named.push(`${section}.${key}`);
-      assert.match(before, /^# .*\.$/, `${section}.${key} has no explanation above it`);
-    }
-    before = line;
+Deno.test("the sample values of the example are valid", () => {
+  for (const [line] of example.matchAll(/^#[a-z-]+ = .*$/gm)) {
+    const result = parseConfig(example.replace(line, line.slice(1)));
+    // A key may be valid only together with another one.
+    const errors = result.kind === "wrong" ? result.problems.map(({ sentence }) => sentence) : [];
+    assert.doesNotMatch(errors.join("\n"), /^Expected|TOML/m, line);
+    if (/^#(lease|fence)-timeout/.test(line)) assert.deepEqual(result, parseConfig("#"), line);
   }
-  const known = Object.entries(keys).flatMap(([name, own]) =>
-    Object.keys(own).map((key) => `${name}.${key}`)
-  );
-  assert.deepEqual(named, known);
 });
 
-Deno.test("config.example.toml shows right values in its commented lines too", () => {
-  const defaults = parseConfig("#");
-  for (const [line] of text.matchAll(/^#[a-z-]+ = .*$/gm)) {
-    const result = parseConfig(text.replace(line, line.slice(1)));
-    assert.equal(result.kind, "config", line);
-    // What is derived from other keys must be the value that is shown.
-    if (/^#(lease|fence)-timeout/.test(line)) assert.deepEqual(result, defaults, line);
-  }
-});
+function assertCurrent(path: string, update: (text: string) => string): void {
+  const url = new URL(`../${path}`, import.meta.url);
+  const text = Deno.readTextFileSync(url);
+  if (Deno.env.get("XENON_REWRITE_GOLDEN") === "1") Deno.writeTextFileSync(url, update(text));
+  else assert.equal(text, update(text), `Run this test with XENON_REWRITE_GOLDEN=1 for ${path}`);
+}
+
+function keysOf(name: string): readonly Setting[] {
+  return settings.filter(({ section }) => section === name);
+}
+
+function exampleEntry({ name, doc, fallback, example }: Setting): string {
+  return `${comment(doc)}${fallback === null ? "#" : ""}${name} = ${JSON.stringify(example)}\n`;
+}
+
+function comment(text: string): string {
+  return text.replace(/(.{1,98})(?: |$)/g, "# $1\n");
+}
+
+function tableRow({ name, doc, fallback, effect, derived, shared }: Setting): string {
+  const value = fallback === null ? (derived ? "derived" : "") : fallback;
+  const summary = doc.split(/\.(?: |$)/)[0];
+  return `| \`${name}\`${shared ? "†" : ""} | ${value} | ${effects[effect]} | ${summary} |\n`;
+}

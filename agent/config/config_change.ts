@@ -1,46 +1,46 @@
-/** A setting that stands in the file in another way than an agent uses it. */
-import type { Effect } from "./config_effects.ts";
-
-export type SettingValue = string | number | boolean | null;
+/** Describes a setting whose value in the file differs from the one that the agent uses. */
+import type { Effect, Value } from "./config_key.ts";
+import { displayName, findSetting } from "./config_schema.ts";
 
 export interface SettingChange {
   /** `section.key` */
   readonly key: string;
-  /** Null for a setting that is absent; both are null for a secret. */
-  readonly from: SettingValue;
-  readonly to: SettingValue;
+  /** Null if unset. Both values are null for a secret. */
+  readonly from: Value | null;
+  readonly to: Value | null;
   /** An `Effect`, or a name that only a newer agent knows. */
   readonly effect: string;
 }
 
-const effectWords: Readonly<Record<Effect, string>> = {
-  now: "from now on",
-  when_refused: "as soon as MySQL refuses the present one",
-  next_change: "from the next change of leadership on",
-  next_promotion: "when this node becomes leader the next time",
-  next_round: "after the present interval",
-  next_job: "from the next job on",
-  restart: "after a restart of the agent",
+const effectTexts: Readonly<Record<Effect, string>> = {
+  now: "effective immediately",
+  when_refused: "effective when MySQL rejects the current password",
+  next_change: "effective at the next leader change",
+  next_promotion: "effective at this node's next promotion",
+  next_round: "effective after the current interval",
+  next_job: "effective for the next job",
+  restart: "effective after an agent restart",
 };
 
-/** `log.level: "INFO" -> "DEBUG", from now on`. */
+export function effectOf(path: string): Effect {
+  return findSetting(path)?.effect ?? "restart";
+}
+
+/** `log.level: "INFO" -> "DEBUG", effective immediately`. */
 export function describeChange({ key, from, to, effect }: SettingChange): string {
+  const shown = (value: Value | null) => value === null ? "unset" : JSON.stringify(value);
   const what = from === null && to === null ? "changed" : `${shown(from)} -> ${shown(to)}`;
-  return `${key}: ${what}, ${describeEffect(effect)}`;
+  return `${displayName(key)}: ${what}, ${describeEffect(effect)}`;
 }
 
 export function describeEffect(effect: string): string {
-  return new Map(Object.entries(effectWords)).get(effect) ?? effect;
+  return new Map(Object.entries(effectTexts)).get(effect) ?? effect;
 }
 
-function shown(value: SettingValue): string {
-  return value === null ? "absent" : JSON.stringify(value);
-}
-
-/** What to do about settings that wait for a restart; null where none does. */
+/** The advice to restart the agent; null if no change needs a restart. */
 export function describeWaiting(changes: readonly SettingChange[]): string | null {
   const waiting = changes.filter(({ effect }) => effect === "restart").length;
   if (waiting === 0) return null;
-  const what = waiting === 1 ? "One setting waits" : `${waiting} settings wait`;
-  return `${what} for a restart of the agent: systemctl restart xenon (a leader hands over first)`;
+  const what = waiting === 1 ? "1 setting needs" : `${waiting} settings need`;
+  return `${what} an agent restart: systemctl restart xenon (a primary switches over first)`;
 }

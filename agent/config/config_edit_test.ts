@@ -10,7 +10,7 @@ function edit(text: string, path: string, typed: string): string {
 
 const server = '[server]\nendpoint = "10.0.0.1:8801"\n';
 
-Deno.test("a value changes in its place, and nothing else of the file", () => {
+Deno.test("only the value changes in the file", () => {
   const before =
     `# ours\n${server}\n[raft]   # the protocol\n  election-timeout=1000 # slow\n\n[log]\n`;
   const after = before.replace("1000", "1500");
@@ -22,7 +22,7 @@ Deno.test("a value changes in its place, and nothing else of the file", () => {
   assert.equal(edit(dotted, "log.level", "ERROR"), dotted.replace("INFO", "ERROR"));
 });
 
-Deno.test("a new setting stands below the others of its section, or in a new one", () => {
+Deno.test("a new key is added at the end of its section, or in a new section", () => {
   const before = `${server}\n[log]\nlevel = "INFO"\n# the end\n\n[raft]`;
   assert.equal(
     edit(before, "log.format", "json"),
@@ -35,23 +35,34 @@ Deno.test("a new setting stands below the others of its section, or in a new one
   );
 });
 
-Deno.test("what cannot be changed in place is refused with what to write", () => {
-  const byHand = /written in a way that no command changes: write level = "DEBUG" there by hand/;
+Deno.test("syntax that cannot be edited is refused, with the line to write", () => {
+  const byHand = /syntax that xenon cannot edit: set level = "DEBUG" there manually/;
   assert.match(edit(`log = { level = "INFO" }\n${server}`, "log.level", "DEBUG"), byHand);
   assert.match(edit(`${server}[log]\nlevel = """INFO"""\n`, "log.level", "DEBUG"), byHand);
   assert.match(edit(`log.format = "json"\n${server}`, "log.level", "DEBUG"), byHand);
 });
 
 Deno.test("a value that would keep an agent from starting is refused", () => {
-  assert.match(edit(server, "raft.election-timeout", "soon"), /wants a whole number/);
+  assert.match(edit(server, "raft.election-timeout", "soon"), /must be a whole number/);
   assert.match(edit(server, "raft.election-timeout", "200"), /A call must end before an election/);
   assert.match(edit(`${server}[log]\nlevle = "INFO"\n`, "log.level", "DEBUG"), /config check/);
+});
+
+Deno.test("a renamed key keeps its spelling in the file, and is added under its released name", () => {
+  const names = ["max-missed-pings", "admit-defeat-ping-count"];
+  for (const typed of names) {
+    for (const written of names) {
+      const text = `[mysql]\n${written} = 2\n`;
+      assert.equal(edit(text, `mysql.${typed}`, "3"), text.replace("2", "3"));
+    }
+    assert.equal(edit("[mysql]\n", `mysql.${typed}`, "3"), `[mysql]\n${names[1]} = 3\n`);
+  }
 });
 
 Deno.test("programs, files, accounts and secrets are set on their own host only", () => {
   for (const path of ["raft.leader-start-command", "mysql.passwd", "log.file", "server.endpoint"]) {
     const refused = edit(server, path, "/tmp/s3cret");
-    assert.match(refused, /belongs to one host/);
+    assert.match(refused, /is specific to one host/);
     assert.doesNotMatch(refused, /s3cret/);
   }
   assert.match(edit(server, "log.levl", "DEBUG"), /did you mean log\.level/);

@@ -13,7 +13,7 @@ function settingsOf(text: string): Readonly<Record<string, readonly unknown[]>> 
   );
 }
 
-Deno.test("effectiveSettings() tells what stands in the file from what is derived or default", () => {
+Deno.test("effectiveSettings() reports the origin of each value", () => {
   const settings = settingsOf(`[server]
 endpoint = "10.0.0.1:8801"
 [raft]
@@ -32,11 +32,12 @@ interface = "eth0"
   assert.deepEqual(settings["rpc.bind"], ["10.0.0.1", "derived"]);
   assert.deepEqual(settings["vip.prefix"], [24, "default"]);
   assert.deepEqual(settings["vip.lease"], [1000, "derived"]);
+  assert.deepEqual(settings["raft.admit-defeat-hearbeat-count"], [3, "file"], "released name");
   assert.deepEqual(settings["mysql.port"], [3306, "default"]);
   assert.deepEqual(settings["mysql.socket"], [null, "default"]);
 });
 
-Deno.test("effectiveSettings() never holds a password", () => {
+Deno.test("effectiveSettings() never contains a password", () => {
   const settings = settingsOf(`[mysql]\npasswd = "s3cret"\n`);
   assert.deepEqual(settings["mysql.passwd"], ["(hidden)", "file"]);
   assert.deepEqual(settings["replication.passwd"], ["", "default"]);

@@ -1,4 +1,4 @@
-/** Everything that is to be said about a configuration and the files that it names, in one list. */
+/** Combines the errors and warnings about a configuration and its files into one list. */
 import {
   type ConfigMessage,
   describeConfigMessage,
@@ -6,7 +6,7 @@ import {
   type FileFindings,
 } from "./config.ts";
 
-/** With a problem no agent starts, and one that runs does not take the file over. */
+/** A "problem" prevents the agent from starting or reloading. */
 export interface Finding extends ConfigMessage {
   readonly severity: "problem" | "warning";
 }
@@ -28,12 +28,11 @@ function aboutFile(sentence: string): ConfigMessage {
   return { line: 0, column: 0, key: "", sentence };
 }
 
-/** `problem: /etc/xenon/xenon.toml:12:1 raft.witness: sentence`. */
+/** `problem: /etc/xenon/xenon.toml:12:1 raft.witness: message`. */
 export function describeFinding(path: string, finding: Finding): string {
   return `${finding.severity}: ${describeConfigMessage(path, finding)}`;
 }
 
-/** How many of them keep the configuration from being used. */
 export function countProblems(findings: readonly Finding[]): number {
   return findings.filter(({ severity }) => severity === "problem").length;
 }

@@ -1,6 +1,6 @@
-/** Finds the word a person meant. */
+/** Suggests a correction for a misspelled name. */
 
-/** The nearest of `known`, when it is near enough to be a slip of the keyboard; else null. */
+/** Null if no known name is close enough for a typo. */
 export function nearestName(word: string, known: readonly string[]): string | null {
   let best: string | null = null;
   let bestDistance = Math.max(2, Math.ceil(word.length / 4)) + 1;
@@ -11,7 +11,7 @@ export function nearestName(word: string, known: readonly string[]): string | nu
   return best;
 }
 
-/** How many letters must be added, removed or changed to get from one word to the other. */
+/** The Levenshtein distance. */
 function distanceOf(left: string, right: string): number {
   let row = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (let at = 1; at <= left.length; at++) {

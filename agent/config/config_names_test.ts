@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { nearestName } from "./config_names.ts";
 
-Deno.test("nearestName() finds slips of the keyboard and nothing far-fetched", () => {
+Deno.test("nearestName() corrects typos, and suggests nothing for unrelated words", () => {
   const known = ["heartbeat-timeout", "election-timeout", "admit-defeat-hearbeat-count", "port"];
   const cases: readonly (readonly [string, string | null])[] = [
     ["heartbeat_timeout", "heartbeat-timeout"],

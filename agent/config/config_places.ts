@@ -1,19 +1,15 @@
-/**
- * Finds where keys stand in a configuration file, for messages with line and column. The text has
- * passed the TOML parser before, so this only needs to recognise headers and keys.
- */
+/** Finds the line and column of each key and section header. This is not a TOML parser. */
 export interface Place {
   readonly line: number;
   readonly column: number;
 }
 
-/** A key or a header where it stands. */
 interface Named extends Place {
   /** `section.key`, or the name of a section's header. */
   readonly path: string;
 }
 
-/** The first place of each `section.key`, and of each section's header by its name. */
+/** The first position of each `section.key` and each section name. */
 export function findPlaces(text: string): ReadonlyMap<string, Place> {
   const places = new Map<string, Place>();
   for (const { path, line, column } of namedLines(text)) {
@@ -22,7 +18,7 @@ export function findPlaces(text: string): ReadonlyMap<string, Place> {
   return places;
 }
 
-/** What stands in a line, and the line in which the same stood first. */
+/** The first occurrence of the key or header on the given line. */
 export function findFirst(text: string, line: number): { path: string; line: number } | null {
   const lines = namedLines(text);
   const path = lines.find((one) => one.line === line)?.path;
@@ -65,7 +61,7 @@ function plainPath(path: string): string {
   return path.split(".").map((part) => part.trim().replace(/^(["'])(.*)\1$/, "$2")).join(".");
 }
 
-/** The quotes of a text that goes on in the next line, or "" when nothing does. */
+/** The quotes of a multi-line string that this line opens; "" if it opens none. */
 function openedBy(line: string): string {
   for (const quotes of ['"""', "'''"]) {
     if (line.split(quotes).length === 2) return quotes;

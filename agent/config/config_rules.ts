@@ -1,21 +1,19 @@
 /**
- * Relations between settings, checked once when the file is read. The dangerous mistake is never
- * one value, it is two that do not fit: a leader must have stopped taking writes before anyone else
- * can be elected.
+ * Checks that involve several keys. The most important one: a primary that loses its quorum must be
+ * fenced before another node can be elected.
  */
-import { keys } from "./config_schema.ts";
-import type { Config, Values } from "./config_shape.ts";
-import { parseEndpoint } from "./endpoint.ts";
+import { displayName, findSetting } from "./config_schema.ts";
+import { type Config, defaultTiming, type Values } from "./config_shape.ts";
+import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
 import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
 import { parseSysvars } from "../../mysql/sql/sysvars.ts";
-import { isIpv6, isLoopback } from "./endpoint.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
 export interface RuleFinding {
   readonly severity: "problem" | "warning";
-  /** The key whose line is shown. */
+  /** The key whose line is reported. */
   readonly key: string;
-  /** Other keys that the rule compares with. */
+  /** The other keys that the rule depends on. */
   readonly among: readonly string[];
   readonly sentence: string;
 }
@@ -23,212 +21,160 @@ export interface RuleFinding {
 export interface RuleInput {
   readonly config: Config;
   readonly values: Values;
-  /** The keys that stand in the file. */
+  /** The keys that the file sets. */
   readonly given: ReadonlySet<string>;
 }
 
-/** Everything that does not fit together. */
+type Findings = Iterable<RuleFinding>;
+
+const rules = [timing, virtualIp, texts, logins, secrets, agents, webhooks, sysvars];
+
 export function checkRules(input: RuleInput): readonly RuleFinding[] {
-  return [
-    ...checkTiming(input),
-    ...checkVip(input),
-    ...checkTexts(input),
-    ...checkPasswords(input),
-    ...checkAuthorities(input.config),
-    ...checkSecret(input.config),
-    ...checkAgents(input.config),
-    ...checkWebhooks(input.config),
-    ...checkSysvars(input, "mysql.master-sysvars"),
-    ...checkSysvars(input, "mysql.slave-sysvars"),
-  ];
+  return rules.flatMap((rule) => [...rule(input)]);
 }
 
-/** Without an authority MySQL would believe every certificate. */
-function checkAuthorities(config: Config): readonly RuleFinding[] {
-  return (["mysql", "replication"] as const).flatMap((section) => {
-    const { mode, caFile } = config[section].transport;
-    const [key, ca] = [`${section}.ssl-mode`, `${section}.ssl-ca`];
-    const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
-    if (verifies && caFile === null) {
-      return [problem(key, [ca], `${mode} needs the certificate of the authority: set ${ca}`)];
-    }
-    if (verifies || caFile === null) return [];
-    const sentence = `Has no effect with ssl-mode ${mode}: VERIFY_CA checks certificates`;
-    return [{ severity: "warning", key: ca, among: [key], sentence }];
-  });
-}
-
-function checkTiming({ config: { raft, rpc }, given }: RuleInput): readonly RuleFinding[] {
+function* timing({ config: { raft, rpc }, given }: RuleInput): Findings {
   const { heartbeatMs, electionMs, leaseMs, fenceMs } = raft;
-  const findings: RuleFinding[] = [];
-  const leaseKey = ["raft.lease-timeout", "raft.admit-defeat-hearbeat-count"]
-    .find((key) => given.has(key)) ?? "raft.election-timeout";
-  const among = [
-    "raft.heartbeat-timeout",
-    "raft.election-timeout",
-    "raft.fence-timeout",
-    "raft.lease-timeout",
-    "raft.admit-defeat-hearbeat-count",
-  ];
+  const leaseKeys = ["raft.lease-timeout", "raft.admit-defeat-hearbeat-count"];
+  const limits = leaseKeys.filter((key) => given.has(key));
+  const key = limits[0] ?? "raft.election-timeout";
+  const among = ["heartbeat", "election", "fence"].map((name) => `raft.${name}-timeout`)
+    .concat(leaseKeys);
   if (heartbeatMs * 2 >= leaseMs) {
+    let enoughMs = Math.ceil(heartbeatMs / 50) * 100;
+    while (defaultTiming(enoughMs).leaseMs <= 2 * heartbeatMs) enoughMs += 100;
+    const remove = limits.map((key) => ` and remove ${displayName(key)}`).join("");
     const sentence = `Two heartbeats must fit into the lease, found 2 * ${heartbeatMs} ms in ` +
-      `${leaseMs} ms: lower heartbeat-timeout, or raise election-timeout to ` +
-      `${electionFor(2 * heartbeatMs)} or more${leaseFix(given)}`;
-    findings.push(problem(leaseKey, among, sentence));
+      `${leaseMs} ms: lower heartbeat-timeout, or raise election-timeout to ${enoughMs} or more`;
+    yield problem(key, among, sentence + remove);
   }
   if (leaseMs + fenceMs >= electionMs) {
-    const sentence = `A leader must be closed before others elect: lease-timeout ${leaseMs} + ` +
+    const sentence = `The primary must be fenced before an election: lease-timeout ${leaseMs} + ` +
       `fence-timeout ${fenceMs} must be less than election-timeout ${electionMs}: raise ` +
-      `election-timeout to ${leaseMs + fenceMs + 50} or more, or leave lease-timeout and ` +
-      `fence-timeout out`;
-    findings.push(problem(leaseKey, among, sentence));
+      `election-timeout to ${leaseMs + fenceMs + 50} or more, or remove the other two keys`;
+    yield problem(key, among, sentence);
   }
   if (rpc.requestMs >= electionMs) {
     const sentence = `A call must end before an election begins, found ${rpc.requestMs} ms with ` +
       `an election-timeout of ${electionMs} ms: set request-timeout to ` +
       `${Math.floor(electionMs / 2)} or less`;
-    findings.push(problem("rpc.request-timeout", ["raft.election-timeout"], sentence));
+    yield problem("rpc.request-timeout", ["raft.election-timeout"], sentence);
   }
-  return findings;
 }
 
-/** The least election timeout whose derived lease is longer than `leaseMs`. */
-function electionFor(leaseMs: number): number {
-  let electionMs = leaseMs;
-  while (electionMs - Math.min(500, Math.floor(electionMs / 4)) - 50 <= leaseMs) electionMs++;
-  return Math.ceil(electionMs / 100) * 100;
-}
-
-function leaseFix(given: ReadonlySet<string>): string {
-  const limits = ["raft.lease-timeout", "raft.admit-defeat-hearbeat-count"]
-    .filter((key) => given.has(key)).map((key) => key.slice("raft.".length));
-  return limits.length === 0 ? "" : ` and leave ${limits.join(" and ")} out`;
-}
-
-function checkVip(
-  { config: { vip, raft, server }, values, given }: RuleInput,
-): readonly RuleFinding[] {
+function* virtualIp({ config: { vip, raft, server }, values, given }: RuleInput): Findings {
   if (vip === null) {
-    return values.get("vip.interface") !== ""
-      ? [problem("vip.interface", ["vip.address"], "Interface without an address: set address")]
-      : [];
+    if (values.get("vip.interface") === "") return;
+    return yield problem("vip.interface", ["vip.address"], "Interface without an address: set one");
   }
-  const findings: RuleFinding[] = [];
+  const { address, prefix, leaseMs } = vip;
   if (vip.interface === "") {
-    const sentence = `No interface for ${vip.address}: set interface, for instance "eth0"`;
-    findings.push(problem("vip.address", ["vip.interface"], sentence));
+    const sentence = `No interface for ${address}: set interface, for example "eth0"`;
+    yield problem("vip.address", ["vip.interface"], sentence);
   }
-  if (vip.address === server.endpoint.host) {
-    const sentence = `${vip.address} is this host's own address (server.endpoint): the virtual ` +
-      `address moves between the hosts, give it one of its own`;
-    findings.push(problem("vip.address", ["server.endpoint"], sentence));
+  if (address === server.endpoint.host) {
+    const sentence = `${address} is this host's own address (server.endpoint): the virtual IP ` +
+      "moves between hosts, so choose an unused address";
+    yield problem("vip.address", ["server.endpoint"], sentence);
   }
-  if (!isIpv6(vip.address) && vip.prefix > 32) {
-    const sentence = `Prefix of an IPv4 address is at most 32, found ${vip.prefix}`;
-    findings.push(problem("vip.prefix", ["vip.address"], sentence));
+  if (!isIpv6(address) && prefix > 32) {
+    yield problem("vip.prefix", ["vip.address"], `An IPv4 prefix is at most 32, found ${prefix}`);
   }
-  const timing = ["raft.election-timeout", "raft.heartbeat-timeout", "vip.lease"];
+  const among = ["raft.election-timeout", "raft.heartbeat-timeout", "vip.lease"];
   const key = given.has("vip.lease") ? "vip.lease" : "vip.address";
-  if (vip.leaseMs % 1000 !== 0) {
+  if (leaseMs % 1000 !== 0) {
     const sentence = `The kernel counts whole seconds: set lease to ` +
-      `${Math.ceil(vip.leaseMs / 1000) * 1000}, found ${vip.leaseMs}`;
-    findings.push(problem(key, timing, sentence));
+      `${Math.ceil(leaseMs / 1000) * 1000}, found ${leaseMs}`;
+    yield problem(key, among, sentence);
   }
-  if (vip.leaseMs < 2 * raft.heartbeatMs) {
-    const sentence = `The address is renewed every heartbeat and must outlive two of ` +
-      `${raft.heartbeatMs} ms, found a lease of ${vip.leaseMs} ms: leave lease out`;
-    findings.push(problem(key, timing, sentence));
+  if (leaseMs < 2 * raft.heartbeatMs) {
+    const sentence = `The lease must last two heartbeats of ${raft.heartbeatMs} ms, found ` +
+      `${leaseMs} ms: remove the lease key`;
+    yield problem(key, among, sentence);
   }
-  if (raft.electionMs <= vip.leaseMs + 100) {
-    const sentence = `The address must be gone before others elect: set raft.election-timeout to ` +
-      `${vip.leaseMs + 200} or more, found ${raft.electionMs} ms with a lease of ${vip.leaseMs} ms`;
-    findings.push(problem(key, timing, sentence));
+  if (raft.electionMs <= leaseMs + 100) {
+    const sentence = "The virtual IP must expire before an election: set raft.election-timeout " +
+      `to ${leaseMs + 200} or more, found ${raft.electionMs} ms with a lease of ${leaseMs} ms`;
+    yield problem(key, among, sentence);
   }
-  return findings;
 }
 
-/** What a template or an editor left in a value. Agents may have agreed on a password that is so. */
-function checkTexts({ values, given }: RuleInput): readonly RuleFinding[] {
-  return [...given].flatMap((path) => {
-    const text = values.get(path);
-    const [section = "", name = ""] = path.split(".");
-    const secret = keys[section as keyof typeof keys]?.[name]?.secret === true;
-    if (typeof text !== "string" || name.endsWith("-command")) return [];
-    const say = secret ? warning : (key: string, sentence: string) => problem(key, [], sentence);
+/** Leftovers of templates and editors. A password may really look like that, so it only warns. */
+function* texts({ values, given }: RuleInput): Findings {
+  for (const key of given) {
+    const text = values.get(key);
+    if (typeof text !== "string" || key.endsWith("-command")) continue;
+    const secret = findSetting(key)?.secret;
+    const report = (sentence: string) => (secret ? warning : problem)(key, [], sentence);
     const placeholder = /\$\{[^}]*\}|\{\{.*\}\}|^<[^<>]+>$/.exec(text)?.[0];
-    const findings: RuleFinding[] = [];
     if (placeholder !== undefined) {
       const what = secret ? "what looks like a placeholder" : `the placeholder ${placeholder}`;
-      findings.push(say(path, `Holds ${what}: write the real value in its place`));
+      yield report(`Contains ${what}: replace it with the real value`);
     }
     if (hasReplacementCharacters(text)) {
-      findings.push(say(path, "Holds letters of an old code page: save the file as UTF-8"));
+      yield report("Contains invalid characters: save the file as UTF-8");
     }
-    if (secret && hasUnusualSpace(text)) findings.push(say(path, `Has ${unusualSpace}`));
-    return findings;
-  });
+    if (secret && hasUnusualSpace(text)) yield report(`Has ${unusualSpace}`);
+  }
 }
 
-function checkPasswords({ values, given }: RuleInput): readonly RuleFinding[] {
-  return ["mysql", "replication"].flatMap((section) => {
+function* logins({ config, values, given }: RuleInput): Findings {
+  for (const section of ["mysql", "replication"] as const) {
     const [inline, file] = [`${section}.passwd`, `${section}.passwd-file`];
-    if (values.get(inline) === "" || !given.has(file)) return [];
-    return [problem(inline, [file], "Given twice: keep passwd-file and remove passwd")];
-  });
+    if (values.get(inline) !== "" && given.has(file)) {
+      yield problem(inline, [file], "Given twice: keep passwd-file and remove passwd");
+    }
+    const { mode, caFile } = config[section].transport;
+    const [key, ca] = [`${section}.ssl-mode`, `${section}.ssl-ca`];
+    const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
+    // Without a CA file, MySQL would accept any certificate.
+    if (verifies && caFile === null) yield problem(key, [ca], `${mode} needs a CA file: set ${ca}`);
+    if (!verifies && caFile !== null) {
+      yield warning(ca, [key], `Has no effect with ssl-mode ${mode}: use VERIFY_CA`);
+    }
+  }
 }
 
-function checkSecret({ server, rpc, replication }: Config): readonly RuleFinding[] {
-  if (isLoopback(server.endpoint.host)) return [];
-  const findings: RuleFinding[] = [];
+function* secrets({ config: { server, rpc, replication } }: RuleInput): Findings {
+  if (isLoopback(server.endpoint.host)) return;
   if (rpc.secretFile === null) {
-    const sentence = `No rpc.secret-file: only callers on this host are served, so no other node ` +
-      `can join; put the same random text into a file of mode 0600 on every node`;
-    findings.push(warning("server.endpoint", sentence));
+    const sentence = "No rpc.secret-file: only callers on this host are served, so no other node " +
+      "can join; put the same random string into a file with mode 0600 on every node";
+    yield warning("server.endpoint", [], sentence);
   }
   if (replication.password.kind === "inline" && replication.password.secret.empty) {
     const sentence = `Account "${replication.user}" has no password: set replication.passwd-file`;
-    findings.push(warning("replication.user", sentence));
+    yield warning("replication.user", [], sentence);
   }
-  return findings;
 }
 
-function checkAgents({ rpc: { agents } }: Config): readonly RuleFinding[] {
-  const wrong = agents.filter((id) => parseEndpoint(id) === null);
-  if (wrong.length === 0) return [];
-  const sentence = `${JSON.stringify(wrong[0])} is no agent: write HOST or HOST:PORT`;
-  return [problem("rpc.agents", [], sentence)];
+function* agents({ config: { rpc } }: RuleInput): Findings {
+  const wrong = JSON.stringify(rpc.agents.find((id) => parseEndpoint(id) === null));
+  if (wrong) yield problem("rpc.agents", [], `${wrong} is not an address: use HOST or HOST:PORT`);
 }
 
-const webhooksMax = 8;
-
-/** The URLs themselves are never quoted. */
-function checkWebhooks({ webhooks: { urls, secretFile } }: Config): readonly RuleFinding[] {
+/** The URLs are secrets, so the messages never quote them. */
+function* webhooks({ config: { webhooks: { urls, secretFile } } }: RuleInput): Findings {
   const key = "webhooks.urls";
-  const findings = urls.flatMap((url, at) => {
-    const read = URL.parse(url);
-    if (read !== null && /^https?:$/.test(read.protocol) && read.hash === "") return [];
-    const sentence = `Number ${at + 1} is no URL that can be posted to: write it as ` +
-      `"https://alerts.example/path", with blanks between several`;
-    return [problem(key, [], sentence)];
-  });
-  if (urls.length > webhooksMax) {
-    findings.push(problem(key, [], `Found ${urls.length} URLs, the most is ${webhooksMax}`));
+  for (const [index, url] of urls.map((text) => URL.parse(text)).entries()) {
+    if (url !== null && /^https?:$/.test(url.protocol) && url.hash === "") continue;
+    const sentence = `URL ${index + 1} is invalid: use the form "https://alerts.example/path", ` +
+      "and separate URLs with spaces";
+    yield problem(key, [], sentence);
   }
+  if (urls.length > 8) yield problem(key, [], `Found ${urls.length} URLs; the maximum is 8`);
   if (urls.length > 0 && secretFile === null) {
-    const sentence =
-      "Nobody can tell who posts, as there is no signature: set webhooks.secret-file";
-    findings.push(warning(key, sentence));
+    yield warning(key, [], "Webhook requests are not signed: set webhooks.secret-file");
   }
-  return findings;
 }
 
-function checkSysvars({ values }: RuleInput, key: string): readonly RuleFinding[] {
-  const text = values.get(key);
-  try {
-    const { dropped } = parseSysvars(typeof text === "string" ? text : "");
-    return dropped.map((sentence) => warning(key, sentence));
-  } catch (error) {
-    return [problem(key, [], messageOf(error))];
+function* sysvars({ values }: RuleInput): Findings {
+  for (const key of ["mysql.master-sysvars", "mysql.slave-sysvars"]) {
+    try {
+      yield* parseSysvars(String(values.get(key))).dropped.map((text) => warning(key, [], text));
+    } catch (error) {
+      yield problem(key, [], messageOf(error));
+    }
   }
 }
 
@@ -236,6 +182,6 @@ function problem(key: string, among: readonly string[], sentence: string): RuleF
   return { severity: "problem", key, among, sentence };
 }
 
-function warning(key: string, sentence: string): RuleFinding {
-  return { severity: "warning", key, among: [], sentence };
+function warning(key: string, among: readonly string[], sentence: string): RuleFinding {
+  return { severity: "warning", key, among, sentence };
 }

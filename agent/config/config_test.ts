@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { inspect } from "node:util";
 import { type ConfigResult, describeConfigMessage, parseConfig } from "./config.ts";
-import { keys } from "./config_schema.ts";
+import { settings } from "./config_schema.ts";
 import type { Config } from "./config_shape.ts";
 
-Deno.test("parseConfig() of a file of comments gives the defaults without a word", () => {
+Deno.test("parseConfig() of a file of comments returns the defaults without warnings", () => {
   const result = parseConfig("# All as it comes.");
   assert.equal(result.kind, "config");
   if (result.kind !== "config") return;
@@ -26,7 +26,7 @@ Deno.test("parseConfig() of a file of comments gives the defaults without a word
   });
 });
 
-Deno.test("parseConfig() accepts the timing that operators know", () => {
+Deno.test("parseConfig() accepts the timing of radondb/xenon", () => {
   const { raft, mysql, rpc } = configOf(`
 [raft]
 heartbeat-timeout = 1000
@@ -60,7 +60,7 @@ vip = { address = "192.168.0.11", interface = "eth0" }
   });
 });
 
-Deno.test("parseConfig() tells all mistakes at once, each with place, wanted shape and fix", () => {
+Deno.test("parseConfig() reports all errors at once, each with its position and a fix", () => {
   const shown = problemsOf(`[raft]
 heartbeat-timeout = "200ms"
   election_timeout = 1000
@@ -82,13 +82,13 @@ passwd = 12345
     'found "200ms"',
     "x.toml:3:3 raft.election_timeout: Unknown key, did you mean election-timeout?",
     'x.toml:4:1 raft.rejoin: Expected one of "rewind", "manual", "rebuild", found "auto"',
-    "x.toml:7:1 server.endpoint: Expected the address and port that the other nodes reach this " +
-    'agent at, such as "192.168.0.1:8801"; to listen everywhere set rpc.bind as well, ' +
+    "x.toml:7:1 server.endpoint: Expected the address at which other nodes reach this " +
+    'agent, such as "192.168.0.1:8801" (to listen on all addresses, also set rpc.bind), ' +
     'found "0.0.0.0:8801"',
     "x.toml:9:1 mysqll: Unknown section, did you mean mysql?",
     "x.toml:13:1 mysql.port: Expected a port from 1 to 65535, found 70000",
-    "x.toml:14:1 mysql.meta-datadir: Unknown key, it belongs below [raft]",
-    "x.toml:15:1 mysql.passwd: Expected a text in quotes, found another kind of value",
+    "x.toml:14:1 mysql.meta-datadir: Unknown key, it belongs in [raft]",
+    "x.toml:15:1 mysql.passwd: Expected a quoted string, found another kind of value",
   ]);
 });
 
@@ -98,25 +98,25 @@ Deno.test("parseConfig() checks that the settings fit together", () => {
       "[raft]\nheartbeat-timeout = 400",
       /:1:1 .*Two heartbeats must fit .* raise election-timeout to 1200 or/,
     ],
-    ["[raft]\nadmit-defeat-hearbeat-count = 2", /:2:1 .*admit-defeat-hearbeat-count out$/],
-    ["[raft]\nlease-timeout = 900", /:2:1 .*must be closed before others elect: lease-timeout 900/],
+    ["[raft]\nadmit-defeat-hearbeat-count = 2", /:2:1 .*and remove raft.max-missed-heartbeats$/],
+    ["[raft]\nlease-timeout = 900", /:2:1 .*must be fenced before an election: lease-timeout 900/],
     ["[raft]\nfence-timeout = 900\nlease-timeout = 500", /raise election-timeout to 1450 or more/],
     ["[raft]\nlease-timeout = 750", /lease-timeout 750 \+ fence-timeout 250 must be less than/],
     ["[raft]\nheartbeat-timeout = 350", /Two heartbeats must fit/],
     ["[rpc]\nrequest-timeout = 1000", /:2:1 .*must end before an election begins.*to 500 or less/],
-    [vipText(""), /:2:1 .*must be gone before others elect: set raft.election-timeout to 1200/],
+    [vipText(""), /:2:1 .*must expire before an election: set raft.election-timeout to 1200/],
     [vipText("lease = 1500", 3000), /whole seconds: set lease to 2000, found 1500/],
     [vipText("lease = 3000", 3000), /set raft.election-timeout to 3200 or more/],
     ['[vip]\naddress = "10.0.0.9"\n[raft]\nelection-timeout = 2000', /No interface for 10.0.0.9/],
     ['[vip]\ninterface = "eth0"', /:2:1 .*Interface without an address/],
-    ['[vip]\naddress = "10.0.0.9/24"', /Expected an address without a prefix/],
+    ['[vip]\naddress = "10.0.0.9/24"', /Expected an IP address without a prefix/],
     ['[mysql]\npasswd = "x"\npasswd-file = "/x"', /:2:1 .*Given twice: keep passwd-file/],
     [
       '[mysql]\nmaster-sysvars = "a=1; DROP TABLE t; b=2"',
       /Cannot read setting "DROP TABLE t": expected name=value/,
     ],
     ['[mysql]\nmaster-sysvars = "a=(SELECT 1)"', /Cannot read value of setting "a"/],
-    ["port = 3306", /:1:1 port: Key stands in no section, it belongs below \[mysql\]/],
+    ["port = 3306", /:1:1 port: Key is outside any section, it belongs in \[mysql\]/],
   ];
   for (const [text, because] of cases) {
     const shown = problemsOf(text);
@@ -160,7 +160,7 @@ Deno.test("parseConfig() never lets a lease outlive an election, whatever the se
   assert.ok(accepted >= 30, `only ${accepted} of 1000 inputs were accepted`);
 });
 
-Deno.test("parseConfig() warns of settings of the original that have no effect", () => {
+Deno.test("parseConfig() warns about radondb/xenon settings that have no effect", () => {
   const shown = warningsOf(`
 [raft]
 candidate-wait-for-2nodes = 60000
@@ -175,12 +175,12 @@ mysqld-monitor-interval = 1000
   assert.equal(shown.length, 5);
   assert.match(
     shown[0] ?? "",
-    /^x.toml:3:1 raft.candidate-wait-for-2nodes: Has no effect, use a wi/,
+    /^x.toml:3:1 raft.candidate-wait-for-2nodes: Has no effect \(use a wi/,
   );
   for (const line of shown) assert.ok(!line.includes("hunter2"), line);
 });
 
-Deno.test("parseConfig() takes the sysvars of the original and leaves out what promotion decides", () => {
+Deno.test("parseConfig() ignores sysvars that promotion manages", () => {
   const text = `[mysql]
 master-sysvars = "super_read_only=0;read_only=0;sync_binlog=default;innodb_flush_log_at_trx_commit=2"
 slave-sysvars = "Rpl_Semi_Sync_Source_Enabled=OFF;sql_mode='A,B';sync_binlog=1000"
@@ -201,7 +201,7 @@ slave-sysvars = "Rpl_Semi_Sync_Source_Enabled=OFF;sql_mode='A,B';sync_binlog=100
   ]);
 });
 
-Deno.test("parseConfig() warns where nobody could join, or anybody could replicate", () => {
+Deno.test("parseConfig() warns about a missing cluster secret or replication password", () => {
   const shown = warningsOf('[server]\nendpoint = "192.168.0.1:8801"\n');
   assert.equal(shown.length, 2);
   assert.match(
@@ -238,11 +238,11 @@ Deno.test("parseConfig() never shows a password: not in errors, not in the recor
 Deno.test("parseConfig() points at mistakes in the TOML itself", () => {
   const shown = problemsOf("[mysql]\nservice = mysql 8\n");
   assert.deepEqual(shown, [
-    "x.toml:2:11 Cannot read this as TOML: invalid value; found mysql 8 where a text stands in " +
+    "x.toml:2:11 Invalid TOML: invalid value; found mysql 8 without " +
     'quotes: write service = "..."',
   ]);
   assert.deepEqual(problemsOf("[mysql]\nport = 1\nhost = 'a'\nport = 2"), [
-    "x.toml:4:1 mysql.port stands twice, first in line 2: keep one of them",
+    "x.toml:4:1 mysql.port appears twice, first in line 2: keep one of them",
   ]);
   assert.deepEqual(problemsOf('{"server": {}}'), [
     "x.toml:1:1 This is JSON: convert it with xenon config convert",
@@ -265,11 +265,11 @@ Deno.test("parseConfig() reads values as people type them", () => {
   assert.equal(mysql.password.secret.reveal(), "a ");
 });
 
-Deno.test("parseConfig() names what a template or an old code page left in a value", () => {
-  assert.match(problemsOf('[mysql]\nhost = "10.0.0.1:3306"')[0] ?? "", /without its port, found/);
+Deno.test("parseConfig() reports placeholders and invalid characters", () => {
+  assert.match(problemsOf('[mysql]\nhost = "10.0.0.1:3306"')[0] ?? "", /without a port, found/);
   assert.deepEqual(problemsOf('[mysql]\nservice = "${UNIT}"\nadmin = "<the admin>"\n'), [
-    "x.toml:2:1 mysql.service: Holds the placeholder ${UNIT}: write the real value in its place",
-    "x.toml:3:1 mysql.admin: Holds the placeholder <the admin>: write the real value in its place",
+    "x.toml:2:1 mysql.service: Contains the placeholder ${UNIT}: replace it with the real value",
+    "x.toml:3:1 mysql.admin: Contains the placeholder <the admin>: replace it with the real value",
   ]);
   assert.match(problemsOf('[mysql]\nadmin = "J\ufffdrg"')[0] ?? "", /save the file as UTF-8/);
   const warned = warningsOf('[replication]\npasswd = " ${hunter2}\ufffd"\n').join("\n");
@@ -290,18 +290,31 @@ Deno.test("parseConfig() finds keys in every notation", () => {
   assert.deepEqual(lines, ["1", "1", "1", "2", "4"]);
 });
 
-Deno.test("every key refuses a value of another kind with the wanted shape in the message", () => {
-  for (const [section, own] of Object.entries(keys)) {
-    for (const [name, key] of Object.entries(own)) {
-      const [shown] = problemsOf(`[${section}]\n${name} = [1]\n`);
-      assert.ok(shown?.includes(`x.toml:2:1 ${section}.${name}: Expected ${key.wanted}`), shown);
-    }
+Deno.test("every key rejects a value of the wrong type and says what it expects", () => {
+  for (const { section, name, wanted } of settings) {
+    const [shown] = problemsOf(`[${section}]\n${name} = [1]\n`);
+    assert.ok(shown?.includes(`x.toml:2:1 ${section}.${name}: Expected ${wanted}`), shown);
   }
 });
 
-Deno.test("parseConfig() wants a name for the account of the replicas", () => {
+Deno.test("parseConfig() requires a name for the replication account", () => {
   const [shown = ""] = problemsOf('[replication]\nuser = ""\n');
-  assert.match(shown, /replication\.user.*the account that replicas connect with/);
+  assert.match(shown, /replication\.user.*the name of the replication account/);
+});
+
+Deno.test("a renamed key works under either name, but not under both", () => {
+  for (const name of ["switchover-check-command", "handover-check-command"]) {
+    assert.equal(configOf(`[raft]\n${name} = "true"`).raft.handoverCheckCommand, "true");
+    const result = parseConfig(`[raft]\n\n${name} = 1`);
+    assert.ok(result.kind === "wrong");
+    assert.deepEqual(result.problems.map(({ key, line }) => [key, line]), [[
+      "raft.handover-check-command",
+      3,
+    ]]);
+  }
+  assert.deepEqual(problemsOf("[mysql]\nadmit-defeat-ping-count = 3\nmax-missed-pings = 4"), [
+    "x.toml:2:1 mysql.max-missed-pings: Also set by its old name: remove admit-defeat-ping-count",
+  ]);
 });
 
 function problemsOf(text: string): readonly string[] {

@@ -1,17 +1,17 @@
 /**
- * TOML as people type and paste it. What can only mean one thing is read so: no-break spaces and
- * typographic quotes of a wiki, a plain word without quotes, the fence of a chat. What could mean two
- * is told with its cure, and a value that may be a password is never shown.
+ * Accepts unambiguous deviations from TOML, as version 0.2.0 did: no-break spaces, curly quotes,
+ * unquoted words and Markdown code fences. Explains other syntax errors without showing passwords.
  */
 import * as v from "valibot";
 import { findFirst } from "./config_places.ts";
-import { type Key, keys } from "./config_schema.ts";
+import type { KeySpec, Value } from "./config_key.ts";
+import { sectionNames, settings } from "./config_schema.ts";
 import { hasReplacementCharacters } from "./file_text.ts";
 
-/** Texts and comments, which stay as they are. */
+/** Strings and comments, which are left unchanged. */
 const kept = /"""[\s\S]*?"""|'''[\s\S]*?'''|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#[^\n]*/.source;
 
-/** What editors and web pages make of a text in quotes, which is the group, and of blanks. */
+/** A string in curly quotes (its content is the group), and Unicode spaces. */
 export const typesetText = /[“”„‟]([^“”„‟"\n]*)[“”„‟]/.source;
 export const typesetBlank = /[\u00a0\u2000-\u200b\u202f\u205f\u3000\ufeff]/.source;
 
@@ -20,18 +20,18 @@ const typeset = new RegExp(
   "g",
 );
 
-/** A line with one word behind the equals sign, the fence of a pasted text, what ends lines elsewhere. */
+/** An unquoted word as a value, a code fence, or a trailing semicolon or comma. */
 const typedLine = new RegExp(
   `${kept}|^([ \\t]*[\\w.-]+[ \\t]*=[ \\t]*)([\\w./:@+-]+)(?=[ \\t]*$|[ \\t]+#)|^\`\`\`.*$` +
     "|[;,](?=[ \\t]*$|[ \\t]+#)",
   "gm",
 );
 
-/** Numbers, dates and the words that TOML knows without quotes. */
+/** Values that TOML allows without quotes. */
 const bareValue =
   /^(?:true|false|[+-]?(?:inf|nan|0|[1-9](?:_?\d)*)(?:\.\d+)?(?:e[+-]?\d+)?|0[xob][\da-f_]+|\d{4}-\d\d-\d\d\S*|\d\d:\d\d:\d\d\S*)$/i;
 
-/** The text as its writer meant it; every line stays in its place. */
+/** Converts the text to standard TOML, and preserves line numbers. */
 export function mendTyping(text: string): string {
   const plain = text.replace(/\r\n?/g, "\n")
     .replace(typeset, (token, double?: string, single?: string) => {
@@ -46,10 +46,10 @@ export function mendTyping(text: string): string {
   });
 }
 
-/** A value of the kind that its key wants, or null. Blanks around it and quotes around a number go. */
-export function readValue(key: Key, value: unknown): string | number | boolean | null {
-  // Blanks of a password count, as nobody else can tell whether they are meant.
-  const meant = typeof value === "string" && key.secret !== true ? value.trim() : value;
+/** Validates a value; null if it is invalid. Ignores quotes around a number or boolean. */
+export function readValue(key: KeySpec, value: unknown): Value | null {
+  // Spaces around a password may be intended.
+  const meant = typeof value === "string" && !key.secret ? value.trim() : value;
   for (const candidate of [meant, unquoted(meant)]) {
     const result = v.safeParse(key.shape, candidate);
     if (result.success) return result.output as string | number | boolean;
@@ -63,43 +63,36 @@ function unquoted(value: unknown): unknown {
   return value === "true" ? true : value === "false" ? false : value;
 }
 
-/** Why a text is no TOML, and the cure. The parser's own words quote the file, but for their first line. */
+/**
+ * Explains a syntax error. Only the parser's first line is used, because the rest quotes the file.
+ */
 export function explainSyntax(
   text: string,
   { line, message }: { readonly line: number; readonly message: string },
 ): string {
   if (/^\s*\{/.test(text)) return "This is JSON: convert it with xenon config convert";
-  const said = (message.split("\n")[0] ?? "").replace("Invalid TOML document: ", "");
+  const reason = (message.split("\n")[0] ?? "").replace("Invalid TOML document: ", "");
   const first = findFirst(text, line);
-  if (first !== null && first.line < line && said.includes("already defined")) {
-    return `${first.path} stands twice, first in line ${first.line}: keep one of them`;
+  if (first !== null && first.line < line && reason.includes("already defined")) {
+    return `${first.path} appears twice, first in line ${first.line}: keep one of them`;
   }
   if (hasReplacementCharacters(text.split("\n")[line - 1] ?? "")) {
-    return "Holds letters of an old code page, or is no text: save the file as UTF-8";
+    return "Contains invalid characters: save the file as UTF-8";
   }
   const advice = adviseOn(text.split("\n")[line - 1] ?? "");
-  return `Cannot read this as TOML: ${said}${advice === "" ? "" : `; ${advice}`}`;
+  return `Invalid TOML: ${reason}${advice === "" ? "" : `; ${advice}`}`;
 }
 
-/** What to write in a line that is no TOML; "" where nobody can tell. */
+/** The fix for an invalid line; "" if it is unclear. */
 function adviseOn(line: string): string {
-  const name = /^\s*([\w-]+)/.exec(line)?.[1] ?? "";
-  if (/[“”„‟‘’‚‛]/.test(line)) return 'write plain quotes (") in place of typographic ones';
-  if (Object.hasOwn(keys, name)) return `write [${name}] on a line of its own`;
-  const [, sign = "", value = ""] = /^\s*[\w-]+\s*([=:]?)\s*(.*?)\s*$/.exec(line) ?? [];
-  if (!isKey(name)) return "";
+  const [, name = "", sign = "", value = ""] = /^\s*([\w-]+)\s*([=:]?)\s*(.*?)\s*$/.exec(line) ??
+    [];
+  if (/[“”„‟‘’‚‛]/.test(line)) return 'use straight quotes (") instead of curly ones';
+  if (sectionNames.includes(name)) return `write [${name}] on a line of its own`;
+  const keys = settings.filter((one) => one.name === name || one.alias === name);
+  if (keys.length === 0) return "";
   if (sign !== "=") return `write ${name} = and then the value`;
-  if (value === "") return `write a value behind ${name} =, or remove the line`;
-  return `found ${
-    isSecret(name) ? "a value" : value.slice(0, 60)
-  } where a text stands in quotes: ` +
-    `write ${name} = "..."`;
-}
-
-function isKey(name: string): boolean {
-  return Object.values(keys).some((own) => Object.hasOwn(own, name));
-}
-
-function isSecret(name: string): boolean {
-  return Object.values(keys).some((own) => Object.hasOwn(own, name) && own[name]?.secret === true);
+  if (value === "") return `add a value after ${name} =, or remove the line`;
+  const found = keys.some(({ secret }) => secret) ? "a value" : value.slice(0, 60);
+  return `found ${found} without quotes: write ${name} = "..."`;
 }

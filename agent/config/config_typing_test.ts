@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { explainSyntax, mendTyping } from "./config_typing.ts";
 
-Deno.test("mendTyping() reads what a wiki, a chat and a hurried person make of TOML", () => {
+Deno.test("mendTyping() accepts curly quotes, code fences and unquoted words", () => {
   const typed = [
     "```toml",
     "[server]\u00a0",
@@ -30,7 +30,7 @@ Deno.test("mendTyping() reads what a wiki, a chat and a hurried person make of T
   ]);
 });
 
-Deno.test("mendTyping() leaves texts, comments and what could mean two things alone", () => {
+Deno.test("mendTyping() leaves strings, comments and ambiguous lines unchanged", () => {
   for (
     const text of [
       'passwd = "“a\u00a0b” = c"',
@@ -46,13 +46,16 @@ Deno.test("mendTyping() leaves texts, comments and what could mean two things al
   ) assert.equal(mendTyping(text), text);
 });
 
-Deno.test("explainSyntax() says what to write, and never shows what may be a password", () => {
+Deno.test("explainSyntax() suggests a fix, and never shows a password", () => {
   const explain = (line: string) => explainSyntax(line, { line: 1, message: "invalid value" });
-  assert.match(explain("ssh-user = a user"), /found a user where .*: write ssh-user = "\.\.\."$/);
+  assert.match(
+    explain("ssh-user = a user"),
+    /found a user without quotes: write ssh-user = "\.\.\."$/,
+  );
   assert.doesNotMatch(explain("passwd = ge heim"), /heim/);
   assert.match(explain("admin: root"), /; write admin = and then the value$/);
   assert.match(explain("server:"), /; write \[server\] on a line of its own$/);
-  assert.match(explain("port ="), /; write a value behind port =, or remove the line$/);
-  assert.match(explain('admin = “root"'), /; write plain quotes/);
-  assert.equal(explain("geheim und mehr"), "Cannot read this as TOML: invalid value");
+  assert.match(explain("port ="), /; add a value after port =, or remove the line$/);
+  assert.match(explain('admin = “root"'), /; use straight quotes/);
+  assert.equal(explain("geheim und mehr"), "Invalid TOML: invalid value");
 });

@@ -1,27 +1,23 @@
-/** Text of a file that a person saved, whatever their editor calls "Unicode". Pure. */
+/** Decodes text files that an editor saved as UTF-8 or UTF-16. Pure. */
 
-/**
- * Decodes UTF-8 and UTF-16, with a mark or without. Letters of an older code page become U+FFFD: which
- * page it was, the bytes do not say.
- */
+/** The byte order mark is optional. Characters of other encodings become U+FFFD. */
 export function decodeFileText(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
-/** True where letters were in no encoding that can be told from the file. */
 export function hasReplacementCharacters(text: string): boolean {
   return text.includes("\ufffd");
 }
 
-/** True for a secret with a blank that an editor or a web page may have left in it. */
+/** Detects spaces that were probably pasted into a secret by accident. */
 export function hasUnusualSpace(secret: string): boolean {
   return secret.trim() !== secret || /[\u00a0\u2000-\u200b\u202f\u3000]/.test(secret);
 }
 
 export const unusualSpace =
-  "a blank at an end, or a no-break one, which counts: remove it if it slipped in";
+  "a leading, trailing or no-break space, which is significant: remove it if it is unintended";
 
-/** Without a mark the zeros tell: our files begin with ASCII, whose other half is 0 in UTF-16. */
+/** The files begin with an ASCII character, so in UTF-16 one of the first two bytes is zero. */
 function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if (second === undefined) return "utf-8";
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { type DetailedConfig, readConfigText } from "./config.ts";
 import { describeChange, describeWaiting } from "./config_change.ts";
-import { effects } from "./config_effects.ts";
-import { keys } from "./config_schema.ts";
 import { RunningConfig } from "./running_config.ts";
 
 function read(text: string): DetailedConfig {
@@ -11,24 +9,18 @@ function read(text: string): DetailedConfig {
   return result;
 }
 
-Deno.test("every setting says whether it needs a restart", () => {
-  const names = (table: Readonly<Record<string, Readonly<Record<string, unknown>>>>) =>
-    Object.entries(table).map(([section, own]) => [section, Object.keys(own)]);
-  assert.deepEqual(names(effects), names(keys));
-});
-
-Deno.test("RunningConfig takes what needs no restart and keeps the rest", () => {
+Deno.test("RunningConfig applies only the changes that need no restart", () => {
   const start = '[raft]\nelection-timeout = 1000\n[log]\nlevel = "INFO"\n';
   const config = new RunningConfig(read(start));
   const text =
     '[raft]\nelection-timeout = 3000\n[log]\nlevel = "debug"\n[backup]\nkeep-count = 7\n';
   const changes = config.compare(read(text));
   assert.deepEqual(changes.map(describeChange), [
-    "raft.election-timeout: 1000 -> 3000, after a restart of the agent",
-    "backup.keep-count: 0 -> 7, from the next job on",
-    'log.level: "INFO" -> "DEBUG", from now on',
+    "raft.election-timeout: 1000 -> 3000, effective after an agent restart",
+    "backup.keep-count: 0 -> 7, effective for the next job",
+    'log.level: "INFO" -> "DEBUG", effective immediately',
   ]);
-  assert.match(describeWaiting(changes) ?? "", /^One setting waits .*systemctl restart xenon/);
+  assert.match(describeWaiting(changes) ?? "", /^1 setting needs .*systemctl restart xenon/);
   config.take(read(text));
   const { raft, log, backup } = config;
   assert.deepEqual([raft.electionMs, raft.fenceMs, log.level, backup.keepCount], [
@@ -43,7 +35,7 @@ Deno.test("RunningConfig takes what needs no restart and keeps the rest", () => 
   assert.equal(config.differsFrom("[log"), true);
 });
 
-Deno.test("a setting that fits only to one that waits for a restart waits too", () => {
+Deno.test("a value that depends on a pending change also waits for the restart", () => {
   const config = new RunningConfig(read("[log]"));
   const written = read("[raft]\nelection-timeout = 3000\n[rpc]\nrequest-timeout = 1500\n");
   const effectOf = () => config.compare(written).map(({ key, effect }) => [key, effect]);
@@ -54,11 +46,11 @@ Deno.test("a setting that fits only to one that waits for a restart waits too", 
   assert.deepEqual(effectOf(), both);
 });
 
-Deno.test("a change of a password shows neither of the two", () => {
+Deno.test("a password change shows neither password", () => {
   const config = new RunningConfig(read('[mysql]\npasswd = "s3cret"\n'));
   const changes = config.compare(read('[mysql]\npasswd = "geheim"\n'));
   assert.deepEqual(changes.map(describeChange), [
-    "mysql.passwd: changed, as soon as MySQL refuses the present one",
+    "mysql.passwd: changed, effective when MySQL rejects the current password",
   ]);
   assert.doesNotMatch(JSON.stringify(changes), /s3cret|geheim/);
   assert.equal(describeWaiting(changes), null);

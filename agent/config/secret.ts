@@ -1,10 +1,9 @@
 /**
- * A password or key that cannot be printed by accident: text, JSON and inspection all show `***`.
- * It is a class, although it is data, because only a private field hides a value from inspection.
+ * A password or key that cannot be printed by accident: strings, JSON and inspection all show
+ * `***`. It is a class because only a private field hides a value from inspection.
  */
 const MASK = "***";
 
-/** `reveal` is the only way to the value. */
 export class Secret {
   readonly #value: string;
 
@@ -12,7 +11,7 @@ export class Secret {
     this.#value = value;
   }
 
-  /** The value itself. Call it only where the value leaves for its purpose, never for a message. */
+  /** Call this only to authenticate or sign, never for a message. */
   reveal(): string {
     return this.#value;
   }

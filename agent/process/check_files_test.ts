@@ -33,8 +33,8 @@ Deno.test("checkFiles() names a blank that may have slipped into a secret, witho
     assert.deepEqual(await checkFiles({ path, text }), {
       problems: [],
       warnings: [
-        "rpc.secret-file: it has a blank at an end, or a no-break one, which counts: remove it if it " +
-        "slipped in",
+        "rpc.secret-file: it has a leading, trailing or no-break space, which is significant: " +
+        "remove it if it is unintended",
         "rpc.secret-file: it has letters of an old code page, save it as UTF-8",
       ],
     });

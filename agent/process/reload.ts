@@ -5,8 +5,12 @@ import {
   type FoundConfig,
   readConfigText,
 } from "../config/config.ts";
-import { describeChange, describeWaiting, type SettingChange } from "../config/config_change.ts";
-import { effects } from "../config/config_effects.ts";
+import {
+  describeChange,
+  describeWaiting,
+  effectOf,
+  type SettingChange,
+} from "../config/config_change.ts";
 import {
   countProblems,
   describeFinding,
@@ -145,7 +149,8 @@ const flushMs = 500;
 const noFindings: FileFindings = { problems: [], warnings: [] };
 
 function secretChange(section: "mysql" | "replication" | "rpc", name: string): SettingChange {
-  return { key: `${section}.${name}`, from: null, to: null, effect: effects[section][name] ?? "" };
+  const key = `${section}.${name}`;
+  return { key, from: null, to: null, effect: effectOf(key) };
 }
 
 /** The agent would go on in the former file, and the operator look into the new one. */

@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { type FileFindings, type FoundConfig, readConfigText } from "../config/config.ts";
 import { editSetting, readWanted } from "../config/config_edit.ts";
-import { effects } from "../config/config_effects.ts";
+import { effectOf } from "../config/config_change.ts";
 import { countProblems, findingsOf } from "../config/config_findings.ts";
 import type { Logger } from "../log/logger.ts";
 import { replaceInPlace } from "../host/replace_in_place.ts";
@@ -53,7 +53,7 @@ async function set(parts: SetSettingParts, { key, value, write }: Asked): Promis
   const edited = editSetting(text, wanted);
   if ("refused" in edited) throw new RpcError("refused", `${path}: ${edited.refused}`);
   const { from } = edited;
-  const effect = effects[wanted.section][wanted.name] ?? "";
+  const effect = effectOf(key);
   const answer = { path, key, from, to: wanted.value, effect };
   if (edited.text === text) return { ...answer, written: false };
   const read = readConfigText(edited.text);

@@ -49,7 +49,7 @@ Deno.test("nothing is written that no agent would start with, and no program or 
     Deno.writeTextFileSync(path, before);
     await assert.rejects(tell(path, debug, ["a file is missing"]), /would not start/);
     const hook = { key: "raft.leader-start-command", value: "/bin/sh", write: true };
-    await assert.rejects(tell(path, hook), /belongs to one host/);
+    await assert.rejects(tell(path, hook), /is specific to one host/);
     assert.equal(Deno.readTextFileSync(path), before);
     Deno.writeFileSync(path, new Uint8Array([0x5b, 0xff, 0xfe]));
     await assert.rejects(tell(path, debug), /not UTF-8/);

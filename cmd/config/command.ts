@@ -1,4 +1,4 @@
-/** The words of `xenon config ...`. */
+/** Defines the arguments of `xenon config ...`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   commonOf,
@@ -14,13 +14,13 @@ export type ConfigCommand =
   & (
     | {
       readonly kind: "check" | "show";
-      /** Only with `show`: what all nodes use, where they differ. */
+      /** For `show`: compare all nodes. */
       readonly all: boolean;
       readonly form: FactsForm;
     }
     | {
       readonly kind: "reload";
-      /** The agents that shall do it; undefined for the one of this host. */
+      /** Undefined for the local agent. */
       readonly nodes: readonly string[] | "all" | undefined;
       readonly form: FactsForm;
     }
@@ -29,43 +29,44 @@ export type ConfigCommand =
       /** `section.key` */
       readonly key: string;
       readonly value: string;
-      /** On every node of the cluster, not only on this one. */
+      /** On every node of the cluster. */
       readonly all: boolean;
-      /** Nobody is asked. */
+      /** Do not ask for confirmation. */
       readonly yes: boolean;
       readonly dryRun: boolean;
     }
     | {
       readonly kind: "convert";
-      /** The original's file. */
+      /** The radondb/xenon file. */
       readonly from: string;
       /** Where to write the result; undefined for standard output. */
       readonly to: string | undefined;
-      /** Overwrite what is there. */
+      /** Overwrite an existing file. */
       readonly force: boolean;
     }
   );
 
-/** Adds `config` with all its commands. */
 export function addConfig(tree: Tree, found: Found<ConfigCommand>): void {
-  const group = tree.command("config").description("The configuration of the agent on this host")
+  const group = tree.command("config").description(
+    "Check, show and change the agent's configuration",
+  )
     .addHelpText("after", examples("xenon config check", "xenon config convert xenon.json"));
   addFacts(group, found, {
     kind: "check",
     description:
-      "Read the configuration as an agent would, with the files it names; xenon doctor " +
-      "checks MySQL and this host too",
+      "Validate the configuration and the files it refers to; xenon doctor also checks " +
+      "MySQL and this host",
   });
   addFacts(group, found, {
     kind: "show",
-    description: "Every setting as the agent uses it, and where its value comes from",
+    description: "Show every setting and the origin of its value",
   });
   addReload(group, found);
   addSet(group, found);
   group.command("convert")
-    .description("Turn the original's JSON, with or without remarks, into a configuration of ours")
-    .argument("<file>", "The original's configuration, usually xenon.json")
-    .option("--to <file>", "Write it there with mode 0600; without it, to standard output")
+    .description("Convert a radondb/xenon JSON configuration to TOML")
+    .argument("<file>", "The radondb/xenon configuration, usually xenon.json")
+    .option("--to <file>", "Write to this file with mode 0600 instead of standard output")
     .option("--force", "Overwrite the file", false)
     .addHelpText(
       "after",
@@ -82,7 +83,7 @@ export function addConfig(tree: Tree, found: Found<ConfigCommand>): void {
 function addReload(group: Tree, found: Found<ConfigCommand>): void {
   group.command("reload")
     .description(
-      "Let the agent read its configuration again: it takes what needs no restart, and names the rest",
+      "Make the agent reread its configuration, and list the changes that need a restart",
     )
     .argument("[nodes]", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
     .option("--all", "On every node of the cluster", false)
@@ -102,13 +103,13 @@ function addReload(group: Tree, found: Found<ConfigCommand>): void {
 function addSet(group: Tree, found: Found<ConfigCommand>): void {
   group.command("set")
     .description(
-      "Write a setting that all nodes share into the configuration, after a look and a question",
+      "Write a cluster-wide setting into the configuration, after confirmation",
     )
-    .argument("<key>", "The setting as config show names it, such as raft.election-timeout")
-    .argument("<value>", "Without the quotes of the file")
+    .argument("<key>", "The setting, such as raft.election-timeout")
+    .argument("<value>", "The value, without quotes")
     .option("--cluster", "On every node of the cluster, or on none if one refuses", false)
     .option("--dry-run", "Only show what would change", false)
-    .option("--yes", "Do not ask", false)
+    .option("--yes", "Do not ask for confirmation", false)
     .addHelpText(
       "after",
       examples(
@@ -130,10 +131,10 @@ function addFacts(
   const lines = [`xenon config ${kind}`, `xenon config ${kind} xenon.toml`];
   const command = group.command(kind)
     .description(description)
-    .argument("[file]", "The configuration; without it the one that all commands find")
+    .argument("[file]", "The configuration file; by default the one that other commands use")
     .addOption(outputOption());
   if (kind === "show") {
-    command.option("--all", "What the agents of all nodes use, where they differ");
+    command.option("--all", "Show the settings that differ between the running agents");
     lines.push("xenon config show --all");
   }
   command.addHelpText("after", examples(...lines))

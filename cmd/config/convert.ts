@@ -1,7 +1,12 @@
-/** The original's JSON configuration as ours, and a list of everything that is not the same. */
+/** Converts a radondb/xenon JSON configuration to TOML, and lists every difference. */
 import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
 import { nearestName } from "../../agent/config/config_names.ts";
-import { keys, retiredKeys } from "../../agent/config/config_schema.ts";
+import {
+  findSetting,
+  keyNames,
+  retiredKeys,
+  sectionNames,
+} from "../../agent/config/config_schema.ts";
 import { readValue } from "../../agent/config/config_typing.ts";
 import { parseEndpoint } from "../../agent/config/endpoint.ts";
 import { renderSettings, type TomlValue } from "./toml_text.ts";
@@ -10,9 +15,9 @@ import { isRecord } from "../../agent/rpc/json.ts";
 
 export interface Converted {
   readonly toml: string;
-  /** One sentence each: what is lost, ignored, changed or assumed. */
+  /** Settings that were dropped, ignored, changed or assumed. */
   readonly notes: readonly string[];
-  /** What keeps the result from being used as it is. */
+  /** Errors that must be corrected before the result is used. */
   readonly problems: readonly string[];
 }
 
@@ -20,14 +25,14 @@ interface Work {
   readonly settings: Map<string, TomlValue>;
   readonly notes: string[];
   readonly problems: string[];
-  /** Keys that were in the file, whatever became of them: no default stands for them. */
+  /** Keys that the input sets, even invalid ones. They get no default. */
   readonly meant: Set<string>;
 }
 
-/** Where the packaged agent and `xenon init` have the secret of the calls. */
+/** The cluster secret's location in the package and in `xenon init`. */
 const secretFile = "/etc/xenon/secret";
 
-/** The original's defaults where ours are others: a silent file meant these. */
+/** Defaults of radondb/xenon that differ from the current ones. */
 const formerDefaults: Readonly<Record<string, TomlValue>> = {
   "server.endpoint": "127.0.0.1:8080",
   "raft.heartbeat-timeout": 1000,
@@ -39,17 +44,17 @@ const formerDefaults: Readonly<Record<string, TomlValue>> = {
   "rpc.request-timeout": 1000,
 };
 
-/** Values that the original derived from `mysql` and wrote into files by itself. */
+/** radondb/xenon copied these from `mysql` into the `backup` section. */
 const derivedBackupKeys = ["admin", "passwd", "host", "port", "defaults-file"];
 
-/** Turns the value of a JSON file into the text of ours. Never holds a password in its notes. */
+/** The notes never contain a password. */
 export function convertConfig(
   json: unknown,
   { withSecrets }: { readonly withSecrets: boolean },
 ): Converted {
   const work: Work = { settings: new Map(), notes: [], problems: [], meant: new Set() };
   if (!isRecord(json)) {
-    return { toml: "", notes: [], problems: ["The file holds no object with sections"] };
+    return { toml: "", notes: [], problems: ["The file is not a JSON object with sections"] };
   }
   for (const [name, section] of Object.entries(json)) takeSection(work, name, section);
   for (const [path, value] of Object.entries(formerDefaults)) {
@@ -61,22 +66,22 @@ export function convertConfig(
   work.notes.push(
     `rpc.secret-file: agents sign their calls now: put the same secret into ${secretFile} on every ` +
       "node, mode 0600 (openssl rand -hex 32)",
-    "peers.json of the original is not read: form the cluster with xenon cluster add",
+    "peers.json is not read: bootstrap the cluster with xenon cluster add",
   );
   return finish(work, withSecrets);
 }
 
-/** A key is written as the original matched it: without regard to case. */
+/** radondb/xenon matched names without regard to case. */
 function takeSection(work: Work, name: string, section: unknown): void {
   const known = name.toLowerCase();
-  if (!Object.hasOwn(keys, known) || known === "vip") {
-    const nearest = nearestName(known, Object.keys(keys));
-    if (nearest === null) work.notes.push(`${name}: unknown section, left out`);
+  if (!sectionNames.includes(known) || known === "vip") {
+    const nearest = nearestName(known, sectionNames);
+    if (nearest === null) work.notes.push(`${name}: unknown section, ignored`);
     else work.problems.push(`${name}: unknown section, did you mean ${nearest}?`);
     return;
   }
   if (!isRecord(section)) {
-    work.notes.push(`${name}: no object, left out`);
+    work.notes.push(`${name}: not an object, ignored`);
     return;
   }
   for (const [key, value] of Object.entries(section)) {
@@ -85,39 +90,29 @@ function takeSection(work: Work, name: string, section: unknown): void {
 }
 
 function takeKey(work: Work, path: string, value: unknown): void {
-  const [section = "", name = ""] = path.split(".");
   const reason = retiredKeys[path];
   if (reason !== undefined) {
     work.notes.push(`${path}: accepted, but has no effect: ${reason}`);
     return;
   }
-  const own = Object.hasOwn(keys, section) ? keys[section as keyof typeof keys] : {};
-  const key = Object.hasOwn(own, name) ? own[name] : undefined;
-  if (key === undefined) {
-    takeUnknown(work, path, Object.keys(own));
-    return;
-  }
-  work.meant.add(path);
-  const read = readValue(key, value);
-  if (read !== null) {
-    work.settings.set(path, read);
-  } else if (typeof value === "string" && key.secret !== true) {
-    // As it stands: the check of the result says what is wanted, and so does the agent.
-    work.settings.set(path, value);
-  } else {
-    const found = key.secret === true ? "another kind of value" : JSON.stringify(value);
-    work.problems.push(`${path}: left out, as wanted is ${key.wanted}, found ${found}`);
-  }
+  const key = findSetting(path);
+  if (key === undefined) return takeUnknown(work, path);
+  work.meant.add(key.path);
+  // An invalid string is kept, so that the check of the result reports it.
+  const read = readValue(key, value) ?? (typeof value === "string" && !key.secret ? value : null);
+  if (read !== null) return void work.settings.set(key.path, read);
+  const found = key.secret ? "another kind of value" : JSON.stringify(value);
+  work.problems.push(`${path}: ignored, expected ${key.wanted}, found ${found}`);
 }
 
-/** The original ignored such a key too, but its writer meant something by it. */
-function takeUnknown(work: Work, path: string, known: readonly string[]): void {
+/** radondb/xenon ignored unknown keys too, but a misspelled one was meant to have an effect. */
+function takeUnknown(work: Work, path: string): void {
   const [section = "", name = ""] = path.split(".");
-  const nearest = nearestName(name, known);
+  const nearest = nearestName(name, keyNames(section));
   if (section === "backup" && derivedBackupKeys.includes(name)) {
-    work.notes.push(`${path}: mysql.${name} is used, left out`);
+    work.notes.push(`${path}: ignored, mysql.${name} is used`);
   } else if (nearest === null) {
-    work.notes.push(`${path}: unknown key, left out`);
+    work.notes.push(`${path}: unknown key, ignored`);
   } else {
     work.meant.add(`${section}.${nearest}`);
     work.problems.push(`${path}: unknown key, did you mean ${nearest}?`);
@@ -126,11 +121,11 @@ function takeUnknown(work: Work, path: string, known: readonly string[]): void {
 
 function assume(work: Work, path: string, value: TomlValue): void {
   work.settings.set(path, value);
-  const shown = path.endsWith("passwd") ? "the original's default" : JSON.stringify(value);
-  work.notes.push(`${path}: was not in the file, ${shown} is what the original took`);
+  const shown = path.endsWith("passwd") ? "" : ` ${JSON.stringify(value)}`;
+  work.notes.push(`${path}: not set, assumed the radondb/xenon default${shown}`);
 }
 
-/** The commands of the guide become the address itself, which the agent then moves. */
+/** Replaces hooks that add and remove an address with a [vip] section. */
 function convertVip({ settings, notes }: Work): void {
   const startKey = "raft.leader-start-command";
   const stopKey = "raft.leader-stop-command";
@@ -149,9 +144,9 @@ function convertVip({ settings, notes }: Work): void {
     if (rest === "") settings.delete(key);
     else settings.set(key, rest);
   }
-  const swapped = vip.swapped ? "; they stood the wrong way round" : "";
+  const swapped = vip.swapped ? " (they were swapped)" : "";
   notes.push(
-    `vip: the agent moves ${vip.address} itself, the commands for it are gone${swapped}; it needs ` +
+    `vip: the agent manages ${vip.address}, so its ip commands were removed${swapped}; it needs ` +
       "root or CAP_NET_ADMIN and CAP_NET_RAW",
   );
 }
@@ -160,17 +155,15 @@ function convertServer({ settings, notes }: Work): void {
   const folder = String(settings.get("raft.meta-datadir") ?? "/");
   if (!folder.startsWith("/")) {
     notes.push(
-      `raft.meta-datadir: ${
-        JSON.stringify(folder)
-      } depends on where the agent is started: better ` +
-        "an absolute folder",
+      `raft.meta-datadir: ${JSON.stringify(folder)} depends on the agent's working directory: ` +
+        "use an absolute path",
     );
   }
   const basedir = String(settings.get("mysql.basedir") ?? "").replace(/\/+$/, "");
   if (basedir !== "/usr" && basedir !== "") {
     const mysqld = `${basedir}/bin/mysqld`;
     settings.set("mysql.mysqld", mysqld);
-    notes.push(`mysql.mysqld: assumed to be ${mysqld}; mysqld_safe is not used any more`);
+    notes.push(`mysql.mysqld: assumed to be ${mysqld}; mysqld_safe is no longer used`);
   }
 }
 
@@ -178,19 +171,19 @@ function finish({ settings, notes, problems }: Work, withSecrets: boolean): Conv
   const endpoint = parseEndpoint(String(settings.get("server.endpoint")));
   if (endpoint?.host === settings.get("backup.ssh-host")) settings.delete("backup.ssh-host");
   const checked = parseConfig(renderSettings(settings, { head: [] }));
-  const remarks = checked.kind === "config" ? checked.warnings : checked.problems;
-  const sentences = remarks.map((remark) =>
-    describeConfigMessage("", { ...remark, line: 0 }).trim()
+  const messages = checked.kind === "config" ? checked.warnings : checked.problems;
+  const sentences = messages.map((message) =>
+    describeConfigMessage("", { ...message, line: 0 }).trim()
   );
   const shown = new Map(settings);
   for (const path of ["mysql.passwd", "replication.passwd"]) {
     if (withSecrets || (settings.get(path) ?? "") === "") continue;
     shown.delete(path);
-    notes.push(`${path}: passwords are written into a file only: name one with --to FILE`);
+    notes.push(`${path}: passwords are not printed: use --to FILE`);
   }
   return {
     toml: renderSettings(shown, {
-      head: ["Converted from the JSON configuration of the original."],
+      head: ["Converted from a radondb/xenon JSON configuration."],
     }),
     notes: checked.kind === "config" ? [...notes, ...sentences] : notes,
     problems: checked.kind === "config" ? problems : [...problems, ...sentences],

@@ -67,11 +67,11 @@ Deno.test("convertConfig() carries the guide's configuration over, timing includ
 Deno.test("convertConfig() lists what it could not carry over, and never a password", () => {
   const { toml, notes } = convert(guide, false);
   const text = notes.join("\n");
-  assert.match(text, /^backup\.ssh-passwd: accepted, but has no effect: copies use ssh keys only/m);
-  assert.match(text, /^raft\.meta-datadir: "raft\.meta" depends on where the agent is started/m);
+  assert.match(text, /^backup\.ssh-passwd: accepted, but has no effect: only ssh keys/m);
+  assert.match(text, /^raft\.meta-datadir: "raft\.meta" depends on the agent's working directory/m);
   assert.match(text, /^rpc\.secret-file: .* \/etc\/xenon\/secret on every node/m);
-  assert.match(text, /^vip: the agent moves 192\.168\.0\.11 itself/m);
-  assert.match(text, /^mysql\.passwd: passwords are written into a file only/m);
+  assert.match(text, /^vip: the agent manages 192\.168\.0\.11/m);
+  assert.match(text, /^mysql\.passwd: passwords are not printed/m);
   assert.match(text, /^mysql\.master-sysvars: .*read_only/m, "what the agent decides itself");
   assert.doesNotMatch(`${toml}${text}`, /s3cret/);
 });
@@ -88,11 +88,11 @@ Deno.test("convertConfig() matches keys without regard to case, and numbers in q
   assert.equal(result.config.mysql.monitored, false);
   const text = notes.join("\n");
   assert.deepEqual(problems, [
-    "mysql.passwd: left out, as wanted is a text in quotes, found another kind of value",
+    "mysql.passwd: ignored, expected a quoted string, found another kind of value",
   ]);
-  assert.match(text, /^mysql\.colour: unknown key, left out$/m);
-  assert.match(text, /^extra: unknown section, left out$/m);
-  assert.match(text, /^log: no object, left out$/m);
+  assert.match(text, /^mysql\.colour: unknown key, ignored$/m);
+  assert.match(text, /^extra: unknown section, ignored$/m);
+  assert.match(text, /^log: not an object, ignored$/m);
 });
 
 Deno.test("convertConfig() takes the original's defaults where its file is silent", () => {
@@ -103,7 +103,7 @@ Deno.test("convertConfig() takes the original's defaults where its file is silen
   assert.deepEqual([raft.heartbeatMs, raft.electionMs], [1000, 3000]);
   assert.equal(server.id, "127.0.0.1:8080");
   assert.equal(mysql.mysqldPath, "/u01/mysql_20160606/bin/mysqld");
-  assert.match(notes.join("\n"), /^raft\.election-timeout: was not in the file, 3000 is what/m);
+  assert.match(notes.join("\n"), /^raft\.election-timeout: not set, assumed .* default 3000$/m);
 });
 
 Deno.test("convertConfig() accepts every key that has no effect any more, and says why", () => {
@@ -129,7 +129,7 @@ Deno.test("convertConfig() accepts every key that has no effect any more, and sa
     "backup.basedir",
     "backup.mysqld-monitor-interval",
   ]);
-  assert.match(notes.join("\n"), /^backup\.admin: mysql\.admin is used, left out$/m);
+  assert.match(notes.join("\n"), /^backup\.admin: ignored, mysql\.admin is used$/m);
 });
 
 Deno.test("convertConfig() puts no default where a value or a key was only written wrongly", () => {
@@ -141,10 +141,10 @@ Deno.test("convertConfig() puts no default where a value or a key was only writt
   }`);
   assert.match(toml, /^endpoint = "\$\{YOUR-HOST\}:8801"$/m);
   assert.doesNotMatch(toml, /heartbeat|election|8080/);
-  assert.doesNotMatch(notes.join("\n"), /^(server|raft)\..*was not in the file/m);
+  assert.doesNotMatch(notes.join("\n"), /^(server|raft)\..*not set/m);
   const shown = problems.join("\n");
   assert.match(shown, /^raft\.heartbeat-timeuot: unknown key, did you mean heartbeat-timeout\?$/m);
-  assert.match(shown, /^raft\.election-timeout: left out, as wanted is .*, found null$/m);
+  assert.match(shown, /^raft\.election-timeout: ignored, expected .*, found null$/m);
   assert.match(shown, /^replicaton: unknown section, did you mean replication\?$/m);
   assert.match(shown, /^server\.endpoint: Expected .*, found "\$\{YOUR-HOST\}:8801"$/m);
   assert.match(shown, /^mysql\.port: Expected a port from 1 to 65535, found "33o6"$/m);
@@ -156,5 +156,5 @@ Deno.test("convertConfig() says when its result cannot be used as it is", () => 
     `{ "raft": { "heartbeat-timeout": 2000, "election-timeout": 3000 } }`,
   );
   assert.match(problems.join("\n"), /Two heartbeats must fit into the lease/);
-  assert.deepEqual(convert("[]").problems, ["The file holds no object with sections"]);
+  assert.deepEqual(convert("[]").problems, ["The file is not a JSON object with sections"]);
 });

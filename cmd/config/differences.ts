@@ -1,21 +1,22 @@
-/** `config show --all`: the settings in which the agents of a cluster differ, side by side. */
+/** `config show --all`: the settings that differ between the agents of a cluster. */
 import type { EffectiveSetting } from "../../agent/config/config_effective.ts";
+import { displayName } from "../../agent/config/config_schema.ts";
 import { decodeSettings } from "../../agent/rpc/wire_settings.ts";
 import { gather } from "../calls/gather.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster } from "../ports.ts";
 
-interface Told {
+interface Reply {
   readonly id: string;
-  /** By `section.key`; null where the agent did not tell them. */
+  /** By `section.key`; null if the agent did not report them. */
   readonly settings: ReadonlyMap<string, EffectiveSetting> | null;
   readonly because: string;
 }
 
-/** What every agent uses now, whatever its file says meanwhile. */
+/** Compares the values in use, which may differ from those in the files. */
 export async function differences(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const { nodes } = await gather(cluster, deadlineMs);
-  const told = await Promise.all(nodes.map(async (node): Promise<Told> => {
+  const replies = await Promise.all(nodes.map(async (node): Promise<Reply> => {
     const { id } = node;
     if (node.kind === "missing") return { id, settings: null, because: node.because };
     const question = { method: "node.settings", params: {}, deadlineMs };
@@ -29,31 +30,33 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
       because,
     };
   }));
-  const known = told.flatMap(({ id, settings }) => settings === null ? [] : [{ id, settings }]);
+  const known = replies.flatMap(({ id, settings }) => settings === null ? [] : [{ id, settings }]);
   const keys = [...new Set(known.flatMap(({ settings }) => [...settings.keys()]))];
   const rows = keys.map((key) => ({ key, own: known.map(({ settings }) => settings.get(key)) }))
     .filter(({ key, own }) => key !== "server.endpoint" && differ(own));
   const value = (one: EffectiveSetting | undefined) => one?.value ?? null;
+  const table = (name: (path: string) => string) => ({
+    header: ["Setting", ...known.map(({ id }) => id)],
+    rows: rows.map(({ key, own }) => [name(key), ...own.map((one) => String(value(one) ?? ""))]),
+  });
   return {
     ...rows.length === 0 ? { text: "All settings are the same on these nodes\n" } : {},
-    table: {
-      header: ["Setting", ...known.map(({ id }) => id)],
-      rows: rows.map(({ key, own }) => [key, ...own.map((one) => String(value(one) ?? ""))]),
-    },
+    table: table(displayName),
+    wide: table((path) => path),
     value: {
       differences: rows.map(({ key, own }) => ({
         setting: key,
         values: Object.fromEntries(known.map(({ id }, index) => [id, value(own[index])])),
       })),
     },
-    notes: told.flatMap(({ id, settings, because }) =>
-      settings === null ? [`${id} does not tell its settings: ${because}`] : []
+    notes: replies.flatMap(({ id, settings, because }) =>
+      settings === null ? [`Cannot read the settings of ${id}: ${because}`] : []
     ),
-    complete: known.length === told.length,
+    complete: known.length === replies.length,
   };
 }
 
-/** What is derived on all nodes differs only because of another setting. */
+/** A value that is derived on every node differs only because another setting does. */
 function differ(own: readonly (EffectiveSetting | undefined)[]): boolean {
   const values = new Set(own.map((one) => one?.value ?? null));
   return values.size > 1 && own.some((one) => one?.origin !== "derived");

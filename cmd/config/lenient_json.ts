@@ -1,19 +1,18 @@
-/** JSON as people write it into configuration files: with comments, and commas behind the last value. */
+/** Parses handwritten JSON, with comments and trailing commas. */
 import { typesetBlank, typesetText } from "../../agent/config/config_typing.ts";
 
 export type LenientJson =
   | {
     readonly kind: "value";
     readonly value: unknown;
-    /** Names that stand more than once in their object, as `outer.inner`: only the last one counts. */
+    /** Duplicate names, as `outer.inner`. The last value wins. */
     readonly twice: readonly string[];
   }
   | { readonly kind: "wrong"; readonly line: number; readonly column: number };
 
 /**
- * Reads JSON with `//` and slash-star comments, trailing commas, and what wikis and chats make of quotes,
- * blanks and the lines around. A mistake is told by its place
- * and nothing else: the text may hold passwords.
+ * Also accepts curly quotes, Unicode spaces and Markdown code fences. An error is reported only by
+ * position, because the text may contain passwords.
  */
 export function parseLenientJson(text: string): LenientJson {
   const plain = withoutTrailingCommas(asPlainJson(text.replace(/\r\n?/g, "\n")));
@@ -26,21 +25,21 @@ export function parseLenientJson(text: string): LenientJson {
   }
 }
 
-/** Strings, typeset strings, comments, typeset blanks, and the fence of a pasted text. */
+/** Strings, strings in curly quotes, comments, Unicode spaces and code fences. */
 const tokens = new RegExp(
   `"(?:[^"\\\\\\n]|\\\\.)*"|${typesetText}|//[^\\n]*|/\\*[\\s\\S]*?\\*/|${typesetBlank}|^\`\`\`.*$`,
   "gm",
 );
 
-/** Everything that is no JSON becomes blanks, so that places stay the same. */
+/** Replaces everything that is not JSON with spaces, so that positions are preserved. */
 function asPlainJson(text: string): string {
   return text.replace(tokens, (token, typeset?: string) => {
     if (typeset !== undefined) return `"${typeset}"`;
-    return token.startsWith('"') ? token : blanks(token);
+    return token.startsWith('"') ? token : spaces(token);
   });
 }
 
-/** A name counts without regard to case, as for the original. */
+/** Ignores case, as radondb/xenon did. */
 function namesTwice(text: string): readonly string[] {
   const open: { readonly path: readonly string[]; readonly seen: Set<string> }[] = [];
   const twice = new Set<string>();
@@ -63,11 +62,11 @@ function withoutTrailingCommas(text: string): string {
   return text.replace(/"(?:[^"\\\n]|\\.)*"|,(?=\s*[}\]])/g, (token) => token === "," ? " " : token);
 }
 
-function blanks(token: string): string {
+function spaces(token: string): string {
   return token.replace(/[^\n]/g, " ");
 }
 
-/** V8 names no position for an unexpected token, so this finds the longest prefix that could still be JSON. */
+/** V8 gives no position for an unexpected token, so this finds the longest valid prefix. */
 function offsetOfMistake(text: string): number {
   let [good, bad] = [0, text.length + 1];
   while (bad - good > 1) {
@@ -83,8 +82,8 @@ function beginsJson(prefix: string): boolean {
     JSON.parse(prefix);
     return true;
   } catch (error) {
-    const said = String(error);
-    const position = /at position (\d+) \(line \d+ column \d+\)$/.exec(said)?.[1];
-    return said.endsWith("Unexpected end of JSON input") || Number(position) >= prefix.length;
+    const message = String(error);
+    const position = /at position (\d+) \(line \d+ column \d+\)$/.exec(message)?.[1];
+    return message.endsWith("Unexpected end of JSON input") || Number(position) >= prefix.length;
   }
 }

@@ -1,4 +1,4 @@
-/** `config reload`: agents read their files again, and tell what changed. */
+/** `config reload`: makes agents reread their files, and prints what changed. */
 import {
   describeChange,
   describeEffect,
@@ -15,14 +15,13 @@ import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
 
-interface Told {
+interface Reply {
   readonly id: string;
-  /** Null where the agent did not do it. */
+  /** Null if the call failed. */
   readonly reloaded: Reloaded | null;
   readonly failed: CommandError | null;
 }
 
-/** The runner of the command. */
 export async function reloadConfigs(
   { nodes, common, form }: ConfigCommand & { readonly kind: "reload" },
   around: Surroundings,
@@ -30,30 +29,30 @@ export async function reloadConfigs(
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, nodes, factsDeadlineMs(common));
   const deadlineMs = changeDeadlineMs(common);
-  const told = await Promise.all(ids.map((id) => tell(cluster, id, deadlineMs)));
-  const outcome = printFacts(factsOf(told, nodes !== undefined), { form, world: around.world });
-  return withFailure(outcome, failureOf(told));
+  const replies = await Promise.all(ids.map((id) => reloadOne(cluster, id, deadlineMs)));
+  const outcome = printFacts(factsOf(replies, nodes !== undefined), { form, world: around.world });
+  return withFailure(outcome, failureOf(replies));
 }
 
-async function tell(cluster: Cluster, id: string, deadlineMs: number): Promise<Told> {
+async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Promise<Reply> {
   const answer = await cluster.call(id, { method: "node.reload", params: {}, deadlineMs });
   if (answer.kind === "silent") return { id, reloaded: null, failed: unreachableAgent(id, answer) };
   const reloaded = answer.kind === "answered" ? decodeReloaded(answer.result) : null;
   if (reloaded === null) {
     const because = answer.kind === "refused" ? answer.because : "its answer is not understood";
     const message = `Cannot reload the configuration of "${id}": ${because}`;
-    const next = "restart an agent of an earlier version with systemctl restart xenon";
+    const next = "if the agent is an older version, restart it with systemctl restart xenon";
     return { id, reloaded: null, failed: new CommandError(message, { next }) };
   }
   const problems = countProblems(reloaded.findings);
   return { id, reloaded, failed: problems === 0 ? null : wrongConfig(reloaded.path, problems) };
 }
 
-function factsOf(told: readonly Told[], named: boolean): Facts {
-  const lines = told.flatMap(({ id, reloaded }) =>
+function factsOf(replies: readonly Reply[], named: boolean): Facts {
+  const lines = replies.flatMap(({ id, reloaded }) =>
     reloaded === null ? [] : linesOf(reloaded).map((line) => named ? `${id} ${line}` : line)
   );
-  const changes = told.flatMap(({ id, reloaded }) =>
+  const changes = replies.flatMap(({ id, reloaded }) =>
     (reloaded?.changes ?? []).map((change) => ({ id, ...change }))
   );
   const cell = (value: unknown) => value === null ? "" : String(value);
@@ -70,7 +69,7 @@ function factsOf(told: readonly Told[], named: boolean): Facts {
       ]),
     },
     value: {
-      nodes: told.map(({ id, reloaded, failed }) => ({
+      nodes: replies.map(({ id, reloaded, failed }) => ({
         id,
         good: failed === null,
         error: failed?.message ?? null,
@@ -85,18 +84,18 @@ function factsOf(told: readonly Told[], named: boolean): Facts {
 function linesOf({ path, findings, changes }: Reloaded): readonly string[] {
   const found = findings.map((finding) => describeFinding(path, finding));
   if (countProblems(findings) > 0) return found;
-  if (changes.length === 0) return [...found, `${path} says nothing new`];
+  if (changes.length === 0) return [...found, `${path} has no changes`];
   return [...found, ...changes.map(describeChange), ...[describeWaiting(changes) ?? []].flat()];
 }
 
-function failureOf(told: readonly Told[]): CommandError | null {
-  const failures = told.flatMap(({ id, failed }) => failed === null ? [] : [{ id, failed }]);
+function failureOf(replies: readonly Reply[]): CommandError | null {
+  const failures = replies.flatMap(({ id, failed }) => failed === null ? [] : [{ id, failed }]);
   const [first] = failures;
-  if (first === undefined || told.length === 1) return first?.failed ?? null;
+  if (first === undefined || replies.length === 1) return first?.failed ?? null;
   return new CommandError(
-    `Cannot reload the configuration on ${failures.length} of ${told.length} nodes`,
+    `Cannot reload the configuration on ${failures.length} of ${replies.length} nodes`,
     {
-      next: "correct what is named above, and reload again",
+      next: "correct the errors above, and reload again",
       details: failures.map(({ id, failed }) => `${id}: ${failed.message}; next: ${failed.next}`),
     },
   );

@@ -1,4 +1,5 @@
 /** Runs `xenon config ...`. */
+import { displayName } from "../../agent/config/config_schema.ts";
 import { describeConfigMessage, readConfigText } from "../../agent/config/config.ts";
 import { countProblems, describeFinding, findingsOf } from "../../agent/config/config_findings.ts";
 import { effectiveSettings } from "../../agent/config/config_effective.ts";
@@ -16,27 +17,26 @@ import { setSetting } from "./set.ts";
 import type { ConfigCommand } from "./command.ts";
 import { withFailure } from "../calls/wait.ts";
 
-/** The runner of the group. */
 export async function runConfig(command: ConfigCommand, around: Surroundings): Promise<Outcome> {
   const { world, programs } = around;
   if (command.kind === "convert") return await convert(command, around);
   if (command.kind === "reload") return await reloadConfigs(command, around);
   if (command.kind === "set") return await setSetting(command, around);
-  const look = { form: command.form, world };
+  const style = { form: command.form, world };
   if (command.all) {
     const cluster = await openCluster(command.common, around);
-    return printFacts(await differences(cluster, factsDeadlineMs(command.common)), look);
+    return printFacts(await differences(cluster, factsDeadlineMs(command.common)), style);
   }
   const found = await findConfig(world, command.common.config);
-  if (command.kind === "show") return printFacts(showConfig(found), look);
+  if (command.kind === "show") return printFacts(showConfig(found), style);
   const { facts, failed } = await checkConfig(found, programs);
-  return withFailure(printFacts(facts, look), failed);
+  return withFailure(printFacts(facts, style), failed);
 }
 
 function showConfig(found: FoundConfig): Facts {
   const read = readConfigText(found.text);
   if (read.kind === "wrong") {
-    const details = read.problems.map((remark) => describeConfigMessage(found.path, remark));
+    const details = read.problems.map((message) => describeConfigMessage(found.path, message));
     throw wrongConfig(found.path, details.length, details);
   }
   const settings = effectiveSettings(read);
@@ -48,17 +48,15 @@ function showConfig(found: FoundConfig): Facts {
         .map(({ key, value, origin }) => [key, { value, origin }]),
     ),
   ]));
-  return {
-    table: {
-      header: ["Setting", "Value", "Origin"],
-      rows: settings.map((one) => [
-        `${one.section}.${one.key}`,
-        one.value === null ? "" : String(one.value),
-        one.origin,
-      ]),
-    },
-    value: { path: found.path, settings: value },
-  };
+  const table = (name: (path: string) => string) => ({
+    header: ["Setting", "Value", "Origin"],
+    rows: settings.map((
+      one,
+    ) => [name(`${one.section}.${one.key}`), `${one.value ?? ""}`, one.origin]),
+  });
+  // TSV is read by scripts, so like JSON it keeps the released names.
+  const wide = table((path) => path);
+  return { table: table(displayName), wide, value: { path: found.path, settings: value } };
 }
 
 async function checkConfig(found: FoundConfig, programs: Programs) {
@@ -70,7 +68,7 @@ async function checkConfig(found: FoundConfig, programs: Programs) {
   const findings = findingsOf(read, files);
   const problems = countProblems(findings);
   const lines = findings.map((one) => `${describeFinding(path, one)}\n`);
-  const good = problems > 0 ? "" : `${path} is good${warned(findings.length)}\n`;
+  const good = problems > 0 ? "" : `${path} is valid${warned(findings.length)}\n`;
   const facts: Facts = {
     text: lines.join("") + good,
     table: {
@@ -97,13 +95,13 @@ async function convert(
   if (json.kind === "wrong") throw noJson(from, text, json);
   const { toml, notes, problems } = convertConfig(json.value, { withSecrets: to !== undefined });
   if (to !== undefined && toml !== "") await programs.writePrivate(to, toml, { replace: force });
-  const twice = json.twice.map((name) => `${name}: stands twice, only the last one counts`);
-  const told = [...twice, ...notes, ...problems].map((note) => `xenon: ${note}\n`).join("");
-  const outcome = { ...success(to === undefined ? toml : `Wrote ${to}\n`), stderr: told };
+  const twice = json.twice.map((name) => `${name}: appears twice, the last value is used`);
+  const stderr = [...twice, ...notes, ...problems].map((note) => `xenon: ${note}\n`).join("");
+  const outcome = { ...success(to === undefined ? toml : `Wrote ${to}\n`), stderr };
   if (problems.length === 0) return outcome;
-  const count = problems.length === 1 ? "one thing" : `${problems.length} things`;
-  const message = `Cannot convert all of "${from}": ${count} would keep an agent from starting`;
-  return withFailure(outcome, new CommandError(message, { next: "correct what is named above" }));
+  const count = problems.length === 1 ? "1 error" : `${problems.length} errors`;
+  const message = `Cannot convert all of "${from}": ${count} would prevent the agent from starting`;
+  return withFailure(outcome, new CommandError(message, { next: "correct the errors above" }));
 }
 
 function noJson(
@@ -113,21 +111,24 @@ function noJson(
 ): CommandError {
   const scratch = "or write a configuration from scratch with xenon init";
   const [why, next] = text.trim() === ""
-    ? ["as it is empty", `restore it, ${scratch}`]
+    ? ["because it is empty", `restore it, ${scratch}`]
     : /^\s*\[[\w-]+\]/m.test(text)
-    ? ["as JSON: it is a configuration of xenon already", "check it with xenon config check"]
+    ? ["as JSON: it is already in TOML", "check it with xenon config check"]
     : hasReplacementCharacters(text)
-    ? ["as JSON: letters of an old code page, or no text at all", `save it as UTF-8, ${scratch}`]
+    ? ["as JSON: it contains invalid characters", `save it as UTF-8, ${scratch}`]
     : [`as JSON, see line ${line}, column ${column}`, `correct it there, ${scratch}`];
   return new CommandError(`Cannot read "${from}" ${why}`, { next });
 }
 
 async function readJson(world: World, path: string): Promise<string> {
   const text = await world.readText(path).catch((cause: unknown) => {
-    throw new CommandError(`Cannot read "${path}"`, { next: "run as a user who may", cause });
+    throw new CommandError(`Cannot read "${path}"`, {
+      next: "run as a user who can read it",
+      cause,
+    });
   });
   if (text !== undefined) return text;
   throw new CommandError(`Cannot read "${path}", which does not exist`, {
-    next: "name the original's configuration, usually xenon.json",
+    next: "give the path of the radondb/xenon configuration, usually xenon.json",
   });
 }

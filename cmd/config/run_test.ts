@@ -85,7 +85,7 @@ Deno.test("config convert prints the result without passwords, or writes it with
   const shown = await xenon("config convert xenon.json", place);
   assert.equal(shown.code, exitCodes.ok);
   assert.match(shown.stdout, /^\[server\]\nendpoint = "10\.0\.0\.1:8801"$/m);
-  assert.match(shown.stderr, /^xenon: mysql\.passwd: passwords are written into a file only/m);
+  assert.match(shown.stderr, /^xenon: mysql\.passwd: passwords are not printed/m);
   assert.doesNotMatch(shown.stdout + shown.stderr, /s3cret/);
   const saved = await xenon("config convert xenon.json --to /etc/x.toml --force", place);
   assert.equal(saved.stdout, "Wrote /etc/x.toml\n");
@@ -106,9 +106,9 @@ Deno.test("config convert names the place of a mistake, a missing file and what 
     /as it is empty; next/,
   );
   const ours = await xenon("config convert ours.toml", { files: { "ours.toml": good } });
-  assert.match(ours.stderr, /it is a configuration of xenon already; next: check it/);
+  assert.match(ours.stderr, /it is already in TOML; next: check it/);
   const twice = await xenon("config convert twice.json", { files });
-  assert.match(twice.stderr, /^xenon: mysql\.port: stands twice, only the last one counts$/m);
+  assert.match(twice.stderr, /^xenon: mysql\.port: appears twice, the last value is used$/m);
   const broken = await xenon("config convert a.json", { files });
   assert.match(broken.stderr, /Cannot read "a\.json" as JSON, see line 1, column \d+; next/);
   assert.doesNotMatch(broken.stderr, /s3cret/);
@@ -118,7 +118,7 @@ Deno.test("config convert names the place of a mistake, a missing file and what 
   assert.equal(unusable.code, exitCodes.failed);
   assert.match(
     unusable.stderr,
-    /raft\.election-timeout: Two heartbeats must fit.*\n.*keep an agent/,
+    /raft\.election-timeout: Two heartbeats must fit.*\n.*prevent the agent/,
   );
 });
 
@@ -167,7 +167,7 @@ One setting waits for a restart of the agent: systemctl restart xenon (a leader 
 `,
   );
   const none = await reload("config reload", [{ ...taken, changes: [] }]);
-  assert.equal(none.stdout, `${path} says nothing new\n`);
+  assert.equal(none.stdout, `${path} has no changes\n`);
 });
 
 Deno.test("config reload --all tells of each node, also of those that did not do it", async () => {
@@ -202,7 +202,7 @@ raft.election-timeout\t1000\t3000
 mysql.passwd\t\t(hidden)
 `,
   ]);
-  assert.match(stderr, /does not tell its settings: is older$/m);
+  assert.match(stderr, /Cannot read the settings of .*: is older$/m);
   const same = await ask("config show --all", "node.settings", [first, first, first]);
   assert.deepEqual([same.code, same.stdout], [0, "All settings are the same on these nodes\n"]);
 });

@@ -1,7 +1,8 @@
 /**
- * `config set`: writes a setting that all nodes share into the configuration of each of them. All agents look first,
- * so that nothing is written anywhere where one of them would refuse it.
+ * `config set`: writes a shared setting into the configuration of each node. All agents validate it
+ * first, so nothing is written if any of them would refuse it.
  */
+import { displayName } from "../../agent/config/config_schema.ts";
 import { readWanted } from "../../agent/config/config_edit.ts";
 import { describeChange, describeWaiting } from "../../agent/config/config_change.ts";
 import { decodeSetting, type SettingAnswer } from "../../agent/rpc/wire_set.ts";
@@ -14,74 +15,75 @@ import type { ConfigCommand } from "./command.ts";
 
 type SetCommand = ConfigCommand & { readonly kind: "set" };
 
-type Told =
+type Reply =
   | { readonly id: string; readonly answer: SettingAnswer }
   | { readonly id: string; readonly failed: CommandError };
 
-/** The runner of the command. */
 export async function setSetting(command: SetCommand, around: Surroundings): Promise<Outcome> {
   const { key, value, all, yes, dryRun, common } = command;
-  // Before anything that was typed leaves this host.
+  // Validate first, so that a secret is never sent to other hosts.
   const wanted = readWanted(key, value);
   if ("refused" in wanted) {
     throw new CommandError(wanted.refused, {
-      next: "see what is in use with xenon config show",
+      next: "list the settings with xenon config show",
     });
   }
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, all ? "all" : undefined, factsDeadlineMs(common));
   const deadlineMs = changeDeadlineMs(common);
-  const tell = (id: string, write: boolean) =>
-    tellOne(cluster, id, { params: { key, value, write }, deadlineMs });
-  const looks = await Promise.all(ids.map((id) => tell(id, false)));
-  const failures = looks.flatMap((told) => "failed" in told ? [told] : []);
+  // Older agents know only the released name of a key.
+  const released = `${wanted.section}.${wanted.name}`;
+  const set = (id: string, write: boolean) =>
+    setOne(cluster, id, { params: { key: released, value, write }, deadlineMs });
+  const previews = await Promise.all(ids.map((id) => set(id, false)));
+  const failures = previews.flatMap((reply) => "failed" in reply ? [reply] : []);
   if (failures.length > 0) throw nothingChanged(key, failures);
-  const seen = looks.flatMap((told) => "answer" in told ? [told] : []);
+  const seen = previews.flatMap((reply) => "answer" in reply ? [reply] : []);
   const due = seen.filter(({ answer }) => answer.from !== answer.to);
   const lines = seen.map(({ id, answer }) => `${id} ${lineOf(answer)}\n`).join("");
   if (dryRun || due.length === 0) return success(lines);
-  if (!yes) await agree(around.programs, `${lines}Write it? (yes/no) `);
-  const { written, failed } = await writeEach(due.map(({ id }) => id), (id) => tell(id, true));
+  if (!yes) await confirm(around.programs, `${lines}Write it? (yes/no) `);
+  const { written, failed } = await writeEach(due.map(({ id }) => id), (id) => set(id, true));
   const [one] = due;
   const waits = describeWaiting(one === undefined ? [] : [one.answer]);
   const outcome = success(
     `${yes ? lines : ""}${written.length === 0 ? "" : `Written on ${written.join(", ")}\n`}` +
-      (waits === null || written.length === 0 ? "" : `${waits}; one node after the other\n`),
+      (waits === null || written.length === 0 ? "" : `${waits}; restart one node at a time\n`),
   );
   if (failed === null) return outcome;
   const without = due.map(({ id }) => id).filter((id) => !written.includes(id)).join(", ");
   const message = `Cannot set ${key} on all nodes, ${without} ${
     without.includes(",") ? "have" : "has"
-  } the former value: ${failed.message}`;
-  const next = "correct that and say the same command again: it goes on with those that lack it";
+  } the old value: ${failed.message}`;
+  const next = "correct that and repeat the command: it skips nodes that have the value";
   return withFailure(outcome, new CommandError(message, { next }));
 }
 
 function lineOf(answer: SettingAnswer): string {
   return answer.from === answer.to
-    ? `${answer.key}: ${JSON.stringify(answer.to)} already`
+    ? `${displayName(answer.key)}: already ${JSON.stringify(answer.to)}`
     : describeChange(answer);
 }
 
-/** Stops at the first one that does not do it. */
+/** Stops at the first failure. */
 async function writeEach(
   ids: readonly string[],
-  write: (id: string) => Promise<Told>,
+  write: (id: string) => Promise<Reply>,
 ): Promise<{ readonly written: readonly string[]; readonly failed: CommandError | null }> {
   const written: string[] = [];
   for (const id of ids) {
-    const told = await write(id);
-    if ("failed" in told) return { written, failed: told.failed };
+    const reply = await write(id);
+    if ("failed" in reply) return { written, failed: reply.failed };
     written.push(id);
   }
   return { written, failed: null };
 }
 
-async function tellOne(
+async function setOne(
   cluster: Cluster,
   id: string,
   how: { readonly params: Readonly<Record<string, unknown>>; readonly deadlineMs: number },
-): Promise<Told> {
+): Promise<Reply> {
   const answer = await cluster.call(id, { method: "node.set", ...how });
   if (answer.kind === "silent") return { id, failed: unreachableAgent(id, answer) };
   const decoded = answer.kind === "answered" ? decodeSetting(answer.result) : null;
@@ -97,15 +99,16 @@ function nothingChanged(
 ): CommandError {
   const details = failures.map(({ failed }) => `- ${failed.message}`);
   const message = `Cannot set ${key}, and nothing was changed: see the reasons above`;
-  const next =
-    "correct them (an agent that does not know the word needs an update), then say it again";
+  const next = "correct them (upgrade any agent that does not support the command), then try again";
   return new CommandError(message, { next, details });
 }
 
-async function agree(programs: Programs, question: string): Promise<void> {
+async function confirm(programs: Programs, question: string): Promise<void> {
   const setup = await programs.openSetup();
-  const next = "say --yes if that is what you want, or --dry-run to look only";
-  if (!setup.interactive) throw new CommandError("Cannot ask as this is no terminal", { next });
+  const next = "pass --yes to confirm, or --dry-run to preview";
+  if (!setup.interactive) {
+    throw new CommandError("Cannot ask for confirmation without a terminal", { next });
+  }
   if (/^y(es)?$/i.test(await setup.ask(question))) return;
   throw new CommandError("Nothing was changed", { next });
 }

@@ -83,13 +83,13 @@ Deno.test("a node that fails half-way is named, and those that have the value", 
   assert.match(stdout, new RegExp(`Written on ${first}\n`));
   assert.match(
     stderr,
-    new RegExp(`${second}, ${third} have the former value: .*disk is full.*again`),
+    new RegExp(`${second}, ${third} have the old value: .*disk is full.*repeat`),
   );
 });
 
 Deno.test("a secret never leaves this host", async () => {
   const { code, stderr, writes } = await xenon("config set mysql.passwd s3cret --cluster --yes");
   assert.deepEqual([code, writes.length], [1, 0]);
-  assert.match(stderr, /belongs to one host/);
+  assert.match(stderr, /is specific to one host/);
   assert.doesNotMatch(stderr, /s3cret/);
 });

@@ -1,16 +1,16 @@
 /**
- * Finds the virtual address in the original's two commands, which every guide writes in the same
- * way: `sudo ip a a VIP/24 dev IF && arping -c 3 -A VIP -I IF`, and `sudo ip a d VIP/24 dev IF`.
+ * Extracts the virtual IP from the usual radondb/xenon hooks: `sudo ip a a VIP/24 dev IF && arping
+ * -c 3 -A VIP -I IF`, and `sudo ip a d VIP/24 dev IF`.
  */
 
 export interface FoundVip {
   readonly address: string;
   readonly prefix: number;
   readonly interface: string;
-  /** What of both commands has nothing to do with the address; empty when nothing is left. */
+  /** The parts of the hooks that do not concern the address. */
   readonly startRest: string;
   readonly stopRest: string;
-  /** The address was added by the stop command: the original's `init` wrote it so by mistake. */
+  /** The stop hook adds the address. radondb/xenon's `init` wrote it that way by mistake. */
   readonly swapped: boolean;
 }
 
@@ -29,7 +29,7 @@ const movePattern = new RegExp(
 );
 const announcePattern = new RegExp(asRoot + String.raw`(?:arping|ndsend)\s`);
 
-/** The address that the two commands move; null when they do something else. */
+/** Null if the hooks do not move one address. */
 export function findVip(start: string, stop: string): FoundVip | null {
   const [starts, stops] = [partsOf(start), partsOf(stop)];
   const [first, last] = [movesOf(starts), movesOf(stops)];
@@ -55,7 +55,7 @@ export function findVip(start: string, stop: string): FoundVip | null {
   };
 }
 
-/** The commands between `&&` and `;`, quoted text kept together; "nop" is none. */
+/** Splits at `&&` and `;` outside quotes, and drops "nop". */
 function partsOf(command: string): readonly string[] {
   const marked = command.replace(
     /"[^"]*"|'[^']*'|&&|;/g,
@@ -71,7 +71,7 @@ function movesOf(parts: readonly string[]): readonly Move[] {
     const match = movePattern.exec(part);
     if (match === null) return [];
     const [, verb = "", address = "", prefix, device = ""] = match;
-    // ip(8) takes an address without a prefix for one host alone.
+    // ip(8) treats an address without a prefix as a host address.
     const whole = address.includes(":") ? 128 : 32;
     return [{
       verb: verb.startsWith("d") ? "remove" : "add",
