@@ -9,7 +9,7 @@ import {
   unmapped,
 } from "./endpoint.ts";
 
-Deno.test("parseEndpoint() takes addresses and names, and formatEndpoint() gives them back", () => {
+Deno.test("parseEndpoint() and formatEndpoint() round-trip addresses and names", () => {
   const cases = [
     ["127.0.0.1:8801", "127.0.0.1", 8801],
     ["[::1]:1", "::1", 1],
@@ -44,12 +44,12 @@ Deno.test("parseEndpoint() refuses everything else", () => {
   for (const text of texts) assert.equal(parseEndpoint(text), null, text);
 });
 
-Deno.test("isWildcard() knows the addresses that mean everywhere", () => {
+Deno.test("isWildcard() recognizes wildcard addresses", () => {
   for (const host of ["0.0.0.0", "::", "*", "0:0:0:0:0:0:0:0"]) assert.ok(isWildcard(host), host);
   for (const host of ["127.0.0.1", "::1", "db1"]) assert.ok(!isWildcard(host), host);
 });
 
-Deno.test("isLoopback() knows this machine, in either notation", () => {
+Deno.test("isLoopback() recognizes IPv4 and IPv6 loopback", () => {
   for (const host of ["127.0.0.1", "127.9.9.9", "::1", "::ffff:127.0.0.1", "localhost"]) {
     assert.ok(isLoopback(host), host);
   }
@@ -59,7 +59,7 @@ Deno.test("isLoopback() knows this machine, in either notation", () => {
   assert.equal(unmapped("::FFFF:10.0.0.1"), "10.0.0.1");
 });
 
-Deno.test("isIpv4() and isIpv6() know the shape of an address", () => {
+Deno.test("isIpv4() and isIpv6() check the address syntax", () => {
   for (const text of ["::1", "fd00::1", "1:2:3:4:5:6:7:8", "::"]) assert.ok(isIpv6(text), text);
   for (const text of ["1:2", "g::1", "1::2::3", "1:2:3:4:5:6:7:8:9", ""]) {
     assert.ok(!isIpv6(text), text);

@@ -3,7 +3,7 @@ import { decodeFileText, hasReplacementCharacters } from "./file_text.ts";
 
 const text = 'passwd = "größer"\r\n';
 
-Deno.test("decodeFileText() reads what Notepad calls Unicode, with its mark and without", () => {
+Deno.test("decodeFileText() reads UTF-16 with and without a byte order mark", () => {
   const units = [...text].map((letter) => letter.charCodeAt(0));
   const little = Uint8Array.from(units.flatMap((unit) => [unit & 255, unit >> 8]));
   const big = Uint8Array.from(units.flatMap((unit) => [unit >> 8, unit & 255]));
@@ -13,7 +13,7 @@ Deno.test("decodeFileText() reads what Notepad calls Unicode, with its mark and 
   assert.equal(decodeFileText(Uint8Array.of(0xfe, 0xff, ...big)), text);
 });
 
-Deno.test("decodeFileText() reads UTF-8, and shows letters of an older code page as lost", () => {
+Deno.test("decodeFileText() reads UTF-8, and replaces characters of other encodings", () => {
   const plain = new TextEncoder().encode(text);
   assert.equal(decodeFileText(plain), text);
   assert.equal(decodeFileText(Uint8Array.of(0xef, 0xbb, 0xbf, ...plain)), text);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { Secret } from "./secret.ts";
 
-Deno.test("a secret shows itself only when it is asked to", () => {
+Deno.test("only reveal() exposes a secret", () => {
   const secret = new Secret("hunter2");
   const shown = [
     String(secret),
@@ -16,7 +16,7 @@ Deno.test("a secret shows itself only when it is asked to", () => {
   assert.equal(secret.reveal(), "hunter2");
 });
 
-Deno.test("a secret tells whether it is empty without showing itself", () => {
+Deno.test("a secret reports whether it is empty", () => {
   assert.equal(new Secret("").empty, true);
   assert.equal(new Secret("x").empty, false);
 });

@@ -66,7 +66,10 @@ Deno.test("a running agent takes a good file over, and of a wrong one nothing", 
     assert.deepEqual(good.changes.map(({ key }) => key), ["log.file", "mysql.passwd-file"]);
     logger.write("info", "After it");
     assert.match(await logOf("two.log"), /After it/);
-    assert.match(await logOf("one.log"), /log\.file: ".*one\.log" -> ".*two\.log", from now on/);
+    assert.match(
+      await logOf("one.log"),
+      /log\.file: ".*one\.log" -> ".*two\.log", effective immediately/,
+    );
     assert.doesNotMatch(await logOf("one.log") + JSON.stringify(good), /s3cret|geheim/);
   } finally {
     Deno.removeSync(folder, { recursive: true });

@@ -3,7 +3,7 @@ import { parseConfig } from "../../agent/config/config.ts";
 import { convertConfig } from "./convert.ts";
 import { parseLenientJson } from "./lenient_json.ts";
 
-/** What the operator guide has, its remarks included. */
+/** A typical radondb/xenon configuration, with comments. */
 const guide = `{
   "server": { "endpoint": "192.168.0.109:8801" },  // this host
   "raft": {
@@ -35,7 +35,7 @@ function convert(text: string, withSecrets = true) {
   return convertConfig(json.kind === "value" ? json.value : null, { withSecrets });
 }
 
-Deno.test("convertConfig() carries the guide's configuration over, timing included", () => {
+Deno.test("convertConfig() converts a typical configuration, including its timing", () => {
   const { toml, problems } = convert(guide);
   assert.deepEqual(problems, []);
   const result = parseConfig(toml);
@@ -64,7 +64,7 @@ Deno.test("convertConfig() carries the guide's configuration over, timing includ
   ]);
 });
 
-Deno.test("convertConfig() lists what it could not carry over, and never a password", () => {
+Deno.test("convertConfig() lists what it could not convert, without passwords", () => {
   const { toml, notes } = convert(guide, false);
   const text = notes.join("\n");
   assert.match(text, /^backup\.ssh-passwd: accepted, but has no effect: only ssh keys/m);
@@ -95,7 +95,7 @@ Deno.test("convertConfig() matches keys without regard to case, and numbers in q
   assert.match(text, /^log: not an object, ignored$/m);
 });
 
-Deno.test("convertConfig() takes the original's defaults where its file is silent", () => {
+Deno.test("convertConfig() uses the radondb/xenon defaults for unset keys", () => {
   const { toml, notes } = convert("{}");
   const result = parseConfig(toml);
   assert.ok(result.kind === "config");
@@ -132,7 +132,7 @@ Deno.test("convertConfig() accepts every key that has no effect any more, and sa
   assert.match(notes.join("\n"), /^backup\.admin: ignored, mysql\.admin is used$/m);
 });
 
-Deno.test("convertConfig() puts no default where a value or a key was only written wrongly", () => {
+Deno.test("convertConfig() assumes no default for a misspelled key or an invalid value", () => {
   const { toml, notes, problems } = convert(`{
     "server": { "endpoint": "\${YOUR-HOST}:8801" },
     "raft": { "heartbeat-timeuot": 500, "election-timeout": null },
@@ -151,7 +151,7 @@ Deno.test("convertConfig() puts no default where a value or a key was only writt
   assert.match(shown, /^mysql\.host: Expected .*, found "\$\{YOUR-MYSQL\}"$/m);
 });
 
-Deno.test("convertConfig() says when its result cannot be used as it is", () => {
+Deno.test("convertConfig() reports a result that needs corrections", () => {
   const { problems } = convert(
     `{ "raft": { "heartbeat-timeout": 2000, "election-timeout": 3000 } }`,
   );

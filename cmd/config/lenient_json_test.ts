@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { parseLenientJson } from "./lenient_json.ts";
 
-Deno.test("parseLenientJson() bears comments of both kinds and trailing commas", () => {
+Deno.test("parseLenientJson() accepts comments of both kinds and trailing commas", () => {
   const text = `\ufeff{
   // the agent
   "server": { "endpoint": "a:1" /* this host */, },
@@ -18,7 +18,7 @@ Deno.test("parseLenientJson() bears comments of both kinds and trailing commas",
   });
 });
 
-Deno.test("parseLenientJson() tells the place of a mistake and not the text around it", () => {
+Deno.test("parseLenientJson() reports the position of an error, without the text", () => {
   const text = '{\n  // passwords\n  "passwd": "s3cret" oops\n}';
   assert.deepEqual(parseLenientJson(text), { kind: "wrong", line: 3, column: 22 });
   assert.equal(parseLenientJson("{").kind, "wrong");
@@ -33,13 +33,13 @@ Deno.test("parseLenientJson() reads all JSON as JSON.parse does", () => {
   }));
 });
 
-Deno.test("parseLenientJson() reads what a wiki or a chat makes of JSON, and texts as they are", () => {
+Deno.test("parseLenientJson() accepts curly quotes and code fences, and preserves strings", () => {
   const pasted = '```json\r\n{\u00a0“a”: “it’s // b”, // “c”\r\n"d": "“\u00a0”" }\r\n```\r\n';
   const read = parseLenientJson(pasted);
   assert.deepEqual(read, { kind: "value", value: { a: "it’s // b", d: "“\u00a0”" }, twice: [] });
 });
 
-Deno.test("parseLenientJson() names what stands twice in one object, whatever its case", () => {
+Deno.test("parseLenientJson() reports duplicate names, ignoring case", () => {
   const read = parseLenientJson(
     '{ "a": { "x": 1, "b": "{", "X": 2 }, "b": { "x": "x: y" }, "A": {}, "c": [{ "x": 1 }, { "x": 2 }] }',
   );

@@ -33,10 +33,10 @@ async function xenon(line: string, { files, findings = fine }: Place) {
   return { written, ...await run(line.split(" "), { world, programs }) };
 }
 
-Deno.test("config check praises a good file and lists its warnings", async () => {
+Deno.test("config check accepts a valid file and lists its warnings", async () => {
   const place = { files: { "/etc/xenon/xenon.toml": good } };
   const { code, stdout, stderr } = await xenon("config check", place);
-  assert.deepEqual([code, stdout, stderr], [0, "/etc/xenon/xenon.toml is good\n", ""]);
+  assert.deepEqual([code, stdout, stderr], [0, "/etc/xenon/xenon.toml is valid\n", ""]);
   const warned = await xenon("config check /etc/a.toml", {
     files: { "/etc/a.toml": `${good}\n[replication]\ngtid-purged = ""\n` },
     findings: { problems: [], warnings: ["others can read it"] },
@@ -44,7 +44,7 @@ Deno.test("config check praises a good file and lists its warnings", async () =>
   assert.equal(warned.code, exitCodes.ok);
   assert.match(
     warned.stdout,
-    /^warning: \/etc\/a\.toml:7:1 replication\.gtid-purged: Has no effect.*\nwarning: \/etc\/a\.toml others can read it\n\/etc\/a\.toml is good, with 2 warnings\n$/,
+    /^warning: \/etc\/a\.toml:7:1 replication\.gtid-purged: Has no effect.*\nwarning: \/etc\/a\.toml others can read it\n\/etc\/a\.toml is valid, with 2 warnings\n$/,
   );
 });
 
@@ -103,7 +103,7 @@ Deno.test("config convert names the place of a mistake, a missing file and what 
   };
   assert.match(
     (await xenon("config convert empty.json", { files })).stderr,
-    /as it is empty; next/,
+    /because it is empty; next/,
   );
   const ours = await xenon("config convert ours.toml", { files: { "ours.toml": good } });
   assert.match(ours.stderr, /it is already in TOML; next: check it/);
@@ -122,7 +122,7 @@ Deno.test("config convert names the place of a mistake, a missing file and what 
   );
 });
 
-/** Agents that answer the method so; a text is a refusal. */
+/** Agents with these answers to the method; a string is a refusal. */
 async function ask(line: string, method: string, answers: readonly unknown[]) {
   const nodes = guideNodes.map((id, index): [string, FakeNode] => {
     const answer = answers[index];
@@ -161,16 +161,16 @@ Deno.test("config reload names each change and what waits for a restart", async 
   assert.deepEqual([code, stderr], [0, ""]);
   assert.equal(
     stdout,
-    `log.level: "INFO" -> "DEBUG", from now on
-vip.address: "" -> "10.0.0.9", after a restart of the agent
-One setting waits for a restart of the agent: systemctl restart xenon (a leader hands over first)
+    `log.level: "INFO" -> "DEBUG", effective immediately
+vip.address: "" -> "10.0.0.9", effective after an agent restart
+1 setting needs an agent restart: systemctl restart xenon (a primary switches over first)
 `,
   );
   const none = await reload("config reload", [{ ...taken, changes: [] }]);
   assert.equal(none.stdout, `${path} has no changes\n`);
 });
 
-Deno.test("config reload --all tells of each node, also of those that did not do it", async () => {
+Deno.test("config reload --all reports each node, including failures", async () => {
   const old = 'knows no method "node.reload"';
   const { code, stdout, stderr } = await reload("config reload --all", [taken, refused, old]);
   assert.equal(code, exitCodes.failed);
@@ -185,7 +185,7 @@ Deno.test("config reload --all tells of each node, also of those that did not do
   assert.deepEqual(json.nodes[0].changes, taken.changes);
 });
 
-Deno.test("config show --all has the settings in which nodes differ, side by side", async () => {
+Deno.test("config show --all lists the settings that differ between nodes", async () => {
   const told = (text: string) => {
     const read = readConfigText(text);
     assert.ok(read.kind === "config");

@@ -18,7 +18,7 @@ const change = {
   written: true,
 };
 
-/** Every node would write it, but for those that are named otherwise. */
+/** Every node accepts the setting, unless it is given another answer. */
 async function xenon(
   line: string,
   others: Readonly<Record<string, FakeNode>> = {},
@@ -52,16 +52,16 @@ async function xenon(
   return { ...result, asked, writes };
 }
 
-Deno.test("a setting is written on all nodes after a look at each of them", async () => {
+Deno.test("a setting is written on all nodes after each has validated it", async () => {
   const done = await xenon("config set log.level DEBUG --cluster --yes");
   assert.equal(done.code, 0, done.stderr);
-  assert.match(done.stdout, /log\.level: "INFO" -> "DEBUG", from now on\nWritten on /);
+  assert.match(done.stdout, /log\.level: "INFO" -> "DEBUG", effective immediately\nWritten on /);
   assert.ok(done.writes.length > 1);
   const looked = await xenon("config set log.level DEBUG --dry-run");
   assert.deepEqual([looked.code, looked.writes.length], [0, 0]);
 });
 
-Deno.test("nothing is written where somebody says no, or one node refuses", async () => {
+Deno.test("nothing is written if the operator or one node refuses", async () => {
   const no = await xenon("config set log.level DEBUG --cluster");
   assert.deepEqual([no.code, no.writes.length], [1, 0]);
   assert.match(no.asked[0] ?? "", /"INFO" -> "DEBUG"[^]*Write it\?/);
@@ -72,7 +72,7 @@ Deno.test("nothing is written where somebody says no, or one node refuses", asyn
   assert.match(refused.stderr, new RegExp(`${second}: it is read-only[^]*nothing was changed`));
 });
 
-Deno.test("a node that fails half-way is named, and those that have the value", async () => {
+Deno.test("a partial failure names the nodes with and without the value", async () => {
   const [first = "", second = "", third = ""] = guideNodes;
   const { code, stdout, stderr } = await xenon(
     "config set log.level DEBUG --cluster --yes",

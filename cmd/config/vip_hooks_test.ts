@@ -6,11 +6,11 @@ const guideStop = "sudo ip a d 192.168.0.11/24 dev eth0";
 const vip = { address: "192.168.0.11", prefix: 24, interface: "eth0" };
 const nothingElse = { startRest: "", stopRest: "", swapped: false };
 
-Deno.test("findVip() knows the guide's two commands", () => {
+Deno.test("findVip() recognizes the usual two hooks", () => {
   assert.deepEqual(findVip(guideStart, guideStop), { ...vip, ...nothingElse });
 });
 
-Deno.test("findVip() knows other spellings of the same", () => {
+Deno.test("findVip() recognizes other spellings", () => {
   const start =
     "/sbin/ip -4 addr add 192.168.0.11/24 dev bond0.7; arping -A 192.168.0.11 -I bond0.7";
   const stop = "sudo -n /usr/sbin/ip address del 192.168.0.11/24 dev bond0.7 || true";
@@ -20,18 +20,18 @@ Deno.test("findVip() knows other spellings of the same", () => {
   assert.deepEqual(bare, { ...bare, address: "fd00::11", prefix: 128, interface: "eth0" });
 });
 
-Deno.test("findVip() turns round what the original's init wrote the wrong way round", () => {
+Deno.test("findVip() corrects hooks that radondb/xenon's init swapped", () => {
   const found = findVip(guideStop, guideStart);
   assert.deepEqual(found, { ...vip, ...nothingElse, swapped: true });
 });
 
-Deno.test("findVip() leaves what has nothing to do with the address", () => {
+Deno.test("findVip() keeps unrelated commands", () => {
   const found = findVip(`${guideStart} && /opt/notify.sh "up; now"`, `/opt/down.sh; ${guideStop}`);
   assert.equal(found?.startRest, '/opt/notify.sh "up; now"');
   assert.equal(found?.stopRest, "/opt/down.sh");
 });
 
-Deno.test("findVip() touches nothing that it does not understand", () => {
+Deno.test("findVip() ignores hooks that it does not understand", () => {
   for (
     const [start, stop] of [
       ["nop", "nop"],

@@ -112,7 +112,7 @@ async function showsHost(lab: Lab, leader: LabNode): Promise<void> {
   assert.equal(await well("ping"), "");
   assert.equal(await well("xenon ping"), "");
   assert.match(await well("version"), /^xenon \d/);
-  assert.match(await well("config check"), /is good\n$/);
+  assert.match(await well("config check"), /is valid\n$/);
   assert.match(await well("config show -o tsv"), /^server\.endpoint\t127\.0\.0\.1:\d+\tfile$/m);
   // Members are stored in the order of their names.
   const nodes = lab.nodes.map(({ id }) => id).sort();

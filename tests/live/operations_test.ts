@@ -149,7 +149,7 @@ async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
     await edit('slave-sysvars = "long_query_time=0.25"\n', 'level = "DEBUG"\n');
     const said = await succeed(leader, ["config", "reload", `${leader.id},${node.id}`]);
     for (const { id } of [leader, node]) {
-      assert.ok(said.includes(`${id} log.level: "INFO" -> "DEBUG", from now on\n`), said);
+      assert.ok(said.includes(`${id} log.level: "INFO" -> "DEBUG", effective immediately\n`), said);
     }
     const shown = await succeed(leader, "config show --all -o tsv --timeout 30".split(" "));
     assert.match(shown, /^log\.level\t(?=.*INFO).*DEBUG/m);

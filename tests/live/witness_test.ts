@@ -61,7 +61,10 @@ async function settingForAll(nodes: readonly [WardNode, ...WardNode[]]): Promise
   const words = ["config", "set", "log.level", "DEBUG", "--cluster", "--yes"];
   const result = await nodes[0].xenon(...words);
   assert.deepEqual(result.ended, { how: "exit", code: 0 }, describeResult(result));
-  assert.match(result.stdoutTail, /log\.level: "INFO" -> "DEBUG", from now on\nWritten on /);
+  assert.match(
+    result.stdoutTail,
+    /log\.level: "INFO" -> "DEBUG", effective immediately\nWritten on /,
+  );
   assert.deepEqual(texts().map((text) => text.replace('level = "DEBUG"\n', "")), before);
   const refused = await nodes[0].xenon(
     "config",
