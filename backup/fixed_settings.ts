@@ -29,12 +29,6 @@ export function readFixed(rows: unknown): FixedSettings {
   return Object.fromEntries(fixedNames.map((name) => [name, text(row, name)]));
 }
 
-/** Reads settings that came over the wire or stand in a manifest; null where there are none. */
-export function decodeFixed(value: unknown): FixedSettings | null {
-  const result = v.safeParse(settingsSchema, value);
-  return result.success ? result.output : null;
-}
-
 /** A program that cannot try the file system, as its data folder is gone, says 2 where 0 is set. */
 function meantBy(name: string, value: string | undefined): string | undefined {
   return name === "lower_case_table_names" && value === "2" ? "0" : value;

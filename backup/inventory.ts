@@ -17,7 +17,7 @@ const word = v.pipe(v.string(), v.maxLength(4_096));
 const listOf = <Entry extends v.GenericSchema>(entry: Entry) =>
   v.pipe(v.array(entry), v.maxLength(entriesMax), v.readonly());
 
-const inventorySchema = v.object({
+export const inventorySchema = v.object({
   /** Tables outside InnoDB. Those that no method copies come first. */
   tables: listOf(v.object({ schema: word, name: word, engine: word })),
   encryptedTables: listOf(v.object({ schema: word, name: word })),
@@ -114,13 +114,6 @@ export async function readInventory(
     encryptedLogs: (await ask(logsQuery)).map((row) => text(row, "Variable_name")),
     missingGrant: grantToSeeAllTables(grants, text(self, "account")),
   };
-}
-
-/** Reads an inventory that came over the wire. */
-export function decodeInventory(value: unknown): Inventory {
-  const result = v.safeParse(inventorySchema, value);
-  if (result.success) return result.output;
-  throw new Error(`Cannot read the donor's list of tables: ${v.summarize(result.issues)}`);
 }
 
 /** The directory part of an absolute path. */

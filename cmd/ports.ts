@@ -5,64 +5,11 @@ import type { FileFindings, FoundConfig } from "../agent/config/config.ts";
 import type { Config } from "../agent/config/config_shape.ts";
 import type { HostFacts } from "../agent/doctor/host_checks.ts";
 import type { ListedAddress } from "../agent/vip/vip_commands.ts";
-import type { Part } from "../agent/history/part.ts";
+import type { Answer, Cluster, KnownMembers, Question } from "../agent/cluster/agents.ts";
 import type { Outcome } from "./exit.ts";
 import type { Stacks } from "./mysql/stacks.ts";
 
-export type { FileFindings, FoundConfig };
-
-/** One agent's answer. Only `answered` carries a result, and it is still undecoded. */
-export type Answer =
-  | { readonly kind: "answered"; readonly result: unknown }
-  /** The agent answered that it will not, and why. */
-  | {
-    readonly kind: "refused";
-    readonly because: string;
-    /** Where there are several, each by itself. */
-    readonly reasons?: readonly string[];
-    /** One of the two did not prove to the other that it knows the secret. */
-    readonly denied?: boolean;
-    /** The same request may succeed later. */
-    readonly busy?: boolean;
-  }
-  /** No agent answered within the deadline: dead, frozen, unreachable or nobody there. */
-  | {
-    readonly kind: "silent";
-    readonly because: string;
-    /** The time was over: something may be there that is frozen, overloaded or cut off. */
-    readonly late?: boolean;
-    /** Its host says that nobody listens there. */
-    readonly gone?: boolean;
-  };
-
-/** One request to one agent. */
-export interface Question {
-  /** As the agents name it, for example "node.status". */
-  readonly method: string;
-  readonly params: Readonly<Record<string, unknown>>;
-  /** The params hold a password: they are sealed on their way. */
-  readonly confidential?: boolean;
-  /** The call is settled after this long, whatever the other side does. */
-  readonly deadlineMs: number;
-}
-
-/** The agents of one cluster, seen from one of its hosts. */
-export interface Cluster {
-  /** Id ("host:port") of the agent on this host, from the config. */
-  readonly local: string;
-  /** Never rejects and never outlives the deadline. */
-  call(endpoint: string, question: Question): Promise<Answer>;
-  /** The members as the files of this host have them, for when its agent is silent; null where they do not tell. */
-  members?(): Promise<KnownMembers | null>;
-  /** The changes of leadership in the file of this host's agent. */
-  history?(): Promise<readonly Part[]>;
-}
-
-/** A member list without the agents. */
-export interface KnownMembers {
-  readonly members: readonly string[];
-  readonly voters: readonly string[];
-}
+export type { Answer, Cluster, FileFindings, FoundConfig, KnownMembers, Question };
 
 /** What a command runs in. */
 export interface Surroundings {

@@ -5,6 +5,7 @@ import { openCluster } from "./calls/open.ts";
 import type { Surroundings } from "./ports.ts";
 import type { CommonOptions } from "./options.ts";
 import { commonOf, examples, type Found, type Tree } from "./arguments.ts";
+import { callAgent } from "../agent/cluster/agents.ts";
 
 export interface XenonCommand {
   readonly group: "xenon";
@@ -31,7 +32,11 @@ const usualPingMs = 1000;
 export async function runXenon({ common }: XenonCommand, around: Surroundings): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const deadlineMs = common.timeoutMs ?? usualPingMs;
-  const answer = await cluster.call(cluster.local, { method: "node.ping", params: {}, deadlineMs });
+  const answer = await callAgent(cluster, cluster.local, {
+    method: "node.ping",
+    params: {},
+    deadlineMs,
+  });
   if (answer.kind === "refused") throw refusedBy(cluster.local, answer.because);
   if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   return success("");

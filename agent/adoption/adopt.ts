@@ -2,7 +2,6 @@
  * Adopts a running primary and its replicas, from the agent that runs `cluster add`. Until the last step all agents
  * only observe and the semi-sync timeout is finite, so a failure leaves working asynchronous replication.
  */
-import * as v from "valibot";
 import { messageOf } from "../../lib/message_of.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
@@ -11,7 +10,6 @@ import type { FormationOptions, Formed, NodeInfo } from "../members/node_info.ts
 import { extraTransactions } from "./choose_primary.ts";
 import { NotCaughtUp, readTopology, runStep, untilCaughtUp, verifyTables } from "./node_calls.ts";
 import type { StartPlan } from "./start_plan.ts";
-import { attachedSchema } from "./wire_steps.ts";
 
 export async function adopt(
   options: FormationOptions,
@@ -60,8 +58,7 @@ async function attach(options: FormationOptions, plan: StartPlan): Promise<void>
   for (const { node: { id }, stopped } of replicas) {
     const source = stopped ? null : parseEndpoint(mysql);
     const step = { step: "replica", source, acknowledge: k > 0, keepStopped: stopped } as const;
-    const answer = await runStep(options, id, step);
-    if (v.parse(attachedSchema, answer).unverified) unverified.push(id);
+    if ((await runStep(options, id, step)).unverified) unverified.push(id);
   }
   for (const id of unverified) await verifyTables(options, primary, id);
   const attached = replicas.filter(({ stopped }) => !stopped).map(({ node }) => node.id);

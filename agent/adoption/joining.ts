@@ -6,6 +6,7 @@ import { descendsFrom, extraTransactions, heldSetOf } from "./choose_primary.ts"
 import { readTopology, runStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "./topology_text.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /** What the existing replication says about a node that is in no cluster. */
 export interface Joiner {
@@ -29,7 +30,11 @@ export async function readJoiners(
     .map(({ id }) => id);
   if (ids.length === 0) return { joiners: [], report: [] };
   const present = await Promise.all(leader.members.map(async (id) => {
-    const answer = await options.peers.call(id, { method: "node.ping", params: {} }, options);
+    const answer = await callPeer(options.peers, id, {
+      method: "node.ping",
+      params: {},
+      deadlineMs: options.deadlineMs,
+    });
     return "ok" in answer ? [id] : [];
   }));
   const topology = await readTopology(options, [...new Set([...present.flat(), ...ids])]);

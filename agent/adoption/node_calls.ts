@@ -1,15 +1,12 @@
 /** How the agent that runs `cluster add` reads and instructs the nodes, its own included. */
-import * as v from "valibot";
 import type { Clock, Peers } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
 import { wait } from "../../lib/clock.ts";
 import { collectTopology, type Topology } from "./topology.ts";
-import {
-  decodeNodeReplication,
-  type NodeReplication,
-  replicationMethod,
-} from "./wire_replication.ts";
-import { type AdoptionStep, stepMethod, tablesSchema } from "./wire_steps.ts";
+import type { NodeReplication } from "./wire_replication.ts";
+import type { AdoptionStep } from "./wire_steps.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import type { Result } from "../rpc/methods.ts";
 
 export interface Caller {
   readonly peers: Peers;
@@ -33,18 +30,29 @@ export function readTopology(caller: Caller, ids: readonly string[]): Promise<To
 }
 
 async function readNode({ peers }: Caller, id: string): Promise<NodeReplication> {
-  const question = { method: replicationMethod, params: {} };
-  const answer = await peers.call(id, question, { deadlineMs: readMs });
-  const read = "ok" in answer ? decodeNodeReplication(answer.ok) : null;
-  const error = "failed" in answer && answer.failed.name !== "methodNotFound"
+  const answer = await callPeer(peers, id, {
+    method: "node.replication",
+    params: {},
+    deadlineMs: readMs,
+  });
+  if ("ok" in answer) return answer.ok;
+  const error = answer.failed.name !== "methodNotFound"
     ? answer.failed.because
     : "its agent is too old: upgrade it";
-  return read ?? { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
+  return { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
 }
 
 /** @throws {Error} with the node's name and its reason. */
-export async function runStep({ peers }: Caller, id: string, step: AdoptionStep): Promise<unknown> {
-  const answer = await peers.call(id, { method: stepMethod, params: step }, { deadlineMs: stepMs });
+export async function runStep(
+  { peers }: Caller,
+  id: string,
+  step: AdoptionStep,
+): Promise<Result<"adoption.step">> {
+  const answer = await callPeer(peers, id, {
+    method: "adoption.step",
+    params: step,
+    deadlineMs: stepMs,
+  });
   if ("ok" in answer) return answer.ok;
   const { name, because } = answer.failed;
   throw new (name === "busy" ? NotCaughtUp : Error)(`${id}: ${because}`);
@@ -90,8 +98,7 @@ export async function untilCaughtUp(
  * @throws {Error} with the schema that differs.
  */
 export async function verifyTables(caller: Caller, primary: string, id: string): Promise<void> {
-  const tables = async (node: string) =>
-    v.parse(tablesSchema, await runStep(caller, node, { step: "tables" })).tables;
+  const tables = async (node: string) => (await runStep(caller, node, { step: "tables" })).tables;
   const before = await tables(primary);
   await untilCaughtUp(caller, { primary, replicas: [id], needed: 1, applied: true });
   const copy = await tables(id);

@@ -12,14 +12,15 @@ import type { Envelope, Message } from "../../raft/message.ts";
 import type { Config } from "../../raft/types.ts";
 import type { Clock, Database, Log } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
-import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { Store } from "../state/store.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import { wait } from "../../lib/clock.ts";
 import type { Watch } from "../watch/watch.ts";
 import { type AdoptionJournal, emptyJournal } from "./journal.ts";
-import { type AdoptionStep, stepMethod, stepSchema } from "./wire_steps.ts";
+import type { AdoptionStep } from "./wire_steps.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Returned } from "../rpc/methods.ts";
 
 export interface AdoptingServer {
   readonly primary: Pick<AdoptingPrimary, keyof AdoptingPrimary>;
@@ -57,9 +58,8 @@ export class AdoptionSteps {
   }
 
   methods(): RpcMethods {
-    return {
-      [stepMethod]: (params) => {
-        const step = decodeParams(stepSchema, params);
+    return serve({
+      "adoption.step": (step) => {
         return this.#enqueue(step).catch((error) => {
           if (step.step !== "replica" || !isTimeout(error)) {
             throw new RpcError("refused", messageOf(error));
@@ -70,7 +70,7 @@ export class AdoptionSteps {
           );
         });
       },
-    };
+    });
   }
 
   /** Called after each poll of the server: undoes what an abandoned adoption left. */
@@ -88,7 +88,7 @@ export class AdoptionSteps {
       .finally(() => this.#restoring = false);
   }
 
-  #enqueue(step: AdoptionStep): Promise<unknown> {
+  #enqueue(step: AdoptionStep): Promise<Returned<"adoption.step">> {
     const touch = () => this.#steppedAt = this.#options.clock.now();
     touch();
     const done = this.#queue.then(() => this.#run(step)).finally(touch);
@@ -96,7 +96,7 @@ export class AdoptionSteps {
     return done;
   }
 
-  async #run(step: AdoptionStep): Promise<unknown> {
+  async #run(step: AdoptionStep): Promise<Returned<"adoption.step">> {
     const { adopting, store, config } = this.#options;
     if (step.step === "tables") return { tables: await adopting.replica.countTables() };
     if (config.witness) return {};
@@ -111,7 +111,9 @@ export class AdoptionSteps {
     return answer ?? {};
   }
 
-  async #change(step: Exclude<AdoptionStep, { step: "tables" }>): Promise<unknown> {
+  async #change(
+    step: Exclude<AdoptionStep, { step: "tables" }>,
+  ): Promise<Returned<"adoption.step"> | void> {
     const { adopting: { primary } } = this.#options;
     switch (step.step) {
       case "primary": {
@@ -141,7 +143,7 @@ export class AdoptionSteps {
     }
   }
 
-  async #attach(step: AdoptionStep & { step: "replica" }): Promise<unknown> {
+  async #attach(step: AdoptionStep & { step: "replica" }): Promise<Returned<"adoption.step">> {
     const { source, acknowledge, keepStopped = false } = step;
     const { adopting: { replica }, config, store } = this.#options;
     await replica.setReadOnly();

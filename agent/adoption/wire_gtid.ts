@@ -2,12 +2,6 @@
 import * as v from "valibot";
 import { gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 
-export const gtidMethods = {
-  violations: "gtid.violations",
-  anonymous: "gtid.anonymous",
-  step: "gtid.step",
-} as const;
-
 export const violationsSchema = v.object({
   /** Null if the server keeps no record that the agent can read. */
   violations: v.nullable(

@@ -1,14 +1,6 @@
 /** What `xenon cluster release` and the agents exchange, and what an agent stores of a release. */
 import * as v from "valibot";
 
-export const releaseMethods = {
-  inspect: "release.inspect",
-  probe: "release.probe",
-  detach: "release.detach",
-  step: "release.step",
-  finish: "release.finish",
-} as const;
-
 const address = v.object({ host: v.string(), port: v.number() });
 
 /** Decided once, before anything changes. Every member stores it, so that any of them can repeat the command. */

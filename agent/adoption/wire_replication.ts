@@ -3,8 +3,6 @@ import * as v from "valibot";
 import type { ReplicationState } from "../../mysql/replication/state.ts";
 import type { OtherManager } from "./other_managers.ts";
 
-export const replicationMethod = "node.replication";
-
 export interface NodeReplication {
   /** `host:port` of the agent. */
   readonly id: string;
@@ -103,9 +101,3 @@ export const nodeReplicationSchema = v.object({
     advice: v.string(),
   })),
 });
-
-/** Null for an answer of another kind. */
-export function decodeNodeReplication(value: unknown): NodeReplication | null {
-  const result = v.safeParse(nodeReplicationSchema, value);
-  return result.success ? result.output : null;
-}

@@ -2,8 +2,6 @@
 import * as v from "valibot";
 import { count, id, membersMax } from "../rpc/wire_membership.ts";
 
-export const stepMethod = "adoption.step";
-
 const step = <Name extends string, Entries extends v.ObjectEntries>(name: Name, entries: Entries) =>
   v.object({ step: v.literal(name), ...entries });
 
@@ -31,11 +29,9 @@ export const stepSchema = v.variant("step", [
 
 export type AdoptionStep = v.InferOutput<typeof stepSchema>;
 
-/** The answer to the step "tables": their number in each schema. */
-export const tablesSchema = v.object({ tables: v.record(v.string(), count) });
-
-/** The answer to the step "replica". */
-export const attachedSchema = v.object({
-  /** It had no source before an adoption gave it one, so nothing shows yet that it has the primary's data. */
-  unverified: v.boolean(),
+export const stepResultSchema = v.object({
+  /** Step "tables": their number in each schema. */
+  tables: v.optional(v.record(v.string(), count), {}),
+  /** Step "replica": it had no source before the adoption, so nothing shows yet that it has the primary's data. */
+  unverified: v.optional(v.boolean(), false),
 });

@@ -8,7 +8,7 @@ const textMax = 4_000;
 const findingsMax = 256;
 const text = v.pipe(v.string(), v.maxLength(textMax));
 
-const checkupSchema = v.object({
+export const checkupSchema = v.object({
   /** Milliseconds since 1970 by the clock of that host, when the answer went. */
   date: v.number(),
   findings: v.pipe(
@@ -31,22 +31,10 @@ const checkupSchema = v.object({
 
 export type Checkup = Readonly<v.InferOutput<typeof checkupSchema>>;
 
-/** Null for an answer of another kind. */
-export function decodeCheckup(value: unknown): Checkup | null {
-  const result = v.safeParse(checkupSchema, value);
-  return result.success ? result.output : null;
-}
-
-const proofSchema = v.object({
+export const proofSchema = v.object({
   unlike: v.array(v.object({ name: text, setting: text, sentence: text })),
   unreached: v.array(text),
 });
-
-/** The answer to `cluster.examine`; null for one of another kind. */
-export function decodeProof(value: unknown): v.InferOutput<typeof proofSchema> | null {
-  const result = v.safeParse(proofSchema, value);
-  return result.success ? result.output : null;
-}
 
 /** Applications that go on with another leader meet what stands there. */
 const noticed = [

@@ -4,15 +4,15 @@ import type { ErrantServer } from "../../mysql/errant/errant_server.ts";
 import type { Checksum } from "../../mysql/errant/table_checksums.ts";
 import { missingAcknowledgers } from "../../mysql/replication/acknowledgers.ts";
 import { emptySet, formatLine, fromInterval, parse, union } from "../../mysql/gtid.ts";
-import { messageOf } from "../../lib/message_of.ts";
 import { hasMarker } from "../../raft/stage.ts";
 import type { Clock } from "../ports.ts";
-import { decodeParams } from "../rpc/params.ts";
-import { RpcError, type RpcMethod, type RpcMethods } from "../rpc/wire_rpc.ts";
+import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { lookUp } from "./lookup.ts";
 import * as record from "./record.ts";
 import type { ErrantTracker, TrackerOptions } from "./tracker.ts";
 import * as wire from "./wire_errant.ts";
+import { refusing, serve } from "../rpc/serve.ts";
+import type { Params } from "../rpc/methods.ts";
 
 export interface ErrantCallsOptions extends Pick<TrackerOptions, "state" | "log"> {
   readonly clock: Clock;
@@ -54,29 +54,25 @@ export class ErrantCalls {
 
   methods(): RpcMethods {
     const server = () => this.#options.administration.errant;
-    return {
-      "errant.report": refusing((params) => this.#report(params)),
-      "errant.commit": refusing((params) => {
+    return serve({
+      "errant.report": (params) => refusing(() => this.#report(params)),
+      "errant.commit": (params) => {
         // One after the other: two sessions must not wait for the same GTID.
         const done = this.#committing.then(() => this.#commit(params));
         this.#committing = done.catch(() => {});
-        return done;
-      }),
-      "errant.clear": refusing((params) => this.#clear(params)),
-      "errant.tables": refusing((params) => {
-        const { names, all } = decodeParams(wire.tablesParams, params);
-        return server().checksums.tables(names, all);
-      }),
-      "errant.checksum": refusing((params) => this.#checksumOf(params)),
+        return refusing(() => done);
+      },
+      "errant.clear": (params) => refusing(() => this.#clear(params)),
+      "errant.tables": ({ names, all }) => refusing(() => server().checksums.tables(names, all)),
+      "errant.checksum": (params) => refusing(() => this.#checksumOf(params)),
       "errant.unlock": () => {
         server().checksums.unlock();
-        return Promise.resolve({});
+        return {};
       },
-    };
+    });
   }
 
-  async #report(params: unknown): Promise<wire.Report> {
-    const { gtids } = decodeParams(wire.reportParams, params);
+  async #report({ gtids }: Params<"errant.report">): Promise<wire.Report> {
     const { tracker, refresh, administration } = this.#options;
     if (gtids === undefined) {
       await refresh();
@@ -87,8 +83,7 @@ export class ErrantCalls {
     return reportOf(record.classified({ errant: gtids, errantRecord: record.emptyRecord }, found));
   }
 
-  async #commit(params: unknown) {
-    const { gtids, node, automatic } = decodeParams(wire.commitParams, params);
+  async #commit({ gtids, node, automatic }: Params<"errant.commit">) {
     const { administration: { errant: server }, reconcilesErrant, tracker, log } = this.#options;
     const { term, cluster } = this.#leadership();
     let has = await server.gtids();
@@ -117,8 +112,7 @@ export class ErrantCalls {
     return { term, cluster: membership.cluster };
   }
 
-  async #clear(params: unknown): Promise<wire.Report> {
-    const { gtids, forced } = decodeParams(wire.clearParams, params);
+  async #clear({ gtids, forced }: Params<"errant.clear">): Promise<wire.Report> {
     const { tracker, log } = this.#options;
     await tracker.change((known) => record.cleared(known, gtids));
     const sentence = forced
@@ -128,8 +122,7 @@ export class ErrantCalls {
     return reportOf(tracker.known);
   }
 
-  async #checksumOf(params: unknown): Promise<Checksum | null> {
-    const { id, ...request } = decodeParams(wire.checksumParams, params);
+  async #checksumOf({ id, ...request }: Params<"errant.checksum">): Promise<Checksum | null> {
     const { administration, clock } = this.#options;
     if (this.#checksum?.id !== id) {
       this.#checksum = { id, result: administration.errant.checksums.checksum(request) };
@@ -138,17 +131,6 @@ export class ErrantCalls {
     const cancel = clock.after(waitMs, () => late.resolve(null));
     return await Promise.race([this.#checksum.result, late.promise]).finally(cancel);
   }
-}
-
-/** A failure of the server is a refusal with its reason, not an internal error. */
-function refusing(method: (params: unknown) => Promise<unknown>): RpcMethod {
-  return async (params) => {
-    try {
-      return await method(params);
-    } catch (error) {
-      throw error instanceof RpcError ? error : new RpcError("refused", messageOf(error));
-    }
-  };
 }
 
 function reportOf(known: record.Known): wire.Report {

@@ -2,7 +2,6 @@
  * What an agent does about errant transactions, once a second: it classifies new ones, has the primary commit the
  * harmless ones as empty transactions, and notices which GTIDs the primary has.
  */
-import * as v from "valibot";
 import type { ErrantServer } from "../../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { parse } from "../../mysql/gtid.ts";
@@ -17,8 +16,8 @@ import { batchOf, ErrantCalls } from "./calls.ts";
 import { lookUp } from "./lookup.ts";
 import * as record from "./record.ts";
 import { ErrantTracker, type TrackerOptions } from "./tracker.ts";
-import { commitSchema } from "./wire_errant.ts";
 import { atMost } from "../../lib/clock.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 export interface ErrantReconcilerOptions extends TrackerOptions {
   readonly clock: Clock;
@@ -183,11 +182,13 @@ export class ErrantReconciler {
   async #askPrimary({ id }: KnownLeader, gtids: string) {
     const { peers, config } = this.#options;
     const params = { gtids, node: config.id, automatic: true };
-    const answer = await peers.call(id, { method: "errant.commit", params }, {
+    const answer = await callPeer(peers, id, {
+      method: "errant.commit",
+      params,
       deadlineMs: callMs,
     });
     if ("failed" in answer) throw new Error(`${id}: ${answer.failed.because}`);
-    return v.parse(commitSchema, answer.ok);
+    return answer.ok;
   }
 
   /** A former primary may log a FLUSH or an emptied MEMORY table before its first poll. That needs no rebuild. */

@@ -1,9 +1,9 @@
 /** The others' history, asked for after each change of leadership, so that any member can tell it later. */
-import * as v from "valibot";
 import type { State } from "../../raft/state.ts";
 import type { Membership } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
-import { type Part, readParts } from "./part.ts";
+import type { Part } from "./part.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /**
  * The first round is before the new leader's server can count as hung, for its cooldown. By the second one the former
@@ -61,10 +61,14 @@ export class HistorySync {
   async #ask(): Promise<void> {
     const { peers, add, self } = this.#options;
     const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];
-    const question = { method: "node.history", params: {} };
+
     await Promise.all(others.map(async ({ id }) => {
-      const answer = await peers.call(id, question, { deadlineMs: answerMs });
-      if ("ok" in answer) add(decodeHistory(answer.ok) ?? []);
+      const answer = await callPeer(peers, id, {
+        method: "node.history",
+        params: {},
+        deadlineMs: answerMs,
+      });
+      if ("ok" in answer) add(answer.ok.parts);
     }));
   }
 }
@@ -76,12 +80,4 @@ export function writableLeader(state: State, self: string): string | null {
   }
   if (state.role !== "follower" || state.leader?.opened !== true) return null;
   return `${state.leader.id} ${state.leader.term}`;
-}
-
-const answerSchema = v.object({ parts: v.array(v.unknown()) });
-
-/** What an agent answered to "node.history"; null when that cannot be read. */
-export function decodeHistory(answer: unknown): readonly Part[] | null {
-  const result = v.safeParse(answerSchema, answer);
-  return result.success ? readParts(result.output.parts) : null;
 }

@@ -5,21 +5,9 @@
  */
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
-import {
-  type CloneOffer,
-  decodeOffer,
-  offerQueries,
-  readOffer,
-  sizeQuery,
-} from "../../backup/clone/offer.ts";
-import {
-  decodeFixed,
-  fixedQuery,
-  type FixedSettings,
-  readFixed,
-} from "../../backup/fixed_settings.ts";
-import { decodeInventory, type Inventory, readInventory } from "../../backup/inventory.ts";
-import * as v from "valibot";
+import { type CloneOffer, offerQueries, readOffer, sizeQuery } from "../../backup/clone/offer.ts";
+import { fixedQuery, type FixedSettings, readFixed } from "../../backup/fixed_settings.ts";
+import { type Inventory, readInventory } from "../../backup/inventory.ts";
 import { ownedOf } from "../../mysql/facts/facts.ts";
 import { formatLine, parse, union } from "../../mysql/gtid.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -29,6 +17,9 @@ import { noLeaderError } from "../operations/no_leader.ts";
 import type { Peers } from "../ports.ts";
 import type { Secret } from "../config/secret.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Input } from "../rpc/methods.ts";
 
 /** The server beside this agent, as a donor. */
 export interface DonorServer {
@@ -62,7 +53,6 @@ export interface CopyCalls {
 }
 
 const positionSql = "SELECT @@GLOBAL.gtid_executed AS executed, @@GLOBAL.gtid_owned AS owned";
-const positionSchema = v.object({ executed: v.string(), owned: v.string() });
 const callMs = 25_000;
 const sizeMs = 5_000;
 /** Before 8.0 the list of tables opens a file for each of them. */
@@ -91,7 +81,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const refuse = (error: unknown) => {
     throw new RpcError("refused", messageOf(error));
   };
-  return {
+  return serve({
     "copy.size": async () => {
       const offer = await offerOf(server).catch(refuse);
       return { bytes: offer.dataBytes };
@@ -116,40 +106,55 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
       await (leading === self ? server.admit(account) : calls.admit(leading)).catch(refuse);
       return {};
     },
-  };
+  });
 }
 
 /** The same over the network. */
 export function createCopyCalls(peers: Peers): CopyCalls {
-  const call = async (id: string, method: string) => {
-    const answer = await peers.call(id, { method, params: {} }, { deadlineMs: callMs });
+  const call = async <M extends "copy.position" | "copy.offer" | "copy.admit">(
+    id: string,
+    method: M,
+  ) => {
+    const answer = await callPeer(peers, id, {
+      method,
+      params: {} as Input<M>,
+      deadlineMs: callMs,
+    });
     if ("ok" in answer) return answer.ok;
     throw new Error(`${id} does not help with the copy: ${answer.failed.because}`);
   };
   return {
     size: async (donor) => {
-      const question = { method: "copy.size", params: {} };
-      const answer = await peers.call(donor, question, { deadlineMs: sizeMs });
-      const { bytes } = ("ok" in answer ? answer.ok ?? {} : {}) as { readonly bytes?: unknown };
-      return typeof bytes === "number" && bytes >= 0 ? bytes : null;
+      const answer = await callPeer(peers, donor, {
+        method: "copy.size",
+        params: {},
+        deadlineMs: sizeMs,
+      });
+      return "ok" in answer ? answer.ok.bytes : null;
     },
     settings: async (donor) => {
-      const question = { method: "copy.settings", params: {} };
-      const answer = await peers.call(donor, question, { deadlineMs: sizeMs });
-      return "ok" in answer ? decodeFixed(answer.ok) : null;
+      const answer = await callPeer(peers, donor, {
+        method: "copy.settings",
+        params: {},
+        deadlineMs: sizeMs,
+      });
+      return "ok" in answer ? answer.ok : null;
     },
     inventory: async (donor) => {
-      const question = { method: "copy.inventory", params: {} };
-      const answer = await peers.call(donor, question, { deadlineMs: callMs });
-      if ("ok" in answer) return decodeInventory(answer.ok);
+      const answer = await callPeer(peers, donor, {
+        method: "copy.inventory",
+        params: {},
+        deadlineMs: callMs,
+      });
+      if ("ok" in answer) return answer.ok;
       if (answer.failed.name === "methodNotFound") return null;
       throw new Error(`Cannot list the tables of ${donor}: ${answer.failed.because}`);
     },
     position: async (leader) => {
-      const { executed, owned } = v.parse(positionSchema, await call(leader, "copy.position"));
+      const { executed, owned } = await call(leader, "copy.position");
       return formatLine(union(parse(executed), parse(owned)));
     },
-    offer: async (donor) => decodeOffer(await call(donor, "copy.offer")),
+    offer: (donor) => call(donor, "copy.offer"),
     admit: async (member) => void await call(member, "copy.admit"),
   };
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import type { Json } from "../state/envelope.ts";
 import { type JobFiles, JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs, type JobTask } from "./jobs.ts";
-import { decodeJobPage, jobLinesMax } from "../rpc/wire_jobs.ts";
+import { jobLinesMax, jobPageSchema } from "../rpc/wire_jobs.ts";
 
 /** A disk that keeps its files when the agent ends. */
 function memoryFiles(): JobFiles & { readonly texts: Map<string, string> } {
@@ -136,7 +137,7 @@ Deno.test("a failure is the job's sentence and the node's last error", async () 
 Deno.test("a failure that is longer than a line can still be read by commands", async () => {
   const jobs = await openJobs({ run: () => Promise.reject(new Error("very ".repeat(1_000))) });
   await jobs.submit("copy", {});
-  const { job, lines } = decodeJobPage(await ended(jobs));
+  const { job, lines } = v.parse(jobPageSchema, await ended(jobs));
   assert.equal(job.sentence, lines.at(-1));
 });
 

@@ -6,7 +6,8 @@ import { formatLine } from "../../mysql/gtid.ts";
 import type { CopyCalls } from "./copy_calls.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
 import type { Peers } from "../ports.ts";
-import { decodeNodeStatus, type NodeStatus } from "../status/wire_status.ts";
+import type { NodeStatus } from "../status/wire_status.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /** What is done to the server of this host and to its files. */
 export type RebuildTools = Pick<
@@ -118,11 +119,12 @@ async function listOf(
 }
 
 async function ask({ peers }: RebuildHostOptions, id: string): Promise<NodeStatus | null> {
-  const question = { method: "node.status", params: {} };
-  const answer = await peers.call(id, question, { deadlineMs: statusMs });
-  if ("failed" in answer) return null;
-  const decoded = decodeNodeStatus(answer.ok);
-  return decoded.kind === "decoded" ? decoded.status : null;
+  const answer = await callPeer(peers, id, {
+    method: "node.status",
+    params: {},
+    deadlineMs: statusMs,
+  });
+  return "ok" in answer ? answer.ok : null;
 }
 
 /** Agents up to 0.2.0 report an IPv6 endpoint without brackets. */

@@ -4,15 +4,8 @@
  */
 import type { Clock, Log } from "../ports.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import {
-  type Checked,
-  decodeCheckCall,
-  decodeNameCall,
-  decodeSendCall,
-  type Destination,
-  type SendRequest,
-  type Sent,
-} from "../rpc/wire_sender.ts";
+import type { Checked, Destination, SendRequest, Sent } from "../rpc/wire_sender.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** What the sender needs of this host. */
 export interface SenderTools {
@@ -58,12 +51,12 @@ export class Sender implements AsyncDisposable {
   }
 
   methods(): RpcMethods {
-    return {
-      "backup.check": (params) => this.#check(decodeCheckCall(params)),
-      "backup.send": (params) => Promise.resolve(this.#send(decodeSendCall(params))),
-      "backup.sent": (params) => Promise.resolve(this.#sent(decodeNameCall(params))),
-      "backup.stop": (params) => this.#stop(decodeNameCall(params)),
-    };
+    return serve({
+      "backup.check": ({ destination }) => this.#check(destination),
+      "backup.send": (request) => this.#send(request),
+      "backup.sent": ({ id }) => this.#sent(id),
+      "backup.stop": ({ id }) => this.#stop(id),
+    });
   }
 
   /** The agent ends, and what it sends too. */

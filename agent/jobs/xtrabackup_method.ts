@@ -14,8 +14,9 @@ import { sshTargetProblem } from "../../backup/xtrabackup/ssh.ts";
 import { toolVersionProblem } from "../../backup/xtrabackup/commands.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { formatEndpoint } from "../config/endpoint.ts";
-import type { Clock, PeerAnswer, Peers } from "../ports.ts";
-import { decodeChecked, decodeSent, type Destination, type Sent } from "../rpc/wire_sender.ts";
+import type { Clock, Peers } from "../ports.ts";
+import type { Destination, Sent } from "../rpc/wire_sender.ts";
+import { callPeer, type PeerResult } from "../rpc/call_peer.ts";
 
 /** What the joiner's side needs of its host. */
 export interface ReceiverTools {
@@ -73,16 +74,20 @@ async function check(
 ): Promise<readonly string[]> {
   const place = sshTargetProblem(destination);
   if (place !== null) return [`donors cannot log in here as ${place}: correct [backup] ssh-*`];
-  const question = { method: "backup.check", params: { destination } };
+
   const [here, answer] = await Promise.all([
     tools.version(),
-    peers.call(donor.id, question, { deadlineMs: checkMs }),
+    callPeer(peers, donor.id, {
+      method: "backup.check",
+      params: { destination },
+      deadlineMs: checkMs,
+    }),
   ]);
   const own = here === null
     ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
     : unfit(here, donor.version);
   if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.because}`];
-  const { problems, toolVersion } = decodeChecked(answer.ok);
+  const { problems, toolVersion } = answer.ok;
   const theirs = toolVersion === null ? [] : unfit(toolVersion, donor.version);
   return [...own, ...[...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`)];
 }
@@ -105,8 +110,11 @@ async function copy(
   await tools.makeTarget(wish);
   const { parallel, iopsMax: throttle } = limits;
   const params = { id, destination, target, parallel, throttle };
-  const question = { method: "backup.send", params };
-  const begun = await peers.call(donor.id, question, { deadlineMs: callMs });
+  const begun = await callPeer(peers, donor.id, {
+    method: "backup.send",
+    params,
+    deadlineMs: callMs,
+  });
   if ("failed" in begun) {
     throw new Error(`Donor ${donor.id} does not begin the copy: ${begun.failed.because}`);
   }
@@ -115,8 +123,7 @@ async function copy(
     await follow(options, { id, wish, control });
     return await tools.judge(target);
   } catch (error) {
-    const stop = { method: "backup.stop", params: { id } };
-    await peers.call(donor.id, stop, { deadlineMs: stopMs });
+    await callPeer(peers, donor.id, { method: "backup.stop", params: { id }, deadlineMs: stopMs });
     await tools.endReceivers(target);
     throw error;
   }
@@ -135,9 +142,9 @@ async function follow(
   let heardAt = clock.now();
   while (true) {
     control.signal.throwIfAborted();
-    const question = { method: "backup.sent", params: { id } };
     const { signal } = control;
-    const answer = await peers.call(donor.id, question, { deadlineMs: callMs, signal });
+    const call = { method: "backup.sent", params: { id }, deadlineMs: callMs, signal } as const;
+    const answer = await callPeer(peers, donor.id, call);
     signal.throwIfAborted();
     const sent = heard(answer, donor.id);
     if (sent !== null) {
@@ -153,10 +160,12 @@ async function follow(
 }
 
 /** Null where nobody answered, which may pass. */
-function heard(answer: PeerAnswer, donor: string): Sent | null {
-  if ("ok" in answer) return decodeSent(answer.ok);
+function heard(answer: PeerResult<"backup.sent">, donor: string): Sent | null {
+  if ("ok" in answer) return answer.ok;
   const { kind, because } = answer.failed;
-  if (kind === "rpc") throw new Error(`The copy failed on donor ${donor}: ${because}`);
+  if (kind === "rpc" || kind === "decode") {
+    throw new Error(`The copy failed on donor ${donor}: ${because}`);
+  }
   return null;
 }
 

@@ -2,9 +2,8 @@
  * The newest lines of an agent's log, kept in memory so that `xenon cluster log` can show those of
  * all nodes together. Bounded twice: many short lines, or few long ones.
  */
-import * as v from "valibot";
-import { decodeParams } from "../rpc/params.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import { serve } from "../rpc/serve.ts";
 
 export interface KeptLine {
   /** ISO 8601 in UTC by this host's clock, as the line itself begins. */
@@ -70,31 +69,9 @@ export class LogRing {
   }
 }
 
-const instant = v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/));
-const spanSchema = v.object({ since: instant, until: instant });
-
 /** `node.log` over a ring; `now` gives the wall clock as ISO 8601. */
 export function logMethods(ring: LogRing, now: () => string): RpcMethods {
-  return {
-    "node.log": (params) =>
-      Promise.resolve({ ...ring.page(decodeParams(spanSchema, params)), now: now() }),
-  };
-}
-
-const pageSchema = v.object({
-  lines: v.pipe(
-    v.array(v.object({ time: v.string(), line: v.string() })),
-    v.maxLength(linesMax),
-    v.readonly(),
-  ),
-  now: v.string(),
-  forgotBefore: v.nullable(v.string()),
-});
-
-/** Reads an answer to `node.log`; null where it is none. */
-export function decodeLogPage(answer: unknown): LogPage | null {
-  const page = v.safeParse(pageSchema, answer);
-  return page.success ? page.output : null;
+  return serve({ "node.log": (span) => ({ ...ring.page(span), now: now() }) });
 }
 
 /** Lines of a log file in the form of text; others are no use and left out. */

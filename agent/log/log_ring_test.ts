@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
-import { decodeLogPage, linesOf, logMethods, LogRing } from "./log_ring.ts";
+import * as v from "valibot";
+import { linesOf, logMethods, LogRing } from "./log_ring.ts";
 import type { RpcContext } from "../rpc/wire_rpc.ts";
+import { logPageSchema } from "../rpc/wire_node.ts";
 
 const always = { since: "0000-01-01T00:00:00.000Z", until: "9999-12-31T23:59:59.999Z" };
 
@@ -36,7 +38,7 @@ Deno.test("long lines cannot fill the memory, and an answer carries only the new
   assert.equal(page.forgotBefore, at(901));
 });
 
-Deno.test("node.log answers what decodeLogPage() reads, and refuses a span that is none", async () => {
+Deno.test("node.log returns a result that matches its schema, and refuses a span that is none", async () => {
   const ring = new LogRing();
   ring.keep({ time: at(1), line: "first" });
   const method = logMethods(ring, () => at(9))["node.log"];
@@ -46,11 +48,13 @@ Deno.test("node.log answers what decodeLogPage() reads, and refuses a span that 
     remote: "127.0.0.1",
     signal: new AbortController().signal,
   };
-  const page = decodeLogPage(JSON.parse(JSON.stringify(await method?.(always, context))));
+  const page = v.parse(logPageSchema, JSON.parse(JSON.stringify(await method?.(always, context))));
   const lines = [{ time: at(1), line: "first" }];
   assert.deepEqual(page, { lines, forgotBefore: null, now: at(9) });
-  assert.throws(() => method?.({ since: "yesterday", until: at(1) }, context), /Expected/);
-  assert.equal(decodeLogPage({ lines: "none" }), null);
+  await assert.rejects(
+    async () => await method?.({ since: "yesterday", until: at(1) }, context),
+    /Expected/,
+  );
 });
 
 Deno.test("linesOf() takes the lines of a log file that carry a time", () => {

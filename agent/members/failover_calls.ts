@@ -2,7 +2,6 @@
  * "cluster failover" as the agent of the node serves it that shall lead: it asks every member what it holds
  * and whom it hears, and goes on without those that are lost for good where an operator gave them up.
  */
-import * as v from "valibot";
 import type { Envelope, Message, SurveyReply } from "../../raft/message.ts";
 import {
   assess,
@@ -18,11 +17,12 @@ import type { Config, Durable, Membership, NodeId } from "../../raft/types.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Log, Peers } from "../ports.ts";
 import type { Exchanges } from "../rpc/exchanges.ts";
-import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { Store } from "../state/store.ts";
 import { askMember, type MemberReply } from "./ask_member.ts";
-import type { FailoverSurvey } from "./wire_failover.ts";
+import type { FailoverSurvey } from "../rpc/wire_cluster.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Params } from "../rpc/methods.ts";
 
 export interface FailoverOptions {
   readonly config: Config;
@@ -35,11 +35,6 @@ export interface FailoverOptions {
 
 /** Whoever is silent for so long is given up, so an agent that is only slow gets its time. */
 const deadlineMs = 3_000;
-const idsMax = 64;
-const givenUpSchema = v.object({
-  /** Who was silent when the operator said yes. */
-  without: v.pipe(v.array(v.string()), v.maxLength(idsMax)),
-});
 
 interface Found {
   readonly surveyed: SurveyResult;
@@ -56,10 +51,10 @@ export class FailoverCalls {
   }
 
   methods(): RpcMethods {
-    return {
+    return serve({
       "cluster.survey": async () => this.#told(await this.#survey()),
-      "cluster.failover": (params) => this.#goOn(decodeParams(givenUpSchema, params)),
-    };
+      "cluster.failover": (params) => this.#goOn(params),
+    });
   }
 
   /** Asks the members of the own list, then those that only a newer one has. */
@@ -120,7 +115,7 @@ export class FailoverCalls {
   }
 
   /** The same survey again, as minutes may lie between the question and the operator's answer. */
-  async #goOn({ without }: v.InferOutput<typeof givenUpSchema>): Promise<unknown> {
+  async #goOn({ without }: Params<"cluster.failover">): Promise<unknown> {
     const { config, log, exchanges } = this.#options;
     const { surveyed, assessment } = await this.#survey();
     const { membership, silent, refused } = assessment;

@@ -1,12 +1,13 @@
 /** What the agent of the named node does for "cluster failover", against members that answer, or do not. */
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import type { Envelope, Message, SurveyReply } from "../../raft/message.ts";
 import type { Config, Membership, NodeId, Position } from "../../raft/types.ts";
 import type { PeerAnswer } from "../ports.ts";
 import { gtidPositions } from "../positions.ts";
 import { encodeEnvelope } from "../rpc/wire_raft.ts";
 import { FailoverCalls } from "./failover_calls.ts";
-import { decodeSurvey } from "./wire_failover.ts";
+import { surveySchema } from "../rpc/wire_cluster.ts";
 
 const [a, b, c, d, e] = ["a:1", "b:1", "c:1", "d:1", "e:1"] as const;
 const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
@@ -86,7 +87,7 @@ class Named {
 }
 
 Deno.test("the survey names who is silent, who led last and what would be left", async () => {
-  const told = decodeSurvey(await new Named({ [d]: survey() }).call("cluster.survey"));
+  const told = v.parse(surveySchema, await new Named({ [d]: survey() }).call("cluster.survey"));
   assert.ok(told !== null);
   assert.deepEqual(told.silent.map(({ id }) => id), [a, b, e]);
   assert.deepEqual([told.refused, told.electable, told.lastLeader], [null, [], { id: a, term: 5 }]);

@@ -2,7 +2,6 @@
  * "cluster add": the founding of a cluster by one of its nodes, and the joining of further ones
  * through the leader. Everything is checked before anything changes; asking again is harmless.
  */
-import * as v from "valibot";
 import { EMPTY_POSITION, type Position } from "../../raft/types.ts";
 import { type Joiner, readJoiners, withCurrentSet } from "../adoption/joining.ts";
 import { describeNodes, describePlan, readPlan, startCluster } from "../adoption/start_cluster.ts";
@@ -24,6 +23,7 @@ import {
 } from "./node_info.ts";
 import { gtidPositions } from "../positions.ts";
 import { wait } from "../../lib/clock.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /** How often a founding is tried while others found a cluster of some of the same nodes. */
 const turnsMax = 5;
@@ -31,8 +31,6 @@ const turnsMax = 5;
 const turnMs = 200;
 /** A member proves first that the new node can work with all the others. */
 const joinMs = 28_000;
-const lines = v.optional(v.array(v.string()));
-const sentencesSchema = v.object({ sentences: lines, report: lines, obstacles: lines });
 
 /** What the operator said beside the names. */
 export interface AddRequest extends StartOptions {
@@ -169,8 +167,8 @@ async function joinThere(
   { dryRun }: AddRequest,
 ): Promise<Formed> {
   const method = dryRun ? "cluster.planAdd" : "cluster.add";
-  const question = { method, params: { nodes: [options.self] } };
-  const answer = await options.peers.call(home.id, question, { deadlineMs: joinMs });
+  const params = { nodes: [options.self] };
+  const answer = await callPeer(options.peers, home.id, { method, params, deadlineMs: joinMs });
   const where = `${home.id} belongs to cluster ${home.cluster}`;
   if ("failed" in answer) {
     const { because, reasons = [because] } = answer.failed;
@@ -181,8 +179,7 @@ async function joinThere(
       because: [`${where}, which ${options.self} cannot join: ${first}`, ...others],
     };
   }
-  const joined = v.safeParse(sentencesSchema, answer.ok);
-  const { sentences = [], report = [], obstacles = [] } = joined.success ? joined.output : {};
+  const { sentences, report, obstacles } = { report: [], obstacles: [], ...answer.ok };
   if (obstacles.length > 0) return { kind: "refused", because: obstacles, report };
   return { kind: "done", sentences: [`${where}: this node joins that one`, ...sentences], report };
 }

@@ -2,7 +2,6 @@
  * "cluster add", "addidle", "remove" and "removeidle" as an agent serves them: a founding where there is no cluster
  * yet, else one change after the other through the leader.
  */
-import * as v from "valibot";
 import type { MemberChange } from "../../raft/event.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Joiner, prepareJoiner } from "../adoption/joining.ts";
@@ -14,7 +13,6 @@ import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
 import { addMembers, joinIdle } from "./formation.ts";
 import { fetchNodeInfos, type FormationOptions, type Formed, type NodeInfo } from "./node_info.ts";
-import { decodeParams } from "../rpc/params.ts";
 import {
   examine,
   type PreflightNodes,
@@ -25,6 +23,9 @@ import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { wait } from "../../lib/clock.ts";
+import type { Params, Report, Returned } from "../rpc/methods.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import { serve } from "../rpc/serve.ts";
 
 export interface MembershipOptions
   extends Omit<FormationOptions, "prove">, Omit<PreflightCallsOptions, "self"> {
@@ -49,33 +50,6 @@ const leaderLost = new Set(["leader_resigned", "not_leading"]);
 const leaderSilent = new Set(["refused", "timeout", "unreachable"]);
 const asWitness = "as witness, and gets its vote as soon as the servers acknowledge for it";
 const notProtected = "The cluster has not started, and the servers are not protected yet";
-const nodesMax = 64;
-const nodesSchema = v.object({
-  nodes: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(nodesMax)),
-});
-const addSchema = v.object({
-  ...nodesSchema.entries,
-  alone: v.optional(v.boolean(), false),
-  primary: v.optional(v.string()),
-  ignoreManagers: v.optional(v.boolean(), false),
-});
-/** What the leader's agent adds to a change; agents of the first version add nothing. */
-const changedSchema = v.object({ sentences: v.optional(v.array(v.string()), []) });
-const changeSchema = v.variant("kind", [
-  v.object({
-    kind: v.literal("add"),
-    id: v.string(),
-    member: v.string(),
-    idle: v.boolean(),
-    // For the answer's words: agents before this field say no more about it.
-    witness: v.exactOptional(v.boolean()),
-  }),
-  v.object({
-    kind: v.literal("remove"),
-    id: v.string(),
-    onlyIdle: v.optional(v.boolean(), false),
-  }),
-]);
 
 /** The membership methods of one agent. */
 export class MembershipCalls {
@@ -92,19 +66,22 @@ export class MembershipCalls {
   methods(): RpcMethods {
     return {
       ...this.#proof.methods(),
-      "cluster.add": (params) => this.#add(decodeParams(addSchema, params)),
-      // A method of its own, because an older agent would ignore a parameter and make the change.
-      "cluster.planAdd": (params) => this.#planAdd(decodeParams(addSchema, params)),
-      "cluster.addIdle": (params) => this.#addIdle(nodesOf(params)),
-      "cluster.remove": (params) => this.#remove(nodesOf(params)),
-      "cluster.removeIdle": (params) => this.#removeIdle(nodesOf(params)),
-      "cluster.examine": () => this.#examine(),
-      // From another agent, to the leader.
-      "cluster.change": (params) => this.#changeHere(changeOf(params)),
+      ...serve({
+        "cluster.add": (params) => this.#add(params),
+        "cluster.planAdd": (params) => this.#planAdd(params),
+        "cluster.addIdle": ({ nodes }) => this.#addIdle(nodes),
+        "cluster.remove": ({ nodes }) => this.#remove(nodes),
+        "cluster.removeIdle": ({ nodes }) => this.#removeIdle(nodes),
+        "cluster.examine": () => this.#examine(),
+        // The brand of a node id exists only in the type.
+        "cluster.change": (change) => this.#changeHere(change as KnownChange),
+      }),
     };
   }
 
-  async #planAdd({ nodes, ...wish }: v.InferOutput<typeof addSchema>): Promise<unknown> {
+  async #planAdd(
+    { nodes, ...wish }: Params<"cluster.planAdd">,
+  ): Promise<Returned<"cluster.planAdd">> {
     const formed = await addMembers(this.#options, nodes, { ...wish, dryRun: true });
     const { report = [] } = formed;
     if (formed.kind === "done") return { report, sentences: formed.sentences };
@@ -118,7 +95,7 @@ export class MembershipCalls {
     return { report, sentences: [...errantWarnings(formed.joiners), ...sentences] };
   }
 
-  async #add({ nodes, ...wish }: v.InferOutput<typeof addSchema>): Promise<unknown> {
+  async #add({ nodes, ...wish }: Params<"cluster.add">): Promise<Report> {
     return await this.#join(
       await addMembers(this.#options, nodes, wish),
       { idle: false, as: "as learner and gets its vote once it is in step with the leader" },
@@ -134,7 +111,7 @@ export class MembershipCalls {
     return await examine(parts, { members: [], strangers: nodes, leader, existing: true });
   }
 
-  async #addIdle(nodes: readonly string[]): Promise<unknown> {
+  async #addIdle(nodes: readonly string[]): Promise<Report> {
     return await this.#join(
       await joinIdle(this.#options, nodes),
       { idle: true, as: "as idle: it replicates, and never votes, stands or acknowledges" },
@@ -144,7 +121,7 @@ export class MembershipCalls {
   async #join(
     formed: Formed,
     how: { readonly idle: boolean; readonly as: string },
-  ): Promise<unknown> {
+  ): Promise<Report> {
     switch (formed.kind) {
       case "done":
         return { sentences: formed.sentences };
@@ -191,7 +168,7 @@ export class MembershipCalls {
     }
   }
 
-  #remove(nodes: readonly string[]): Promise<unknown> {
+  #remove(nodes: readonly string[]): Promise<Report> {
     const { isWitness } = this.#options;
     return this.#changeAll(
       nodes.map((id) =>
@@ -208,7 +185,7 @@ export class MembershipCalls {
     );
   }
 
-  #removeIdle(nodes: readonly string[]): Promise<unknown> {
+  #removeIdle(nodes: readonly string[]): Promise<Report> {
     return this.#changeAll(
       nodes.map((id) => ({ kind: "remove", id: id as NodeId, onlyIdle: true }) as const),
       ({ id }) => `${id} is no member any more; it had no vote`,
@@ -264,15 +241,18 @@ export class MembershipCalls {
         };
       }
     }
-    const question = { method: "cluster.change", params: change };
+
     // It may wait for its turn first, and then for a majority.
-    const answer = await peers.call(leader, question, { deadlineMs: 2 * deadlineMs });
+    const answer = await callPeer(peers, leader, {
+      method: "cluster.change",
+      params: change,
+      deadlineMs: 2 * deadlineMs,
+    });
     if ("failed" in answer) {
       const { kind, because, name } = answer.failed;
       return { because, lost: leaderSilent.has(kind) || name === "busy" };
     }
-    const changed = v.safeParse(changedSchema, answer.ok);
-    return { sentences: changed.success ? changed.output.sentences : [] };
+    return answer.ok;
   }
 
   /** Only the leader's own agent gets here, or an agent that has just stopped leading. */
@@ -314,8 +294,3 @@ function isDone(change: MemberChange, { members, idle }: NodeInfo): boolean {
   if (change.kind === "remove") return !members.includes(change.id);
   return members.includes(change.id) && idle.includes(change.id) === change.idle;
 }
-
-const nodesOf = (params: unknown): readonly string[] => decodeParams(nodesSchema, params).nodes;
-
-/** The brand of an id is a name only. */
-const changeOf = (params: unknown) => decodeParams(changeSchema, params) as KnownChange;

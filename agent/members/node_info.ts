@@ -1,5 +1,4 @@
 /** What nodes say about themselves before a cluster is founded or joined, and how they are asked. */
-import * as v from "valibot";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { needRestart, whyIneligible } from "../../mysql/eligibility.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
@@ -13,6 +12,7 @@ import type { Joiner } from "../adoption/joining.ts";
 import type { PreflightNodes } from "./preflight.ts";
 import { heldOf } from "../watch/view.ts";
 import { wait } from "../../lib/clock.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /** How often, and how many times, an agent that has just started is asked: five seconds at most. */
 const startingEveryMs = 100;
@@ -55,42 +55,6 @@ export interface NodeInfo extends Traits {
   /** Its agent has just started and has not looked at its server yet. */
   readonly starting: boolean;
 }
-
-const introductionSchema = v.object({
-  id: v.string(),
-  member: v.string(),
-  cluster: v.nullable(v.string()),
-  members: v.array(v.string()),
-  // Agents of the first version do not say these two.
-  idle: v.optional(v.array(v.string()), []),
-  superIdle: v.optional(v.boolean(), false),
-  // Agents before this field do not say it.
-  takesNoWrites: v.optional(v.boolean(), false),
-  founding: v.boolean(),
-  witness: v.boolean(),
-  held: v.string(),
-  purged: v.optional(v.string(), ""),
-  problems: v.array(v.string()),
-  needRestart: v.optional(v.array(v.string())),
-  priority: v.optional(v.number()),
-  adoptedPrimary: v.optional(v.string()),
-  // Agents of the first version do not say it.
-  starting: v.optional(v.boolean(), false),
-  config: v.optional(v.object({
-    vip: v.string(),
-    heartbeatMs: v.number(),
-    electionMs: v.number(),
-    listensLocally: v.string(),
-    outdated: v.boolean(),
-  })),
-  server: v.optional(v.object({
-    uuid: v.string(),
-    serverId: v.number(),
-    version: v.string(),
-    dataFolder: v.string(),
-    lowerCaseTableNames: v.number(),
-  })),
-});
 
 export interface FormationOptions {
   readonly self: NodeId;
@@ -217,16 +181,14 @@ export async function fetchNodeInfo(
   id: string,
 ): Promise<Introduced> {
   if (id === options.self) return { node: options.introduce() };
-  const question = { method: "node.introduce", params: {} };
-  const answer = await options.peers.call(id, question, { deadlineMs: options.deadlineMs });
+  const { peers, deadlineMs } = options;
+  const answer = await callPeer(peers, id, { method: "node.introduce", params: {}, deadlineMs });
   if ("failed" in answer) return { id, because: whyNot(id, answer.failed) };
-  const result = v.safeParse(introductionSchema, answer.ok);
-  if (!result.success) return { id, because: `${id} does not answer like a xenon agent` };
-  if (result.output.id !== id) {
-    const because = `${id} calls itself ${result.output.id}: name it by its server.endpoint`;
+  if (answer.ok.id !== id) {
+    const because = `${id} calls itself ${answer.ok.id}: name it by its server.endpoint`;
     return { id, because };
   }
-  return { node: result.output };
+  return { node: answer.ok };
 }
 
 /** The way out of a cluster that was founded by mistake. */

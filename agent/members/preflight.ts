@@ -2,12 +2,13 @@
  * Proves, before anything changes, that nodes can work together: what they say of themselves fits, and
  * each reaches the agent and the server of every other one from where it stands.
  */
-import * as v from "valibot";
 import { messageOf } from "../../lib/message_of.ts";
 import { type Difference, differences, type Traits } from "./compatibility.ts";
 import type { Peers } from "../ports.ts";
 import { type Admission, loginProbeMs, type PreflightCalls } from "./preflight_calls.ts";
 import { type ConnectivityFacts, connectivityProblems, type Host } from "./connectivity.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import type { MethodCall, MethodName, Result } from "../rpc/methods.ts";
 
 export interface PreflightParts {
   readonly self: string;
@@ -31,47 +32,6 @@ export interface PreflightNodes {
 const admitMs = 5_000;
 /** Beyond what the visits may take by themselves. */
 const callMs = 2_000;
-
-const admissionSchema = v.object({
-  host: v.string(),
-  port: v.number(),
-  user: v.nullable(v.string()),
-  door: v.nullable(v.object({
-    port: v.number(),
-    bindAddress: v.string(),
-    skipNetworking: v.boolean(),
-    files: v.record(v.string(), v.string()),
-  })),
-});
-const sightsSchema = v.object({
-  sights: v.array(v.object({
-    from: v.string(),
-    to: v.string(),
-    agent: v.nullable(v.string()),
-    mysql: v.nullable(v.variant("kind", [
-      v.object({
-        kind: v.literal("in"),
-        serverUuid: v.string(),
-        serverId: v.number(),
-        greetingMs: v.number(),
-        loggedInMs: v.number(),
-      }),
-      v.object({
-        kind: v.literal("failed"),
-        // A later agent may tell more of them apart.
-        reason: v.fallback(
-          v.picklist(["refused", "unreachable", "denied", "timeout", "lost", "sql"]),
-          "sql",
-        ),
-        errorNumber: v.number(),
-        code: v.optional(v.string()),
-        because: v.string(),
-        connected: v.boolean(),
-        greetingMs: v.nullable(v.number()),
-      }),
-    ])),
-  })),
-});
 
 /** What stands against nodes that work together, or are to. */
 export interface PreflightResult {
@@ -141,54 +101,52 @@ interface Looked {
 async function admit(parts: PreflightParts, node: Traits, existing: boolean): Promise<Admitted> {
   const { id } = node;
   const own = () => parts.own.admit({ existing });
-  const call = { id, method: "node.admit", params: { existing }, deadlineMs: admitMs, own };
-  const asked = await ask(parts, call);
+  const asked = await ask(parts, {
+    id,
+    method: "node.admit",
+    params: { existing },
+    deadlineMs: admitMs,
+    own,
+  });
   if (asked === null) return { id, unknown: true };
   if (typeof asked === "string") return { id, refused: `${id}: ${asked}` };
-  const result = v.safeParse(admissionSchema, asked.ok);
-  if (!result.success) return { id, unknown: true };
-  const { user, ...place }: Admission = result.output;
+  const { user, ...place }: Admission = asked.ok;
   return { host: { id, serverUuid: node.server?.uuid ?? "", ...place }, user };
 }
 
 async function look(parts: PreflightParts, id: string, open: readonly Open[]): Promise<Looked> {
   const nodes = open.map(({ host: { id, host, port }, user }) => ({ id, host, port, user }));
   const own = () => parts.own.visit(nodes);
-  const params = { nodes };
-  const call = { id, method: "node.visit", params, deadlineMs: loginProbeMs + callMs, own };
-  const asked = await ask(parts, call);
+  const deadlineMs = loginProbeMs + callMs;
+  const asked = await ask(parts, { id, method: "node.visit", params: { nodes }, deadlineMs, own });
   if (typeof asked === "string") return { id, sights: [], refused: `${id}: ${asked}` };
-  const result = v.safeParse(sightsSchema, asked?.ok);
-  return { id, sights: result.success ? result.output.sights : [], refused: null };
+  return { id, sights: asked?.ok.sights ?? [], refused: null };
 }
 
 /** What cannot be dropped now is dropped by its own agent a little later. */
 async function dismiss(parts: PreflightParts, { host: { id }, user }: Open): Promise<void> {
   if (user === null) return;
   const own = () => parts.own.dismiss(user);
-  const call = { id, method: "node.dismiss", params: { user }, deadlineMs: callMs, own };
-  await ask(parts, call);
+  await ask(parts, { id, method: "node.dismiss", params: { user }, deadlineMs: callMs, own });
 }
 
-interface Call {
+interface Call<M extends MethodName, Own> extends MethodCall<M> {
   readonly id: string;
-  readonly method: string;
-  readonly params: unknown;
   readonly deadlineMs: number;
   /** What this node does itself in place of a call. */
-  readonly own: () => Promise<unknown>;
+  readonly own: () => Promise<Own>;
 }
 
 /** The answer, why there is none, or null where the agent does not know the question. */
-async function ask(
+async function ask<M extends MethodName, Own>(
   { self, peers }: PreflightParts,
-  { id, own, deadlineMs, ...question }: Call,
-): Promise<{ readonly ok: unknown } | string | null> {
+  { id, own, ...call }: Call<M, Own>,
+): Promise<{ readonly ok: Own | Result<M> } | string | null> {
   if (id === self) {
     return await own().then((ok) => ({ ok }), (error: unknown) => messageOf(error));
   }
-  const answer = await peers.call(id, question, { deadlineMs });
+  const answer = await callPeer(peers, id, call);
   if ("ok" in answer) return answer;
   const { failed } = answer;
-  return "name" in failed && failed.name === "methodNotFound" ? null : failed.because;
+  return failed.name === "methodNotFound" ? null : failed.because;
 }

@@ -2,14 +2,13 @@
  * What a node does for the proof that it can work with others: it lets them log in at its server for a
  * moment, and visits their agents and servers from where it stands. `preflight.ts` leads it.
  */
-import * as v from "valibot";
 import type { ListenAddress } from "../../mysql/client/listen_address.ts";
-import { messageOf } from "../../lib/message_of.ts";
 import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
-import { decodeParams } from "../rpc/params.ts";
 import type { Clock, Peers, TemporaryAccountsPort } from "../ports.ts";
 import type { ConnectivityFacts } from "./connectivity.ts";
-import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
+import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import { refusing, serve } from "../rpc/serve.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 export interface PreflightCallsOptions {
   readonly self: string;
@@ -44,27 +43,6 @@ export interface LoginProbeTarget {
 export const loginProbeMs = 8_000;
 /** Whoever asked for an account is gone after so long, or has forgotten it. */
 const dismissAfterMs = 30_000;
-const targetsMax = 64;
-
-const targetsSchema = v.object({
-  nodes: v.pipe(
-    v.array(v.object({
-      id: v.string(),
-      host: v.string(),
-      port: v.number(),
-      user: v.nullable(v.string()),
-    })),
-    v.maxLength(targetsMax),
-  ),
-});
-/** Agents of earlier versions say nothing. */
-const admitSchema = v.object({ existing: v.optional(v.boolean(), false) });
-const dismissSchema = v.object({ user: v.string() });
-
-/** Whoever asked is told the reason, as an operator reads it there. */
-function refuse(error: unknown): never {
-  throw new RpcError("refused", messageOf(error));
-}
 
 /** One agent's part of the proof. */
 export class PreflightCalls {
@@ -75,14 +53,11 @@ export class PreflightCalls {
   }
 
   methods(): RpcMethods {
-    return {
-      "node.admit": (params) => this.admit(decodeParams(admitSchema, params)).catch(refuse),
-      "node.visit": (params) => this.visit(decodeParams(targetsSchema, params).nodes),
-      "node.dismiss": async (params) => {
-        await this.dismiss(decodeParams(dismissSchema, params).user);
-        return {};
-      },
-    };
+    return serve({
+      "node.admit": (params) => refusing(() => this.admit(params)),
+      "node.visit": ({ nodes }) => this.visit(nodes),
+      "node.dismiss": ({ user }) => this.dismiss(user),
+    });
   }
 
   /** Lets others in until `dismiss`, or for half a minute. */
@@ -114,8 +89,8 @@ export class PreflightCalls {
 
   /** An agent that answers at all can be reached, whatever it says. */
   async #call(id: string): Promise<string | null> {
-    const question = { method: "node.ping", params: {} };
-    const answer = await this.#options.peers.call(id, question, { deadlineMs: loginProbeMs });
+    const call = { method: "node.ping", params: {}, deadlineMs: loginProbeMs } as const;
+    const answer = await callPeer(this.#options.peers, id, call);
     return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.because;
   }
 

@@ -5,6 +5,7 @@
 import type { State } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /** How often a silent leader is knocked at; one call at a time. */
 const knockEveryMs = 50;
@@ -72,8 +73,11 @@ export class LeaderProbe {
     const { peers, gone } = this.#options;
     const id = this.#leader();
     if (id === null || this.#quietMs() > 0) return;
-    const question = { method: "node.ping", params: {} };
-    const answer = await peers.call(id, question, { deadlineMs: knockMs });
+    const answer = await callPeer(peers, id, {
+      method: "node.ping",
+      params: {},
+      deadlineMs: knockMs,
+    });
     if ("failed" in answer && answer.failed.kind === "refused" && !this.#stopped) gone(id);
   }
 }

@@ -43,6 +43,7 @@ import { Watch } from "../watch/watch.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { ErrantReconciler } from "../errant/reconciler.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** Looks at the server: as often as heartbeats, but at least four times a second. */
 const lookEveryMsMax = 250;
@@ -241,9 +242,11 @@ export class Node {
   methods(): RpcMethods {
     return {
       ...this.#exchanges.methods(),
-      "node.ping": () => Promise.resolve({}),
-      "node.status": () => Promise.resolve(this.status()),
-      "node.introduce": () => Promise.resolve(this.#introduce()),
+      ...serve({
+        "node.ping": () => ({}),
+        "node.status": () => this.status(),
+        "node.introduce": () => this.#introduce(),
+      }),
       ...this.#membership.methods(),
       ...this.#adoption.methods(),
       ...new FailoverCalls({ ...this.#options, exchanges: this.#exchanges }).methods(),

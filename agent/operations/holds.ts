@@ -1,5 +1,4 @@
 /** "xenon mysql hold" and "xenon mysql release" on the agent of a replica. */
-import * as v from "valibot";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { describeDelay, describeHolds } from "../../mysql/replication/operator_holds.ts";
@@ -11,12 +10,12 @@ import { formatDuration } from "../../raft/reason_messages.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { Administration, Database, Log } from "../ports.ts";
-import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { Store } from "../state/store.ts";
 import type { Watch } from "../watch/watch.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Params } from "../rpc/methods.ts";
 
-const holdMsMax = 7 * 86_400_000;
 const lookMs = 3_000;
 
 export interface HoldOptions {
@@ -31,12 +30,6 @@ export interface HoldOptions {
   /** Why a job has the server; null while none does. */
   readonly held: () => string | null;
 }
-
-const holdSchema = v.object({
-  forMs: v.pipe(v.number(), v.minValue(1), v.maxValue(holdMsMax)),
-  reason: v.pipe(v.string(), v.maxLength(200)),
-});
-const releaseSchema = v.object({ clearDelay: v.boolean() });
 
 /** The record of the replication threads, kept in the state file. */
 export function threadMemory(
@@ -60,13 +53,13 @@ export function threadMemory(
 
 /** The two methods. */
 export function holdMethods(options: HoldOptions): RpcMethods {
-  return {
-    "mysql.hold": (params) => hold(options, decodeParams(holdSchema, params)),
-    "mysql.release": (params) => release(options, decodeParams(releaseSchema, params)),
-  };
+  return serve({
+    "mysql.hold": (params) => hold(options, params),
+    "mysql.release": (params) => release(options, params),
+  });
 }
 
-async function hold(options: HoldOptions, { forMs, reason }: v.InferOutput<typeof holdSchema>) {
+async function hold(options: HoldOptions, { forMs, reason }: Params<"mysql.hold">) {
   const { store, log, date, state } = options;
   const { replication } = await replicaFacts(options);
   if (state().role !== "follower") {
@@ -96,7 +89,7 @@ async function hold(options: HoldOptions, { forMs, reason }: v.InferOutput<typeo
   };
 }
 
-async function release(options: HoldOptions, wish: v.InferOutput<typeof releaseSchema>) {
+async function release(options: HoldOptions, wish: Params<"mysql.release">) {
   const { store, log } = options;
   const facts = await replicaFacts(options);
   const [held, delayed] = [describeHolds(facts) !== null, describeDelay(facts)];

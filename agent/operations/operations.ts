@@ -21,8 +21,9 @@ import { UnitStop } from "./unit_stop.ts";
 import { UserCalls } from "./user_calls.ts";
 import type { Watch } from "../watch/watch.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
-import type { SuccessorsAnswer } from "./wire_successors.ts";
+import type { SuccessorsAnswer } from "../rpc/wire_cluster.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** What the configuration says about binary logs. */
 export interface PurgeSettings {
@@ -91,10 +92,12 @@ export class Operations {
       ...this.#switchover.methods(),
       ...holdMethods(options),
       ...switchMethods({ ...options, witness }),
-      "raft.successors": async () => ({
-        successors: this.#successors(),
-        // The close asks again, over a connection that is open already.
-        busy: await this.#options.administration.largeTransaction().catch(() => null),
+      ...serve({
+        "raft.successors": async () => ({
+          successors: this.#successors(),
+          // The close asks again, over a connection that is open already.
+          busy: await this.#options.administration.largeTransaction().catch(() => null),
+        }),
       }),
     };
   }
@@ -115,7 +118,7 @@ export class Operations {
     this.#unitStop.stop();
   }
 
-  /** What every status must say besides the protocol's sentence. */
+  /** What every status must reasonMessage besides the protocol's sentence. */
   notes(): readonly string[] {
     const { store, state, watch, config, monitored, held } = this.#options;
     return notesOf({

@@ -20,7 +20,7 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Membership } from "../../raft/types.ts";
 import type { Administration, Clock, Log, Peers } from "../ports.ts";
-import { decodeNodeStatus } from "../status/wire_status.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 export interface PurgeOptions {
   readonly self: string;
@@ -211,12 +211,13 @@ export class BinlogPurger {
   async #askMember(id: string): Promise<Asked> {
     const { peers, requestMs } = this.#options;
     const unknown = (because: string) => ({ id, executed: null, because, copying: false });
-    const question = { method: "node.status", params: {} };
-    const answer = await peers.call(id, question, { deadlineMs: requestMs() });
+    const answer = await callPeer(peers, id, {
+      method: "node.status",
+      params: {},
+      deadlineMs: requestMs(),
+    });
     if ("failed" in answer) return unknown(answer.failed.because);
-    const decoded = decodeNodeStatus(answer.ok);
-    if (decoded.kind === "refused") return unknown(decoded.because);
-    const { mysql, backup } = decoded.status;
+    const { mysql, backup } = answer.ok;
     const copying = backup.state !== "NONE" && backup.state !== "";
     if (mysql.state !== "ALIVE") return { ...unknown("its MySQL does not answer"), copying };
     return { id, executed: mysql.executed, because: "", copying };

@@ -2,15 +2,16 @@
  * A switch over at a given time. The agent of the leader keeps the order, so nobody's terminal must stay open,
  * and it ends with the leadership that it was given to: a failover before that time has moved the leader already.
  */
-import * as v from "valibot";
 import { successorsOf } from "../../raft/transfer.ts";
 import { formatDuration, reasonMessage } from "../../raft/reason_messages.ts";
 import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
-import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { ScheduledSwitchover, Store } from "../state/store.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Params } from "../rpc/methods.ts";
 
 export interface SwitchoverSchedulerOptions {
   readonly config: Config;
@@ -32,11 +33,6 @@ const aheadMsMax = 7 * 86_400_000;
 const lateMsMax = 60_000;
 const handoverMs = 25_000;
 
-const orderSchema = v.object({
-  at: v.pipe(v.number(), v.finite()),
-  to: v.nullable(v.pipe(v.string(), v.maxLength(300))),
-});
-
 /** One for each agent. */
 export class SwitchoverScheduler {
   readonly #options: SwitchoverSchedulerOptions;
@@ -47,12 +43,12 @@ export class SwitchoverScheduler {
   }
 
   methods(): RpcMethods {
-    return {
+    return serve({
       "raft.orderSwitchover": (params) => this.#order(params),
       "raft.cancelSwitchover": async () => ({
         cancelled: shownOrder(await this.#forget("an operator took it back")),
       }),
-    };
+    });
   }
 
   start(): void {
@@ -63,8 +59,7 @@ export class SwitchoverScheduler {
     this.#cancel();
   }
 
-  async #order(params: unknown): Promise<unknown> {
-    const { at, to } = decodeParams(orderSchema, params);
+  async #order({ at, to }: Params<"raft.orderSwitchover">) {
     const { config, clock, date, state, store, log } = this.#options;
     const now = state();
     if (now.role !== "leader") throw new RpcError("refused", "this node does not lead");
@@ -142,8 +137,8 @@ export class SwitchoverScheduler {
       return reasons.join("; ") || `${to ?? "nobody"} is another voter with a server`;
     }
     log.write("info", `Handing over to ${successor.id}, as ordered`, {});
-    const question = { method: "raft.tryToLeader", params: {} };
-    const answer = await peers.call(successor.id, question, { deadlineMs: handoverMs });
+    const call = { method: "raft.tryToLeader", params: {}, deadlineMs: handoverMs } as const;
+    const answer = await callPeer(peers, successor.id, call);
     return "ok" in answer ? null : answer.failed.because;
   }
 }

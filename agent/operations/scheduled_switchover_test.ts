@@ -18,7 +18,7 @@ class Stage {
   readonly asked: string[] = [];
   readonly said: string[] = [];
   disk: string | null = null;
-  answer: unknown = { ok: {} };
+  answer: unknown = { ok: { sentences: [] } };
   state: Record<string, unknown> = {
     role: "leader",
     stage: "leading",

@@ -5,9 +5,7 @@
  * still acknowledge would tell waiting clients "committed" on its way down. An operator's shutdown is
  * remembered, so that neither the monitor nor the next agent starts the server again.
  */
-import * as v from "valibot";
 import { planSetGlobal } from "../../mysql/sql/set_global.ts";
-import { decodeParams } from "../rpc/params.ts";
 import type {
   Administration,
   Clock,
@@ -17,12 +15,15 @@ import type {
   Server,
   ServerIdentity,
 } from "../ports.ts";
-import { ServerWork } from "./server_work.ts";
+import { ServerWork, type WorkPage } from "./server_work.ts";
 import type { Store } from "../state/store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { UnitStop } from "./unit_stop.ts";
 import { wait } from "../../lib/clock.ts";
+import type { Report } from "../rpc/methods.ts";
+import { callPeer } from "../rpc/call_peer.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** What these commands see of the node around them. */
 export interface Leadership {
@@ -78,11 +79,6 @@ const successorMs = 3_000;
 /** A follower is closed already; an old leader has no clients any more. */
 const fenceMsMin = 5_000;
 
-const shutdownSchema = v.object({ force: v.optional(v.boolean(), false) });
-const prestopSchema = v.object({ pid: v.pipe(v.number(), v.safeInteger(), v.minValue(1)) });
-const textMax = 8_192;
-const setSchema = v.object({ statement: v.pipe(v.string(), v.maxLength(textMax)) });
-
 /** The commands about the server of one agent. */
 export class ServerCommands {
   readonly #options: ServerCommandsOptions;
@@ -94,14 +90,14 @@ export class ServerCommands {
   }
 
   methods(): RpcMethods {
-    return {
+    return serve({
       "mysql.start": () => this.#start(),
-      "mysql.shutdown": (params) => this.#shutdown(params),
-      "mysql.prestop": async (params) => ({ sentences: [await this.#prestop(params)] }),
-      "mysql.work": () => Promise.resolve(this.#work.page),
+      "mysql.shutdown": ({ force }) => this.#shutdown(force),
+      "mysql.prestop": async ({ pid }) => ({ sentences: [await this.#prestop(pid)] }),
+      "mysql.work": () => this.#work.page,
       "mysql.kill": () => this.#kill(),
-      "mysql.setGlobal": (params) => this.#setGlobal(params),
-    };
+      "mysql.setGlobal": ({ statement }) => this.#setGlobal(statement),
+    });
   }
 
   #needServer(): void {
@@ -115,9 +111,9 @@ export class ServerCommands {
     if (held !== null) throw new RpcError("refused", held);
   }
 
-  #start(): Promise<unknown> {
+  #start(): WorkPage {
     this.#needFreeServer();
-    return Promise.resolve(this.#work.begin("start", (say) => this.#startServer(say)));
+    return this.#work.begin("start", (say) => this.#startServer(say));
   }
 
   async #startServer(say: (sentence: string) => void): Promise<string> {
@@ -150,10 +146,10 @@ export class ServerCommands {
     return `mysqld ended during its start${again}; ${this.#options.server.whyItDied()}`;
   }
 
-  #shutdown(params: unknown): Promise<unknown> {
+  #shutdown(force: boolean): WorkPage {
     this.#needFreeServer();
-    const { force } = decodeParams(shutdownSchema, params);
-    return Promise.resolve(this.#work.begin("shutdown", (say) => this.#stopServer(force, say)));
+
+    return this.#work.begin("shutdown", (say) => this.#stopServer(force, say));
   }
 
   async #stopServer(force: boolean, say: (sentence: string) => void): Promise<string> {
@@ -175,8 +171,7 @@ export class ServerCommands {
    * systemd waits for this before it signals the server. Its stop cannot be refused, so without a successor
    * the server is fenced. Nothing here waits for the unit or for other work, as the agent stops the unit too.
    */
-  async #prestop(params: unknown): Promise<string> {
-    const { pid } = decodeParams(prestopSchema, params);
+  async #prestop(pid: number): Promise<string> {
     const { member, watch, server, store, held, leadership, unitStop, log } = this.#options;
     const { identity } = watch;
     if (!member()) return "Nothing to do: this node is in no cluster";
@@ -206,8 +201,8 @@ export class ServerCommands {
     let because = "because" in successor ? successor.because : "";
     if ("id" in successor) {
       say(`Handing the leadership over to ${successor.id}`);
-      const question = { method: "raft.tryToLeader", params: {} };
-      const answer = await peers.call(successor.id, question, { deadlineMs: handoverMs });
+      const call = { method: "raft.tryToLeader", params: {}, deadlineMs: handoverMs } as const;
+      const answer = await callPeer(peers, successor.id, call);
       if ("ok" in answer) {
         if (await this.#until(handoverMs, () => !leadership.leads())) return true;
         because = "the hand-over did not end in time";
@@ -270,7 +265,7 @@ export class ServerCommands {
     return identity;
   }
 
-  async #kill(): Promise<unknown> {
+  async #kill(): Promise<Report> {
     this.#needFreeServer();
     const { server, log, store } = this.#options;
     const identity = await this.#findServer();
@@ -290,9 +285,9 @@ export class ServerCommands {
     return { sentences: [`mysqld ${identity.pid} is killed; ${next}`] };
   }
 
-  async #setGlobal(params: unknown): Promise<unknown> {
+  async #setGlobal(statement: string): Promise<Report> {
     this.#needServer();
-    const { statement } = decodeParams(setSchema, params);
+
     try {
       const plan = planSetGlobal(statement, { leads: this.#options.leadership.leads() });
       if (plan.kind === "refuse") throw new Error(plan.because);

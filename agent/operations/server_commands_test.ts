@@ -25,7 +25,7 @@ class World {
   answers = true;
   leads = false;
   candidate: { readonly id: string } | { readonly because: string } = { id: "other" };
-  takeover: PeerAnswer = { ok: {} };
+  takeover: PeerAnswer = { ok: { sentences: [] } };
   closes: Awaited<ReturnType<Database["fence"]>> = { kind: "closed" };
   fenced: () => void = () => {};
   starts: () => void = () => {
@@ -194,7 +194,7 @@ Deno.test("a leader hands over before anything is done to its server", async () 
 
 Deno.test("a leader that nobody relieves keeps its server, unless the operator forces it", async () => {
   const failures: readonly (readonly [World["candidate"], PeerAnswer])[] = [
-    [{ because: "b does not answer" }, { ok: {} }],
+    [{ because: "b does not answer" }, { ok: { sentences: [] } }],
     [{ id: "b" }, { failed: { kind: "rpc", because: "my applier stopped" } }],
   ];
   for (const [candidate, takeover] of failures) {

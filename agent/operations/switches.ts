@@ -1,9 +1,9 @@
 /** The durable switches of one node: they survive a restart of its agent. */
-import * as v from "valibot";
-import { decodeParams } from "../rpc/params.ts";
 import type { Log } from "../ports.ts";
 import type { NodeMemory, Store } from "../state/store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Params } from "../rpc/methods.ts";
 
 export interface SwitchesOptions {
   readonly witness: boolean;
@@ -13,12 +13,7 @@ export interface SwitchesOptions {
   readonly held: () => string | null;
 }
 
-const switchSchema = v.object({
-  name: v.picklist(["monitor", "purgeBinlog", "checkSemiSync"]),
-  on: v.boolean(),
-});
-
-type SwitchName = v.InferOutput<typeof switchSchema>["name"];
+type SwitchName = Params<"node.switch">["name"];
 
 const keys = {
   monitor: "monitor",
@@ -45,9 +40,8 @@ const sentences: Readonly<Record<SwitchName, { readonly on: string; readonly off
 
 /** The method that turns them. */
 export function switchMethods({ witness, store, log, held }: SwitchesOptions): RpcMethods {
-  return {
-    "node.switch": async (params) => {
-      const { name, on } = decodeParams(switchSchema, params);
+  return serve({
+    "node.switch": async ({ name, on }) => {
       if (witness) throw new RpcError("refused", "a witness has no MySQL server");
       const because = name === "monitor" ? held() : null;
       if (because !== null) throw new RpcError("refused", because);
@@ -59,5 +53,5 @@ export function switchMethods({ witness, store, log, held }: SwitchesOptions): R
         : [];
       return { sentences: [`From now on ${sentence}`, ...stopped] };
     },
-  };
+  });
 }

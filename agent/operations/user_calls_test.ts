@@ -24,7 +24,15 @@ interface Scene {
   readonly server?: (wish: AccountRequest) => Promise<void>;
 }
 
-function node({ leader, open = true, member = true, answer = { ok: "passed on" }, server }: Scene) {
+function node(
+  {
+    leader,
+    open = true,
+    member = true,
+    answer = { ok: { sentences: ["passed on"], accounts: [] } },
+    server,
+  }: Scene,
+) {
   const asked: (Parameters<Peers["call"]>[1] & { readonly endpoint: string })[] = [];
   const changed: AccountRequest[] = [];
   const logged: string[] = [];
@@ -60,7 +68,7 @@ Deno.test("the leader changes the account itself, and neither answer nor log hol
 
 Deno.test("another node passes the wish on to the leader, confidentially, and its answer back", async () => {
   const { methods, asked, changed } = node({ leader: "c" });
-  assert.equal(await methods["user.change"]?.(wish, operator), "passed on");
+  assert.deepEqual(await methods["user.change"]?.(wish, operator), { sentences: ["passed on"] });
   assert.deepEqual(changed, []);
   assert.deepEqual(asked, [
     { endpoint: "c", method: "user.change", params: wish, confidential: true },
@@ -105,10 +113,10 @@ for (const [name, scene, because] of refusals) {
   });
 }
 
-Deno.test("a wish of the wrong shape is refused without showing any of it", () => {
+Deno.test("a wish of the wrong shape is refused without showing any of it", async () => {
   const { methods } = node({ leader: "a" });
   for (const wrong of [null, {}, { ...wish, user: 7 }, { ...wish, kind: "secret word" }]) {
-    assert.throws(() => methods["user.change"]?.(wrong, operator), (error) => {
+    await assert.rejects(async () => await methods["user.change"]?.(wrong, operator), (error) => {
       assert.ok(error instanceof RpcError && error.kind === "invalidParams");
       assert.doesNotMatch(error.message, /secret word/);
       return true;

@@ -1,11 +1,11 @@
 /** The methods that need only the configuration, and log in to the server for each call. */
-import { replicationMethod } from "../adoption/wire_replication.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { gtidModeMethods } from "./gtid_mode.ts";
 import { readHostFacts } from "./host_facts.ts";
 import { readNodeReplication } from "./replication.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** Whoever asks while the host is being looked over gets the same answer: each look is a login. */
 export function checkupMethods(config: Config): RpcMethods {
@@ -13,10 +13,12 @@ export function checkupMethods(config: Config): RpcMethods {
   const look = () => readHostFacts(config).then((sight) => checkupOf(sight, Date.now()));
   return {
     ...gtidModeMethods(config),
-    [replicationMethod]: () => readNodeReplication(config),
-    "node.checkup": async () => {
-      looking ??= look().finally(() => looking = null);
-      return await looking;
-    },
+    ...serve({
+      "node.replication": () => readNodeReplication(config),
+      "node.checkup": async () => {
+        looking ??= look().finally(() => looking = null);
+        return await looking;
+      },
+    }),
   };
 }

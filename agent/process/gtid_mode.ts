@@ -8,11 +8,10 @@ import {
 } from "../../mysql/facts/gtid_violations.ts";
 import { gtidStep } from "../../mysql/plans/plan_gtid_mode.ts";
 import { integer, text } from "../../mysql/sql/rows.ts";
-import { gtidMethods, gtidStepSchema } from "../adoption/wire_gtid.ts";
 import type { Config } from "../config/config_shape.ts";
-import { decodeParams } from "../rpc/params.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { ServerSession } from "./server_changes.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** Only the end of a larger error log is searched. */
 const logBytesMax = 16 * 1024 * 1024;
@@ -21,22 +20,21 @@ const logQuery = "SELECT @@GLOBAL.log_error AS path, @@GLOBAL.datadir AS folder,
 const anonymousQuery = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'";
 
 export function gtidModeMethods(config: Config): RpcMethods {
-  return {
-    [gtidMethods.violations]: async () => ({
+  return serve({
+    "gtid.violations": async () => ({
       violations: await ServerSession.use(config, readViolations),
     }),
-    [gtidMethods.anonymous]: async () => {
+    "gtid.anonymous": async () => {
       const [row = {}] = await ServerSession.use(config, ({ query }) => query(anonymousQuery));
       return { count: integer(row, "Value") };
     },
-    [gtidMethods.step]: (params) => {
-      const { step, dryRun } = decodeParams(gtidStepSchema, params);
+    "gtid.step": ({ step, dryRun }) => {
       return ServerSession.use(
         config,
         (session) => session.apply((facts) => gtidStep(facts, step), { dryRun }),
       );
     },
-  };
+  });
 }
 
 async function readViolations(session: ServerSession): Promise<readonly Violation[] | null> {

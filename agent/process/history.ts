@@ -12,6 +12,7 @@ import { read, writeDurably } from "../host/files.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { openWebhooks } from "./webhooks.ts";
+import { serve } from "../rpc/serve.ts";
 
 export interface HistoryParts {
   readonly config: FileConfig;
@@ -62,10 +63,10 @@ export async function openHistory(
       promotes: (sentence, at) => recorder.promotes(sentence, at),
       tookBack: (before, held) => recorder.tookBack(before, held),
     }, log),
-    methods: {
-      "node.history": () => Promise.resolve({ parts: history.parts }),
+    methods: serve({
+      "node.history": () => ({ parts: history.parts }),
       "node.tryWebhooks": async () => ({ tried: await webhooks.test() }),
-    },
+    }),
     parts,
     changes: (cluster) => changesOf(history.parts, cluster),
     async close() {

@@ -13,24 +13,20 @@ import {
 import {
   type ChangeReport,
   type Inspection,
-  planParamsSchema,
-  probeParamsSchema,
-  releaseMethods,
   type ReleasePlan,
   type ReleaseRecord,
   releaseRecordSchema,
   type StepParams,
-  stepParamsSchema,
 } from "../adoption/wire_release.ts";
 import type { Node } from "../node/node.ts";
 import type { NodeOptions } from "../node/options.ts";
 import { read, writeDurably } from "../host/files.ts";
 import { parseJson } from "../rpc/json.ts";
-import { decodeParams } from "../rpc/params.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { ShownNode } from "../status/endpoints.ts";
 import { freshMemory } from "../state/store.ts";
 import { probeServer, runStep, type StepParts } from "./release_steps.ts";
+import { serve } from "../rpc/serve.ts";
 
 export interface ReleaseParts extends StepParts {
   readonly options: NodeOptions;
@@ -77,18 +73,17 @@ export class Release {
 
   /** All methods of the agent: `others`, and those of a release. */
   methods(node: Node, others: RpcMethods): RpcMethods {
-    const planOf = (params: unknown) => decodeParams(planParamsSchema, params).plan;
     const shown = this.shown(node);
     return {
       ...guardMethods(others, () => this.#record()),
-      "node.status": () => Promise.resolve(shown.status()),
-      [releaseMethods.inspect]: () => Promise.resolve(this.#inspect(node)),
-      [releaseMethods.probe]: (params) =>
-        probeServer(this.#parts, decodeParams(probeParamsSchema, params)),
-      [releaseMethods.detach]: (params) => this.#detach(node, planOf(params)),
-      [releaseMethods.step]: (params) => this.#step(decodeParams(stepParamsSchema, params)),
-      [releaseMethods.finish]: (params) =>
-        this.#save({ ...this.#recordOf(planOf(params)), finished: true }),
+      ...serve({
+        "node.status": () => shown.status(),
+        "release.inspect": () => this.#inspect(node),
+        "release.probe": (params) => probeServer(this.#parts, params),
+        "release.detach": ({ plan }) => this.#detach(node, plan),
+        "release.step": (params) => this.#step(params),
+        "release.finish": ({ plan }) => this.#save({ ...this.#recordOf(plan), finished: true }),
+      }),
     };
   }
 

@@ -22,10 +22,11 @@ import { decodeFileText } from "../config/file_text.ts";
 import type { RunningConfig } from "../config/running_config.ts";
 import { type Logger, openLogFile } from "../log/logger.ts";
 import { type LoadedSecrets, loadSecrets } from "../credentials/secrets.ts";
-import type { Reloaded } from "../rpc/wire_reload.ts";
+import type { Reloaded } from "../rpc/wire_node.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { checkFiles } from "./check_files.ts";
+import { serve } from "../rpc/serve.ts";
 
 export interface ReloadParts {
   readonly path: string;
@@ -48,10 +49,10 @@ export class Reload {
 
   methods(): RpcMethods {
     const { config } = this.#parts;
-    return {
+    return serve({
       "node.reload": () => this.run(),
-      "node.settings": () => Promise.resolve({ settings: config.settings() }),
-    };
+      "node.settings": () => ({ settings: config.settings() }),
+    });
   }
 
   /**

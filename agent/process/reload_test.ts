@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import { readConfigText } from "../config/config.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import { createLogger, openLogFile } from "../log/logger.ts";
 import { loadSecrets } from "../credentials/secrets.ts";
-import { decodeReloaded } from "../rpc/wire_reload.ts";
 import { Reload } from "./reload.ts";
+import { reloadedSchema } from "../rpc/wire_node.ts";
 
 /** An agent's configuration in a folder of its own, with its log. */
 async function open(folder: string) {
@@ -31,7 +32,7 @@ async function open(folder: string) {
   const write = async (text: string) => {
     Deno.writeTextFileSync(path, text);
     const answer = await reload.methods()["node.reload"]?.({}, {} as never);
-    const decoded = decodeReloaded(JSON.parse(JSON.stringify(answer)));
+    const decoded = v.parse(reloadedSchema, JSON.parse(JSON.stringify(answer)));
     assert.ok(decoded !== null);
     return decoded;
   };

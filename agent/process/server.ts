@@ -31,6 +31,7 @@ import {
   type ServerVariables,
   temporaryTablespace,
 } from "../../mysql/server/server_variables.ts";
+import { serve } from "../rpc/serve.ts";
 
 /** Where the server's program and its files are, and who starts it. */
 export interface ServerPlace {
@@ -214,7 +215,7 @@ export async function whyNoRewind(
 }
 
 export function rewoundMethods({ raft }: Config): RpcMethods {
-  return { "node.takenBack": async () => ({ taken: await listRewound(raft.metaFolder) }) };
+  return serve({ "node.takenBack": async () => ({ taken: await listRewound(raft.metaFolder) }) });
 }
 
 /** "2026-11-23 15:58:33" in the zone of this host, for people. */

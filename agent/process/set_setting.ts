@@ -2,18 +2,18 @@
  * Writes one setting into the configuration of this host, when an operator sets it for the whole cluster. The new
  * text passes all that an agent checks when it starts before the file is touched.
  */
-import * as v from "valibot";
 import { type FileFindings, type FoundConfig, readConfigText } from "../config/config.ts";
 import { editSetting, readWanted } from "../config/config_edit.ts";
 import { effectOf } from "../config/config_change.ts";
 import { countProblems, findingsOf } from "../config/config_findings.ts";
 import type { Logger } from "../log/logger.ts";
 import { replaceInPlace } from "../host/replace_in_place.ts";
-import { decodeParams } from "../rpc/params.ts";
-import type { SettingAnswer } from "../rpc/wire_set.ts";
+import type { SettingAnswer } from "../rpc/wire_node.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { checkFiles } from "./check_files.ts";
+import { serve } from "../rpc/serve.ts";
+import type { Params } from "../rpc/methods.ts";
 
 export interface SetSettingParts {
   readonly path: string;
@@ -23,26 +23,18 @@ export interface SetSettingParts {
   readonly check?: (found: FoundConfig) => Promise<FileFindings>;
 }
 
-const schema = v.object({
-  key: v.pipe(v.string(), v.maxLength(200)),
-  value: v.pipe(v.string(), v.maxLength(4096)),
-  /** False only looks. */
-  write: v.boolean(),
-});
-
-type Asked = v.InferOutput<typeof schema>;
+type Asked = Params<"node.set">;
 
 export function settingMethods(parts: SetSettingParts): RpcMethods {
   // One after the other: each writes the whole file.
   let last: Promise<unknown> = Promise.resolve();
-  return {
-    "node.set": (params) => {
-      const asked = decodeParams(schema, params);
+  return serve({
+    "node.set": (asked) => {
       const done = last.then(() => set(parts, asked));
       last = done.catch(() => {});
       return done;
     },
-  };
+  });
 }
 
 async function set(parts: SetSettingParts, { key, value, write }: Asked): Promise<SettingAnswer> {

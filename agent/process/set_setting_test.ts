@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import { decodeSetting } from "../rpc/wire_set.ts";
 import { settingMethods } from "./set_setting.ts";
+import { setSchema } from "../rpc/wire_node.ts";
 
 /** Tells an agent whose configuration is this file to set something. */
 async function tell(path: string, asked: Readonly<Record<string, unknown>>, problems = [""]) {
@@ -12,7 +13,7 @@ async function tell(path: string, asked: Readonly<Record<string, unknown>>, prob
     reload: () => Promise.resolve(reloads++),
     check: () => Promise.resolve({ problems: problems.filter((one) => one !== ""), warnings: [] }),
   });
-  const answer = decodeSetting(await methods["node.set"]?.(asked, {} as never));
+  const answer = v.parse(setSchema, await methods["node.set"]?.(asked, {} as never));
   return { answer, reloads };
 }
 

@@ -19,7 +19,7 @@ export function readersWarning(readers: readonly string[]): string {
   }`;
 }
 
-const schema = v.object({
+export const rewindSchema = v.object({
   at: v.string(),
   gtids: v.string(),
   transactions: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
@@ -27,20 +27,12 @@ const schema = v.object({
   readers: v.exactOptional(v.array(v.string())),
 });
 
-const listSchema = v.object({ taken: v.array(schema) });
-
 /** Null for a text that is no record. */
 export function readRewindRecord(text: string): RewindRecord | null {
   try {
-    const result = v.safeParse(schema, JSON.parse(text));
+    const result = v.safeParse(rewindSchema, JSON.parse(text));
     return result.success ? result.output : null;
   } catch {
     return null;
   }
-}
-
-/** What an agent answered to "node.takenBack"; null when that cannot be read. */
-export function decodeRewindRecords(answer: unknown): readonly RewindRecord[] | null {
-  const result = v.safeParse(listSchema, answer);
-  return result.success ? result.output.taken : null;
 }

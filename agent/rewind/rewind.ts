@@ -22,7 +22,8 @@ import { position } from "../positions.ts";
 import { readerName } from "../status/readers.ts";
 import type { NodeMemory } from "../state/store.ts";
 import { readersWarning } from "./records.ts";
-import { decodeNodeStatus, type NodeStatus } from "../status/wire_status.ts";
+import type { NodeStatus } from "../status/wire_status.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 /** The end of the server's binary log, while no server runs. */
 export interface OfflineBinlog {
@@ -220,12 +221,18 @@ export class Rewind {
   /** Nobody sends anything to a node whose cluster has no leader, so the others are asked. */
   async #answering(): Promise<Required<Others>> {
     const { config, peers, state } = this.#options;
-    const question = { method: "node.status", params: {} };
+
     const { membership, lastLeader } = state().durable;
     const others = otherVoters(membership, config.id);
     const answers = await Promise.all(others.map(async (id) => {
-      const answer = await peers.call(id, question, { deadlineMs: answerMs });
-      return "ok" in answer ? [{ id, status: statusOf(answer.ok) }] : [];
+      const answer = await callPeer(peers, id, {
+        method: "node.status",
+        params: {},
+        deadlineMs: answerMs,
+      });
+      if ("ok" in answer) return [{ id, status: answer.ok as NodeStatus | null }];
+      // An agent whose status cannot be read may still vote.
+      return answer.failed.kind === "decode" ? [{ id, status: null }] : [];
     }));
     const heard = answers.flat();
     return {
@@ -285,12 +292,6 @@ function lacking(
     extra: parse(extraTransactions(config, held, { base, cluster })),
     markers: parse(config.positions.ofOrigin(beyond, cluster)),
   };
-}
-
-/** Null for that of an agent which is not understood. */
-function statusOf(answer: unknown): NodeStatus | null {
-  const decoded = decodeNodeStatus(answer);
-  return decoded.kind === "decoded" ? decoded.status : null;
 }
 
 /** The vote of an uncertain one counts only together with all others, that of this node too. */

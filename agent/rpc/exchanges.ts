@@ -1,5 +1,4 @@
 /** Messages of other agents and wishes of operators: each becomes an event, and waits for its answer. */
-import * as v from "valibot";
 import { verdict } from "../../raft/common.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
@@ -13,12 +12,14 @@ import type { Health } from "../troubles/health.ts";
 import type { Counters } from "../status/counters.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
 import { AutoEnable } from "../operations/auto_enable.ts";
-import { decodeParams } from "./params.ts";
 import { type OperatorAnswer, Requests } from "./requests.ts";
 import type { Store } from "../state/store.ts";
 import { disabledMessages } from "../status/disabled.ts";
 import { decodeEnvelope, encodeEnvelope } from "./wire_raft.ts";
 import { RpcError, type RpcMethods } from "./wire_rpc.ts";
+import type { Params, Report } from "./methods.ts";
+import { callPeer } from "./call_peer.ts";
+import { serve } from "./serve.ts";
 
 export interface ExchangesOptions extends LeaderChecksOptions {
   readonly config: Config;
@@ -38,18 +39,6 @@ const operatorExtraMs = 5_000;
 
 /** More than a check of the operator may take. */
 const mayLeadMs = 6_000;
-
-/** Earlier commands say nothing: until somebody switches it on. */
-const disableSchema = v.object({
-  forMs: v.optional(v.nullable(v.pipe(v.number(), v.finite(), v.minValue(1))), null),
-});
-
-const reasonCharactersMax = 200;
-const pauseSchema = v.object({
-  number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
-  forMs: v.pipe(v.number(), v.finite(), v.minValue(0)),
-  reason: v.pipe(v.string(), v.maxLength(reasonCharactersMax)),
-});
 
 const enabled = "Enabled: this node votes and acknowledges again where it is a voter";
 
@@ -72,7 +61,7 @@ export class Exchanges {
   }
 
   methods(): RpcMethods {
-    return {
+    return serve({
       "raft.message": (params) => this.#message(params),
       "raft.tryToLeader": () => this.#stand(),
       "raft.mayLead": async () => {
@@ -82,7 +71,7 @@ export class Exchanges {
       "raft.enable": () => this.#enable(),
       "raft.disable": (params) => this.#disable(params),
       "raft.pause": (params) => this.#pause(params),
-    };
+    });
   }
 
   /** A message of a peer, or of this node to itself, and the protocol's answer to it. */
@@ -128,20 +117,19 @@ export class Exchanges {
     return { cluster: membership?.cluster ?? null, from: config.id, member, to, message };
   }
 
-  async #wish(wish: (request: number, at: number) => Event, done: string): Promise<unknown> {
+  async #wish(wish: (request: number, at: number) => Event, done: string): Promise<Report> {
     const { refused } = await this.operator(wish);
     if (refused !== null) throw new RpcError("refused", refused);
     return { sentences: [done] };
   }
 
-  #pause(params: unknown): Promise<unknown> {
-    const { forMs: leftMs, ...said } = decodeParams(pauseSchema, params);
+  #pause({ forMs: leftMs, ...said }: Params<"raft.pause">): Promise<Report> {
     const word = { ...said, leftMs };
     const sentence = leftMs === 0 ? "The pause is over" : "Failovers are paused";
     return this.#wish((request, at) => ({ kind: "pause", at, request, word }), sentence);
   }
 
-  async #stand(): Promise<unknown> {
+  async #stand(): Promise<Report> {
     const now = this.#options.state();
     const because = now.role === "follower" && now.leader !== null
       ? this.#options.health.tooEarly
@@ -155,14 +143,13 @@ export class Exchanges {
     return await stand().finally(() => this.checks.stood());
   }
 
-  async #enable(): Promise<unknown> {
+  async #enable(): Promise<Report> {
     const done = await this.#wish((request, at) => ({ kind: "enable", at, request }), enabled);
     await this.#back.plan(null);
     return done;
   }
 
-  async #disable(params: unknown): Promise<unknown> {
-    const { forMs } = decodeParams(disableSchema, params);
+  async #disable({ forMs }: Params<"raft.disable">): Promise<Report> {
     await this.#handsOver();
     // Before the node is off, so that no crash leaves it off for ever; switching on what is on changes nothing.
     await this.#back.plan(forMs);
@@ -179,8 +166,11 @@ export class Exchanges {
     const found = transferCandidate(config, now, clock.now());
     if (!("id" in found)) return;
     refuseFor(await this.checks.beforeHandover(found.id));
-    const question = { method: "raft.mayLead", params: {} };
-    const answer = await peers.call(found.id, question, { deadlineMs: mayLeadMs });
+    const answer = await callPeer(peers, found.id, {
+      method: "raft.mayLead",
+      params: {},
+      deadlineMs: mayLeadMs,
+    });
     // An earlier agent does not know the question, and one that is gone is the protocol's matter.
     if ("ok" in answer || answer.failed.name !== "refused") return;
     throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.because}`);

@@ -1,4 +1,4 @@
-/** What an agent tells about its jobs, and the decoders for it. A command sees these records only. */
+/** Parameters and results of the RPC methods for jobs: rebuild, backup and restore. */
 import * as v from "valibot";
 
 /** How a job stands. `canceled` is what an operator asked for; `failed` names its reason. */
@@ -25,7 +25,7 @@ const jobProgressSchema = v.object({
   etaSeconds: v.nullable(amount),
 });
 
-const jobSummarySchema = v.object({
+export const jobSummarySchema = v.object({
   /** Numbered from 1 on this node. */
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   /** What it does: "rebuild", "backup", "restore". */
@@ -46,9 +46,11 @@ const jobSummarySchema = v.object({
 export type JobProgress = Readonly<v.InferOutput<typeof jobProgressSchema>>;
 export type JobSummary = Readonly<v.InferOutput<typeof jobSummarySchema>>;
 
-const jobListSchema = v.object({ jobs: v.pipe(v.array(jobSummarySchema), v.maxLength(100)) });
+export const jobListSchema = v.object({
+  jobs: v.pipe(v.array(jobSummarySchema), v.maxLength(100)),
+});
 
-const jobPageSchema = v.object({
+export const jobPageSchema = v.object({
   job: jobSummarySchema,
   /** Number of the first line in `lines`, counted from 0 over the whole job. */
   from: count,
@@ -58,26 +60,15 @@ const jobPageSchema = v.object({
 /** Some lines of a job. Lines that are no longer kept are left out: see `from`. */
 export type JobPage = Readonly<v.InferOutput<typeof jobPageSchema>>;
 
-/** The answer to `jobs.list`, newest first; throws a sentence when it is none. */
-export function decodeJobList(value: unknown): readonly JobSummary[] {
-  return decode(jobListSchema, value).jobs;
-}
+export const jobNumberSchema = v.object({ number: count });
 
-/** The answer to `jobs.read`. */
-export function decodeJobPage(value: unknown): JobPage {
-  return decode(jobPageSchema, value);
-}
-
-/** The answer to `jobs.submit` and `jobs.cancel`. */
-export function decodeJobNumber(value: unknown): number {
-  return decode(v.object({ number: count }), value).number;
-}
-
-function decode<Schema extends v.GenericSchema>(
-  schema: Schema,
-  value: unknown,
-): v.InferOutput<Schema> {
-  const result = v.safeParse(schema, value);
-  if (result.success) return result.output;
-  throw new Error(`Cannot read what the agent says of its jobs: ${v.summarize(result.issues)}`);
-}
+const jobNumber = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
+/** Each kind of job checks its own `wish`. */
+export const submitParams = v.object({
+  kind: v.pipe(v.string(), v.maxLength(32)),
+  wish: v.optional(v.unknown(), {}),
+});
+/** A null `number` means the newest job. */
+export const readParams = v.object({ number: v.nullable(jobNumber), from: count });
+/** A null `number` means the running job. */
+export const cancelParams = v.object({ number: v.nullable(jobNumber) });

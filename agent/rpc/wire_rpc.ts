@@ -1,22 +1,17 @@
 /**
- * The envelope of every call between agents and from the command line: JSON-RPC 2.0
- * (https://www.jsonrpc.org/specification) with four members of our own: `xenon` is the version of
- * the envelope, `from` the node that calls, `cluster` the cluster it believes to be in, `sealed` says
- * that the params are encrypted. What is in
- * `params` and `result` is opaque here and decoded by the method.
+ * The envelope of every RPC call: JSON-RPC 2.0 (https://www.jsonrpc.org/specification) with extra members.
+ * `xenon` is the envelope version, `from` the calling node, `cluster` its cluster id, `user` the account that
+ * ran the command, and `sealed` marks encrypted params. The schemas of `params` and `result` are in methods.ts.
  */
 import { isRecord, parseJson } from "./json.ts";
 
-/** Version of the envelope. A node refuses calls of a later one and says both numbers. */
+/** A node refuses calls with a later envelope version. */
 export const RPC_VERSION = 1;
 
-/**
- * Longest GTID set or sentence in a call or an answer. Mostly it is some kilobytes; a history full of
- * gaps or tags, with 20,000 intervals, is half of this.
- */
+/** The longest GTID set or message. A set with 20,000 intervals takes half of this. */
 export const RPC_TEXT_CHARACTERS_MAX = 1024 * 1024;
 
-/** No call is larger: the largest carry two or three GTID sets. */
+/** The largest calls carry two or three GTID sets. */
 export const RPC_CALL_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 
 /** Ordinary calls; the larger ones are read a few at a time, so that strangers cannot fill the memory. */
@@ -27,7 +22,7 @@ export const RPC_ANSWER_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 
 const TEXT_CHARACTERS_MAX = 256;
 
-/** Every way a call can fail at its receiver, by name. The numbers below -32099 are JSON-RPC's. */
+/** The codes below -32099 are defined by JSON-RPC. */
 export const RPC_ERROR_CODES = {
   /** The body is not JSON. */
   parse: -32700,
@@ -35,7 +30,7 @@ export const RPC_ERROR_CODES = {
   invalidRequest: -32600,
   methodNotFound: -32601,
   invalidParams: -32602,
-  /** The receiver has a fault; details are in its log only. */
+  /** An internal error; the details are only in the receiver's log. */
   internal: -32603,
   /** Understood and declined, with a reason for the operator. */
   refused: -32000,
@@ -43,7 +38,7 @@ export const RPC_ERROR_CODES = {
   wrongCluster: -32001,
   /** Too many calls at once. */
   busy: -32002,
-  /** The receiver gave up waiting for itself. */
+  /** The method did not finish in time. */
   timeout: -32003,
   /** The envelope is of a later version. */
   version: -32004,
@@ -51,11 +46,11 @@ export const RPC_ERROR_CODES = {
 
 export type RpcErrorName = keyof typeof RPC_ERROR_CODES;
 
-/** Thrown by a method to answer with an error of its choice. The sentence reaches the caller. */
+/** Thrown by a method to respond with a specific error. The caller receives the message. */
 export class RpcError extends Error {
   override readonly name = "RpcError";
   readonly kind: RpcErrorName;
-  /** Where there are several, each by itself; the sentence has all of them. */
+  /** The individual reasons, if there are several; the message contains all of them. */
   readonly reasons: readonly string[];
 
   constructor(
@@ -73,11 +68,13 @@ export interface RpcCall {
   readonly id: number;
   readonly method: string;
   readonly params: unknown;
-  /** Are the params a sealed text? See sealing.ts. */
+  /** True if the params are encrypted; see sealing.ts. */
   readonly sealed: boolean;
   /** Node id of the caller; null for the command line. Authenticated only with a secret. */
   readonly from: string | null;
   readonly cluster: string | null;
+  /** "account@host" as the command reports it, for the audit log. Absent from agents and older commands. */
+  readonly user?: string | undefined;
 }
 
 /** What a method learns about its caller besides the params. */
@@ -109,14 +106,14 @@ export type DecodedAnswer =
     readonly kind: "error";
     readonly name: RpcErrorName;
     readonly because: string;
-    /** Absent where there is one only, and from agents of earlier versions. */
+    /** Absent if there is only one, and from older agents. */
     readonly reasons?: readonly string[];
   }
   | { readonly kind: "undecodable"; readonly because: string };
 
 /** One call as text. */
 export function encodeCall(call: RpcCall): string {
-  const { id, method, params, from, cluster } = call;
+  const { id, method, params, from, cluster, user } = call;
   const sealed = call.sealed ? { sealed: true } : {};
   return JSON.stringify({
     jsonrpc: "2.0",
@@ -127,10 +124,11 @@ export function encodeCall(call: RpcCall): string {
     params,
     from,
     cluster,
+    user,
   });
 }
 
-/** Reads a call; what is wrong with it is said with the code that answers it. */
+/** An invalid call yields the error to respond with. */
 export function decodeCall(text: string): DecodedCall {
   const document = parseJson(text);
   if (document === undefined) return wrong("parse", "Body is not JSON", null);
@@ -140,7 +138,8 @@ export function decodeCall(text: string): DecodedCall {
     ? document.id
     : null;
   if (typeof xenon === "number" && xenon > RPC_VERSION) {
-    const because = `Caller speaks version ${xenon}, this node up to ${RPC_VERSION}: upgrade it`;
+    const because =
+      `The caller uses RPC version ${xenon}, but this node supports only version ${RPC_VERSION}: upgrade it`;
     return wrong("version", because, id);
   }
   if (document.jsonrpc !== "2.0" || xenon !== RPC_VERSION) {
@@ -152,7 +151,8 @@ export function decodeCall(text: string): DecodedCall {
     return wrong("invalidRequest", "Members from and cluster must be texts or null", id);
   }
   const sealed = document.sealed === true;
-  return { kind: "call", call: { id, method, params, sealed, from, cluster } };
+  const user = isShortText(document.user) ? { user: document.user } : {};
+  return { kind: "call", call: { id, method, params, sealed, from, cluster, ...user } };
 }
 
 /** An absent result (a method that returns nothing) is sent as null. */
@@ -160,7 +160,7 @@ export function encodeResult(id: number, result: unknown): string {
   return JSON.stringify({ jsonrpc: "2.0", id, result: result ?? null });
 }
 
-/** The answer to a call that failed; `id` is null where the call could not be read. */
+/** `id` is null if the call could not be parsed. */
 export function encodeError(
   id: number | null,
   name: RpcErrorName,
@@ -193,9 +193,9 @@ function decodeError(error: Readonly<Record<string, unknown>>): DecodedAnswer {
     return { kind: "undecodable", because: "the answer is an error of an unknown kind" };
   }
   const reasons = isRecord(error.data) ? error.data.reasons : undefined;
-  const told = Array.isArray(reasons) && reasons.every((one) => typeof one === "string");
+  const hasReasons = Array.isArray(reasons) && reasons.every((one) => typeof one === "string");
   const answer = { name: found[0] as RpcErrorName, because: error.message };
-  return { kind: "error", ...answer, ...(told ? { reasons } : {}) };
+  return { kind: "error", ...answer, ...(hasReasons ? { reasons } : {}) };
 }
 
 function wrong(name: RpcErrorName, because: string, id: number | null): DecodedCall {

@@ -1,6 +1,5 @@
-/** What a joiner asks of the agent of a donor when a copy goes over ssh, and the decoders for it. */
+/** Parameters and results of the RPC methods by which a donor streams an XtraBackup over ssh. */
 import * as v from "valibot";
-import { decodeParams } from "./params.ts";
 
 const wordLengthMax = 255;
 const pathLengthMax = 4_096;
@@ -21,9 +20,9 @@ export const destinationSchema = v.object({
 });
 
 /** `backup.check`. */
-const checkSchema = v.object({ destination: destinationSchema });
+export const checkParams = v.object({ destination: destinationSchema });
 /** `backup.send`: begins, and answers at once. */
-const sendSchema = v.object({
+export const sendParams = v.object({
   /** Drawn by the joiner; the later calls name it. */
   id: word,
   destination: destinationSchema,
@@ -32,35 +31,20 @@ const sendSchema = v.object({
   throttle: count,
 });
 /** `backup.sent` and `backup.stop`. A copy that nobody asks about is given up. */
-const nameSchema = v.object({ id: word });
+export const transferParams = v.object({ id: word });
 
 /** What speaks against a copy, and the version of the donor's tool, null where it has none. */
-const checkedSchema = v.object({
+export const checkedSchema = v.object({
   problems: v.pipe(v.array(sentence), v.readonly()),
   toolVersion: v.nullable(sentence),
 });
-const sentSchema = v.variant("state", [
+export const sentSchema = v.variant("state", [
   v.object({ state: v.literal("running"), bytes: count }),
   v.object({ state: v.literal("done"), bytes: count }),
   v.object({ state: v.literal("failed"), because: sentence }),
 ]);
 
 export type Destination = Readonly<v.InferOutput<typeof destinationSchema>>;
-export type SendRequest = Readonly<v.InferOutput<typeof sendSchema>>;
+export type SendRequest = Readonly<v.InferOutput<typeof sendParams>>;
 export type Checked = Readonly<v.InferOutput<typeof checkedSchema>>;
 export type Sent = Readonly<v.InferOutput<typeof sentSchema>>;
-
-export const decodeCheckCall = (params: unknown) => decodeParams(checkSchema, params).destination;
-export const decodeSendCall = (params: unknown): SendRequest => decodeParams(sendSchema, params);
-export const decodeNameCall = (params: unknown) => decodeParams(nameSchema, params).id;
-export const decodeChecked = (value: unknown): Checked => answer(checkedSchema, value);
-export const decodeSent = (value: unknown): Sent => answer(sentSchema, value);
-
-function answer<Schema extends v.GenericSchema>(
-  schema: Schema,
-  value: unknown,
-): v.InferOutput<Schema> {
-  const result = v.safeParse(schema, value);
-  if (result.success) return result.output;
-  throw new Error(`Cannot read the answer of the donor: ${v.summarize(result.issues)}`);
-}

@@ -5,8 +5,8 @@ import type { State } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
 import { leaderOf } from "./snapshot.ts";
-import { decodeNodeStatus } from "./wire_status.ts";
 import { wait } from "../../lib/clock.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 export interface DisabledOptions {
   readonly config: Config;
@@ -55,12 +55,13 @@ async function acknowledging({ config, state, peers }: DisabledOptions): Promise
 
 /** One that does not answer may be dead: nobody can count on it. */
 async function acknowledges(peers: Peers, id: NodeId): Promise<boolean> {
-  const question = { method: "node.status", params: {} };
-  const answer = await peers.call(id, question, { deadlineMs: statusMs });
+  const answer = await callPeer(peers, id, {
+    method: "node.status",
+    params: {},
+    deadlineMs: statusMs,
+  });
   if ("failed" in answer) return false;
-  const decoded = decodeNodeStatus(answer.ok);
-  if (decoded.kind !== "decoded") return false;
-  const { role, mysql } = decoded.status;
+  const { role, mysql } = answer.ok;
   return role === "FOLLOWER" && mysql.state === "ALIVE" && mysql.receiverRunning &&
     mysql.semiSync.replica;
 }

@@ -89,7 +89,7 @@ const countersSchema = v.object({
   stateUptimeSeconds: seconds,
 });
 
-const nodeStatusSchema = v.object({
+export const nodeStatusSchema = v.object({
   version: v.literal(1),
   /** "host:port" of the agent. */
   id: name,

@@ -12,7 +12,7 @@ import type { Clock, Logins, Peers } from "../ports.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import type { Trouble } from "./trouble.ts";
-import { decodeNodeStatus } from "../status/wire_status.ts";
+import { callPeer } from "../rpc/call_peer.ts";
 
 export interface LoginRoundsOptions {
   readonly config: Config;
@@ -121,11 +121,13 @@ export class LoginRounds {
   /** Where the MySQL of a member is; undefined while that does not run, or its agent does not answer. */
   async #sourceOf(id: string) {
     const { peers } = this.#options;
-    const question = { method: "node.status", params: {} };
-    const answer = await peers.call(id, question, { deadlineMs: statusMs });
-    const decoded = "ok" in answer ? decodeNodeStatus(answer.ok) : null;
-    if (decoded?.kind !== "decoded" || decoded.status.mysql.state !== "ALIVE") return undefined;
-    const { endpoint } = decoded.status.mysql;
+    const answer = await callPeer(peers, id, {
+      method: "node.status",
+      params: {},
+      deadlineMs: statusMs,
+    });
+    if ("failed" in answer || answer.ok.mysql.state !== "ALIVE") return undefined;
+    const { endpoint } = answer.ok.mysql;
     const colon = endpoint.lastIndexOf(":");
     const host = endpoint.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
     return { host, port: Number(endpoint.slice(colon + 1)) };

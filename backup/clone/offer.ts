@@ -5,7 +5,7 @@ import { has } from "../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
 
 const name = v.pipe(v.string(), v.maxLength(1_000));
-const offerSchema = v.object({
+export const offerSchema = v.object({
   version: name,
   pageSize: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   dataFilePath: name,
@@ -19,13 +19,6 @@ const offerSchema = v.object({
 });
 
 export type CloneOffer = Readonly<v.InferOutput<typeof offerSchema>>;
-
-/** Reads an offer that came over the wire. */
-export function decodeOffer(value: unknown): CloneOffer {
-  const result = v.safeParse(offerSchema, value);
-  if (result.success) return result.output;
-  throw new Error(`Cannot read the donor's offer: ${v.summarize(result.issues)}`);
-}
 
 /** Asked on the donor; changes nothing. */
 export const offerQueries = {

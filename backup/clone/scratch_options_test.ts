@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { decodeOffer } from "./offer.ts";
+import * as v from "valibot";
 import { scratchOptionFile } from "./scratch_options.ts";
+import { offerSchema } from "./offer.ts";
 
 /** As the agent of an earlier version sends it. */
 const earlier = {
@@ -18,7 +19,7 @@ function lines(offer: unknown): readonly string[] {
   const text = scratchOptionFile({
     ...places,
     uid: null,
-    offer: decodeOffer(offer),
+    offer: v.parse(offerSchema, offer),
     donor: "b:3306",
   });
   return text.split("\n");

@@ -2,9 +2,10 @@
  * Asks the agent of this host who belongs to the cluster, then every other member at once with one
  * deadline for all, so that a dead host costs a command at most that long and never hangs it.
  */
-import { decodeNodeStatus, type NodeStatus } from "../../agent/status/wire_status.ts";
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, KnownMembers } from "../ports.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export type NodeAnswer =
   | { readonly kind: "answered"; readonly id: string; readonly status: NodeStatus }
@@ -135,14 +136,12 @@ function newestOf(nodes: readonly NodeAnswer[]): NodeStatus {
 }
 
 async function askOne(cluster: Cluster, id: string, deadlineMs: number): Promise<NodeAnswer> {
-  const answer = await cluster.call(id, { method: "node.status", params: {}, deadlineMs });
+  const answer = await callAgent(cluster, id, { method: "node.status", params: {}, deadlineMs });
   if (answer.kind === "refused") return missing(id, answer.because, "refused");
   if (answer.kind === "silent") {
     return missing(id, answer.because, answer.late ? "late" : answer.gone ? "gone" : undefined);
   }
-  const decoded = decodeNodeStatus(answer.result);
-  if (decoded.kind === "decoded") return { kind: "answered", id, status: decoded.status };
-  return missing(id, decoded.because, "refused");
+  return { kind: "answered", id, status: answer.result };
 }
 
 function missing(id: string, because: string, how: Missing["how"]): Missing {

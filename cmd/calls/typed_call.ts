@@ -1,7 +1,8 @@
 /** Calls to any agent whose answers are decoded, for commands that change several nodes in turn. */
-import * as v from "valibot";
 import type { ChangeReport } from "../../agent/adoption/wire_release.ts";
-import type { Cluster, Question } from "../ports.ts";
+import type { Cluster } from "../ports.ts";
+import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
+import type { MethodName, Result } from "../../agent/rpc/methods.ts";
 
 export type Reply<T> =
   | { readonly id: string; readonly value: T; readonly failure?: undefined }
@@ -9,16 +10,15 @@ export type Reply<T> =
   | { readonly id: string; readonly failure: string };
 
 /** Never rejects. */
-export async function callTyped<Schema extends v.GenericSchema>(
+export async function callTyped<M extends MethodName>(
   cluster: Cluster,
   id: string,
-  { schema, ...question }: Question & { readonly schema: Schema },
-): Promise<Reply<v.InferOutput<Schema>>> {
-  const answer = await cluster.call(id, question);
-  if (answer.kind !== "answered") return { id, failure: `${id}: ${answer.because}` };
-  const result = v.safeParse(schema, answer.result);
-  if (result.success) return { id, value: result.output };
-  return { id, failure: `${id}: its answer cannot be read; run the same version of xenon there` };
+  call: AgentCall<M>,
+): Promise<Reply<Result<M>>> {
+  const answer = await callAgent(cluster, id, call);
+  return answer.kind === "answered"
+    ? { id, value: answer.result }
+    : { id, failure: `${id}: ${answer.because}` };
 }
 
 export function failuresIn(replies: readonly Reply<unknown>[]): readonly string[] {

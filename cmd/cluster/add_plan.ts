@@ -1,17 +1,14 @@
 /** `xenon cluster add --dry-run`: the existing replication, and every change that the command would make. */
-import * as v from "valibot";
-import { askAgent, callForMessages } from "../calls/ask.ts";
+import { askAgent, printReport } from "../calls/ask.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, Question } from "../ports.ts";
-
-const lines = v.optional(v.array(v.string()), []);
-const planSchema = v.object({ report: lines, obstacles: lines });
+import type { Cluster } from "../ports.ts";
+import type { AgentCall } from "../../agent/cluster/agents.ts";
 
 /** Ends with exit code 1 if the command would be refused. */
 export async function showAddPlan(
   cluster: Cluster,
-  { params, deadlineMs }: Omit<Question, "method">,
+  { params, deadlineMs }: Omit<AgentCall<"cluster.planAdd">, "method">,
 ): Promise<Outcome> {
   const answer = await askAgent(cluster, {
     method: "cluster.planAdd",
@@ -20,9 +17,9 @@ export async function showAddPlan(
     what: "plan the change",
     next: "run the same version of xenon as the agent of this host",
   });
-  const { report, obstacles } = v.parse(planSchema, answer.result);
+  const { report, obstacles } = answer;
   const printed = report.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("") +
-    callForMessages(cluster.local, answer).stdout;
+    printReport(answer).stdout;
   if (obstacles.length === 0) return success(`${printed}Dry run: nothing was changed\n`);
   const refusal = new CommandError("The nodes could not be added, for the reasons above", {
     next: "correct them and repeat the dry run",

@@ -1,13 +1,14 @@
 /** What changes the cluster: `cluster add`, `addidle`, `remove` and `removeidle`. */
 import { type Condition, nodesAreGone, nodesAreIdle, nodesVote } from "../calls/conditions.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, Surroundings, World } from "../ports.ts";
-import { callForMessages } from "../calls/ask.ts";
+import { printReport } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
+import { unreachableAgent } from "../calls/gather.ts";
 
 /** The options of `add`. The agent gets those that were given. */
 export interface AddOptions {
@@ -38,7 +39,7 @@ export interface ChangeCommand<Kind extends ChangeVerb = ChangeVerb> extends Add
 }
 
 interface Change {
-  readonly method: string;
+  readonly method: `cluster.${"add" | "addIdle" | "remove" | "removeIdle"}`;
   /** What failed, in front of the reason. */
   readonly cannot: (nodes: string) => string;
   readonly next: string;
@@ -146,8 +147,8 @@ export async function changeCluster(
   const { nodes, deadlineMs } = request;
   const { method, cannot, next } = changes[word];
   const params = paramsOf(request);
-  const answer = await cluster.call(cluster.local, { method, params, deadlineMs });
-  if (answer.kind === "answered") return callForMessages(cluster.local, answer);
+  const answer = await callAgent(cluster, cluster.local, { method, params, deadlineMs });
+  if (answer.kind === "answered") return printReport(answer.result);
   if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
   const { because, reasons = [] } = answer;

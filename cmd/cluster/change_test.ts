@@ -40,7 +40,7 @@ Deno.test("cluster add does not claim success when the agent does not say what i
     const cluster = createFakeCluster({ [first]: { kind: "garbled", result } });
     await assert.rejects(
       changeCluster(cluster, "add", { nodes: [second], deadlineMs }),
-      /Cannot read what the agent at "192\.168\.0\.109:8801" did/,
+      /Cannot read the result of cluster\.add/,
       JSON.stringify(result),
     );
   }

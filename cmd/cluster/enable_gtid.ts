@@ -2,16 +2,13 @@
  * `xenon cluster add --enable-gtid`: MySQL's procedure "Enabling GTID Transactions Online", before the adoption.
  * The first run only turns warnings on. Every step is complete on all servers before the next one begins.
  */
-import type * as v from "valibot";
 import {
   collectTopology,
   type Topology,
   type TopologyServer,
 } from "../../agent/adoption/topology.ts";
 import { channelSummary } from "../../agent/adoption/topology_text.ts";
-import { anonymousSchema, gtidMethods, violationsSchema } from "../../agent/adoption/wire_gtid.ts";
-import { type ChangeReport, changeReportSchema } from "../../agent/adoption/wire_release.ts";
-import { nodeReplicationSchema, replicationMethod } from "../../agent/adoption/wire_replication.ts";
+import type { ChangeReport } from "../../agent/adoption/wire_release.ts";
 import { plural } from "../../lib/plural.ts";
 import { type GtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
 import type { LogPosition } from "../../mysql/replication/state.ts";
@@ -21,6 +18,7 @@ import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import { formatAddress } from "../../lib/format_address.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
 
 export interface EnableGtidRequest {
   /** The nodes named on the command line. */
@@ -102,7 +100,7 @@ class GtidProcedure {
   async #confirm({ servers }: Topology): Promise<void> {
     const { dryRun, yes } = this.#request;
     for (const { id, unmanaged } of servers) {
-      const { violations } = await this.#call(id, gtidMethods.violations, violationsSchema);
+      const { violations } = await this.#call(id, { method: "gtid.violations", params: {} });
       const lines = violations?.map(({ kind, count, lastSeen }) =>
         `${plural(count, "violation")} of GTID consistency, the last at ${lastSeen}: ${kind}`
       ) ?? ['violations are unknown; search its error log for "violates GTID consistency"'];
@@ -126,8 +124,7 @@ class GtidProcedure {
   async #step(servers: readonly TopologyServer[], step: GtidStep): Promise<void> {
     const params = { step, dryRun: this.#request.dryRun ?? false };
     for (const { id } of servers) {
-      const method = { method: gtidMethods.step, params };
-      this.#reports.push({ id, ...await this.#call(id, method, changeReportSchema) });
+      this.#reports.push({ id, ...await this.#call(id, { method: "gtid.step", params }) });
     }
   }
 
@@ -150,7 +147,7 @@ class GtidProcedure {
         });
       }
       await this.#wait(`the transactions without a GTID on ${node.id} have ended`, async () => {
-        return (await this.#call(node.id, gtidMethods.anonymous, anonymousSchema)).count === 0;
+        return (await this.#call(node.id, { method: "gtid.anonymous", params: {} })).count === 0;
       });
     }
   }
@@ -170,17 +167,12 @@ class GtidProcedure {
   }
 
   #read(id: string) {
-    return this.#call(id, replicationMethod, nodeReplicationSchema);
+    return this.#call(id, { method: "node.replication", params: {} });
   }
 
-  async #call<Schema extends v.GenericSchema>(
-    id: string,
-    call: string | { readonly method: string; readonly params: Record<string, unknown> },
-    schema: Schema,
-  ): Promise<v.InferOutput<Schema>> {
-    const question = typeof call === "string" ? { method: call, params: {} } : call;
+  async #call<M extends MethodName>(id: string, call: MethodCall<M>): Promise<Result<M>> {
     const deadlineMs = changeDeadlineMs(this.#request.common);
-    const reply = await callTyped(this.#cluster, id, { ...question, schema, deadlineMs });
+    const reply = await callTyped(this.#cluster, id, { ...call, deadlineMs });
     if (reply.failure === undefined) return reply.value;
     throw new CommandError(`Cannot enable GTIDs: ${reply.failure}`, { next: repeat });
   }

@@ -4,7 +4,7 @@
  */
 import { seconds } from "../../agent/history/changes.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { decodeSurvey, type FailoverSurvey } from "../../agent/members/wire_failover.ts";
+import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
 import { primaryIsWritable } from "../calls/conditions.ts";
 import {
   gatherAnywhere,
@@ -23,6 +23,8 @@ import { type Line, renderSections, type Section } from "../why/sections.ts";
 import { oneLine } from "./node_tables.ts";
 import { startServers } from "./survivors.ts";
 import { assessCluster, listed, pauseOf } from "./verdict.ts";
+import type { MethodCall } from "../../agent/rpc/methods.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface FailoverRequest {
   readonly kind: "failover";
@@ -95,14 +97,15 @@ async function refuseWhereLed(cluster: Cluster, to: string): Promise<void> {
 
 /** Only the node that shall lead can say whom it reaches. */
 async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey> {
-  const question = { method: "cluster.survey", params: {}, deadlineMs: surveyMs };
-  const answer = await cluster.call(to, question);
+  const answer = await callAgent(cluster, to, {
+    method: "cluster.survey",
+    params: {},
+    deadlineMs: surveyMs,
+  });
   if (answer.kind === "silent") throw unreachableAgent(to, answer);
   if (answer.kind === "refused" && answer.denied) throw refusedBy(to, answer.because);
-  const survey = answer.kind === "answered" ? decodeSurvey(answer.result) : null;
-  if (survey !== null) return survey;
-  const because = answer.kind === "refused" ? answer.because : "its answer cannot be read";
-  throw new CommandError(`Cannot ask ${to} who could go on with it: ${oneLine(because)}`, {
+  if (answer.kind === "answered") return answer.result;
+  throw new CommandError(`Cannot ask ${to} who could go on with it: ${oneLine(answer.because)}`, {
     next: "see that it is a member and that its agent is as new as this command, then try again",
   });
 }
@@ -244,9 +247,7 @@ async function asked(programs: Programs, name: string): Promise<string> {
   });
 }
 
-interface Order {
-  readonly method: string;
-  readonly params: Readonly<Record<string, unknown>>;
+interface Order extends MethodCall<"raft.tryToLeader" | "cluster.failover"> {
   /** For the election, with all its attempts. */
   readonly limitMs: number;
   readonly world: Pick<World, "now" | "sleep" | "say">;
@@ -260,7 +261,7 @@ async function tell(
 ): Promise<Pick<NodeStatus, "id" | "members">> {
   const { method, params, limitMs, world } = order;
   const endsAt = world.now() + limitMs;
-  const answer = await cluster.call(to, { method, params, deadlineMs: limitMs });
+  const answer = await callAgent(cluster, to, { method, params, deadlineMs: limitMs });
   if (answer.kind === "answered") return { id: to, members: [] };
   const look = () => gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
   let seen = await look();

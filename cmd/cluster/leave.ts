@@ -2,9 +2,9 @@
  * `xenon cluster leave`: the way out of a cluster that this node should never have been in, such as one that was
  * founded by mistake. Only the agent forgets; the server's data stays as it is.
  */
-import * as v from "valibot";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, FoundConfig, IdleState, Programs } from "../ports.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface LeaveRequest {
   /** Nobody is asked. */
@@ -13,8 +13,6 @@ export interface LeaveRequest {
   readonly force: boolean;
   readonly deadlineMs: number;
 }
-
-const memberSchema = v.object({ cluster: v.nullable(v.string()), members: v.array(v.string()) });
 
 /** Takes this node out of its cluster, unless that is alive and counts on it. */
 export async function leaveCluster(
@@ -45,12 +43,15 @@ async function refuseWhereNeeded(
 ): Promise<void> {
   const self = cluster.local;
   const others = state.members.filter((id) => id !== self);
-  const question = { method: "node.introduce", params: {}, deadlineMs };
+
   const answers = await Promise.all(others.map(async (id) => {
-    const answer = await cluster.call(id, question);
-    const member = answer.kind === "answered" ? v.safeParse(memberSchema, answer.result) : null;
-    if (member?.success !== true) return { id, knows: null };
-    const { cluster: its, members } = member.output;
+    const answer = await callAgent(cluster, id, {
+      method: "node.introduce",
+      params: {},
+      deadlineMs,
+    });
+    if (answer.kind !== "answered") return { id, knows: null };
+    const { cluster: its, members } = answer.result;
     return { id, knows: its === state.cluster && members.includes(self) };
   }));
   const counting = answers.filter(({ knows }) => knows === true).map(({ id }) => id);

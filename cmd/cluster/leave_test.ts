@@ -7,6 +7,8 @@ const other = "10.0.0.2:8801";
 const silent: Answer = { kind: "silent", because: "nobody there" };
 const found = { path: "/etc/xenon.toml", text: "" };
 
+const info = { id: other, member: "m", founding: false, witness: false, held: "", problems: [] };
+
 interface Place {
   readonly members: readonly string[];
   /** What the other member says. */
@@ -52,7 +54,10 @@ Deno.test("the only member of a cluster leaves it, and hears what comes next", a
 });
 
 Deno.test("a member that others count on does not leave by itself", async () => {
-  const answer: Answer = { kind: "answered", result: { cluster: "c", members: [self, other] } };
+  const answer: Answer = {
+    kind: "answered",
+    result: { ...info, cluster: "c", members: [self, other] },
+  };
   for (const force of [false, true]) {
     const { told, done } = await leave({ members: [self, other], answer }, { force });
     assert.match(told, /^refused: .*10\.0\.0\.2:8801 still counts on this node/);
@@ -62,7 +67,7 @@ Deno.test("a member that others count on does not leave by itself", async () => 
 
 Deno.test("a member whose others left, or removed it, may go", async () => {
   for (const result of [{ cluster: null, members: [] }, { cluster: "c", members: [other] }]) {
-    const answer: Answer = { kind: "answered", result };
+    const answer: Answer = { kind: "answered", result: { ...info, ...result } };
     assert.equal((await leave({ members: [self, other], answer }, {})).done, "forgotten,free");
   }
 });

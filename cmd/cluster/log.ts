@@ -1,8 +1,9 @@
 /** `cluster log`: the newest log lines of all nodes, merged by the times that stand on them. */
-import { decodeLogPage, type LogPage } from "../../agent/log/log_ring.ts";
+import type { LogPage } from "../../agent/log/log_ring.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
 import type { Cluster, World } from "../ports.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface LogRequest {
   /** Milliseconds since 1970, both included. */
@@ -57,16 +58,9 @@ async function askForLog(
 ): Promise<LogAnswer> {
   const askedAt = world.date();
   const params = { since: instant(sinceMs), until: instant(untilMs) };
-  const answer = await cluster.call(id, { method: "node.log", params, deadlineMs });
+  const answer = await callAgent(cluster, id, { method: "node.log", params, deadlineMs });
   if (answer.kind !== "answered") return { kind: "none", id, because: answer.because };
-  const page = decodeLogPage(answer.result);
-  if (page === null) {
-    return {
-      kind: "none",
-      id,
-      because: "its answer holds no log: run the same version everywhere",
-    };
-  }
+  const page = answer.result;
   const answeredAt = world.date();
   return { kind: "page", id, page, clock: clockNote(Date.parse(page.now), askedAt, answeredAt) };
 }

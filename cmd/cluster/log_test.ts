@@ -75,5 +75,5 @@ Deno.test("clusterLog() calls a node of another version by its name instead of f
     [leader]: node(leader, {}),
   });
   assert.equal(result.complete, false);
-  assert.match(result.notes?.[0] ?? "", /154:8801: no lines: its answer holds no log/);
+  assert.match(result.notes?.[0] ?? "", /154:8801: no lines: Cannot read the result of node\.log/);
 });

@@ -1,11 +1,7 @@
 /** What commands print for an agent outside a cluster: the replication that its server takes part in. */
 import { topologyOf } from "../../agent/adoption/topology.ts";
 import { topologyLines } from "../../agent/adoption/topology_text.ts";
-import {
-  type NodeReplication,
-  nodeReplicationSchema,
-  replicationMethod,
-} from "../../agent/adoption/wire_replication.ts";
+import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { callTyped } from "../calls/typed_call.ts";
 import type { Facts } from "../output/facts.ts";
@@ -26,9 +22,9 @@ export async function askObserved(
 ): Promise<NodeReplication | null> {
   if (view === null || view.cluster !== null || view.mysql.option === "") return null;
   const reply = await callTyped(cluster, view.id, {
-    method: replicationMethod,
+    method: "node.replication",
     params: {},
-    schema: nodeReplicationSchema,
+
     deadlineMs: Math.max(deadlineMs, deadlineMsMin),
   });
   return reply.failure === undefined ? reply.value : null;

@@ -2,7 +2,6 @@
  * `xenon cluster pause` and `resume`: while it lasts no node takes over by itself. Every one that
  * answers writes it down, and the others hear of it from the leader.
  */
-import { inspectionSchema, releaseMethods } from "../../agent/adoption/wire_release.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { primaryIsWritable } from "../calls/conditions.ts";
 import { gatherAnywhere, type Gathered } from "../calls/gather.ts";
@@ -15,6 +14,7 @@ import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
 import { assessCluster, listed, pauseOf } from "./verdict.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface PauseRequest {
   readonly kind: "pause";
@@ -84,10 +84,10 @@ export async function resumeFailovers(
 
 /** The primary of an unfinished release is writable without a leader, and an election would block its commits. */
 async function refuseDuringRelease(cluster: Cluster, { nodes }: Seen): Promise<void> {
-  const call = { method: releaseMethods.inspect, params: {}, deadlineMs: roundDeadlineMs };
+  const call = { method: "release.inspect", params: {}, deadlineMs: roundDeadlineMs } as const;
   const outside = nodes.filter((one) => one.kind === "answered" && one.status.cluster === null);
   const replies = await Promise.all(
-    outside.map(({ id }) => callTyped(cluster, id, { ...call, schema: inspectionSchema })),
+    outside.map(({ id }) => callTyped(cluster, id, call)),
   );
   const left = valuesIn(replies).find(({ id, released }) =>
     released?.finished === false && released.plan.primary === id
@@ -150,9 +150,9 @@ async function tell(cluster: Cluster, seen: Seen, word: Word): Promise<Told> {
   const last = Math.max(...answered.map(({ pause }) => pause?.number ?? 0));
   // Two operators at the same moment do not say the same number either.
   const params = { number: Math.max(last + 1, Math.floor(now)), forMs, reason };
-  const question = { method: "raft.pause", params, deadlineMs: changeDeadlineMs(word) };
+  const question = { method: "raft.pause", params, deadlineMs: changeDeadlineMs(word) } as const;
   const answers = await Promise.all(answered.map(async ({ id }) => {
-    const answer = await cluster.call(id, question);
+    const answer = await callAgent(cluster, id, question);
     return { id, because: answer.kind === "answered" ? null : answer.because };
   }));
   const told = answers.filter(({ because }) => because === null).map(({ id }) => id);

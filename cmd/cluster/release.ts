@@ -5,16 +5,11 @@
  * 2. The agents leave the cluster, the primary's first. Each stores the plan.
  * 3. Only then semi-sync is relaxed, because an election would lose asynchronous commits.
  */
-import * as v from "valibot";
-import {
-  type ChangeReport,
-  changeReportSchema,
-  type Inspection,
-  inspectionSchema,
-  probeSchema,
-  releaseMethods,
-  type ReleasePlan,
-  type StepParams,
+import type {
+  ChangeReport,
+  Inspection,
+  ReleasePlan,
+  StepParams,
 } from "../../agent/adoption/wire_release.ts";
 import { askLocal } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
@@ -22,6 +17,7 @@ import { callTyped, failuresIn, reportLines, valuesIn } from "../calls/typed_cal
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import type { ReleaseCommand } from "./release_command.ts";
+import type { Input, MethodCall, MethodName } from "../../agent/rpc/methods.ts";
 
 type Seen = Inspection & { readonly id: string };
 
@@ -81,9 +77,9 @@ class ReleaseRun {
       await this.#begin(plan, pause ?? null);
     }
     const ids = seen.map(({ id }) => id);
-    required(await this.#callAll(ids, releaseMethods.detach, { plan }), again);
+    required(await this.#callAll(ids, { method: "release.detach", params: { plan } }), again);
     const reports = await this.#steps(seen, plan);
-    required(await this.#callAll(ids, releaseMethods.finish, { plan }), again);
+    required(await this.#callAll(ids, { method: "release.finish", params: { plan } }), again);
     const result = ids.includes(plan.primary)
       ? resultOf(plan)
       : "its primary is lost and no server was changed; choose a new one with xenon cluster add";
@@ -101,10 +97,10 @@ class ReleaseRun {
     }
     const { id: primary, source, member: { cluster, term, members } } = leader;
     refuseAny(blockers(seen, { cluster, term, members, primary }));
-    const question = { method: releaseMethods.probe, schema: probeSchema };
+    const question = { method: "release.probe", params: { primary, source } } as const;
     const servers = seen.filter(({ witness }) => !witness);
     const probes = required(
-      await Promise.all(servers.map(({ id }) => this.#call(id, question, { primary, source }))),
+      await Promise.all(servers.map(({ id }) => this.#call(id, question))),
       "start that server, or take the node out with xenon cluster remove",
     );
     refuseAny(probes.flatMap(({ id, blocker }) => blocker === null ? [] : `${id}: ${blocker}`));
@@ -137,12 +133,15 @@ class ReleaseRun {
     before: { readonly number: number; readonly leftMs: number; readonly reason: string } | null,
   ): Promise<void> {
     const number = Math.max((before?.number ?? 0) + 1, Math.floor(this.#around.world.date()));
-    const setPause = (params: Record<string, unknown>) =>
-      this.#callAll(plan.members, "raft.pause", params);
+    const setPause = (params: Input<"raft.pause">) =>
+      this.#callAll(plan.members, { method: "raft.pause", params });
     try {
       required(await setPause({ number, forMs: pauseMs, reason: pauseReason }), again);
       refuseAny(blockers(required(await this.#inspect(plan.members), again), plan));
-      required(await this.#callAll([plan.primary], releaseMethods.detach, { plan }), again);
+      required(
+        await this.#callAll([plan.primary], { method: "release.detach", params: { plan } }),
+        again,
+      );
     } catch (error) {
       // Without an answer the primary may have left, and the others must not elect.
       const [primary] = valuesIn(await this.#inspect([plan.primary]));
@@ -168,30 +167,29 @@ class ReleaseRun {
         [plan.primary, "cleanup"],
       ];
     const { dryRun } = this.#command;
-    const question = { method: releaseMethods.step, schema: changeReportSchema };
+
     const reports: (ChangeReport & { readonly id: string })[] = [];
     for (const [id, step] of steps) {
-      reports.push(...required([await this.#call(id, question, { plan, step, dryRun })], again));
+      const call = { method: "release.step", params: { plan, step, dryRun } } as const;
+      reports.push(...required([await this.#call(id, call)], again));
     }
     return reports;
   }
 
   #inspect(ids: readonly string[]) {
-    const question = { method: releaseMethods.inspect, schema: inspectionSchema };
-    return Promise.all(ids.map((id) => this.#call(id, question, {})));
+    return Promise.all(ids.map((id) => this.#call(id, { method: "release.inspect", params: {} })));
   }
 
-  #callAll(ids: readonly string[], method: string, params: Record<string, unknown>) {
-    const schema = v.pipe(v.unknown(), v.transform(() => ({})));
-    return Promise.all(ids.map((id) => this.#call(id, { method, schema }, params)));
+  /** The results are not needed. */
+  #callAll<M extends MethodName>(ids: readonly string[], call: MethodCall<M>) {
+    return Promise.all(ids.map(async (id) => {
+      const reply = await this.#call(id, call);
+      return reply.failure === undefined ? { id, value: {} } : reply;
+    }));
   }
 
-  #call<Schema extends v.GenericSchema>(
-    id: string,
-    question: { readonly method: string; readonly schema: Schema },
-    params: Record<string, unknown>,
-  ) {
-    return callTyped(this.#cluster, id, { ...question, params, deadlineMs: this.#deadlineMs });
+  #call<M extends MethodName>(id: string, call: MethodCall<M>) {
+    return callTyped(this.#cluster, id, { ...call, deadlineMs: this.#deadlineMs });
   }
 }
 

@@ -54,7 +54,7 @@ class Agents {
       if (this.left.size < (this.lost === "" ? 3 : 2)) this.violations.push("a member could elect");
       this.steps.add(`${id} ${params.step}`);
     }
-    return { changes: [], manual: [] };
+    return { changes: [], manual: [], sentences: [] };
   }
 
   #inspection(id: string): unknown {

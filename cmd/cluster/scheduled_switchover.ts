@@ -1,6 +1,5 @@
 /** `xenon cluster switchover --at` and `--cancel`: an order that the leader's agent keeps. */
-import * as v from "valibot";
-import type { SuccessorsAnswer } from "../../agent/operations/wire_successors.ts";
+import type { SuccessorsAnswer } from "../../agent/rpc/wire_cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
@@ -10,6 +9,7 @@ import { printFacts } from "../output/facts.ts";
 import type { Answer, Cluster, World } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
 import { oneLine } from "./node_tables.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 interface How {
   readonly form: FactsForm;
@@ -24,10 +24,6 @@ interface Order extends How {
   readonly at: When;
   readonly successors: SuccessorsAnswer["successors"];
 }
-
-const orderSchema = v.nullable(v.object({ at: v.string(), to: v.nullable(v.string()) }));
-const orderedSchema = v.object({ date: v.number(), order: orderSchema });
-const cancelledSchema = v.object({ cancelled: orderSchema });
 
 /** Clocks that differ by less are the same to people. */
 const agreedMs = 5_000;
@@ -46,12 +42,12 @@ export async function scheduleSwitchover(cluster: Cluster, order: Order): Promis
   }
   const params = { at: atMs, to };
   const deadlineMs = changeDeadlineMs(common);
-  const answer = await cluster.call(leader, {
+  const answer = await callAgent(cluster, leader, {
     method: "raft.orderSwitchover",
     params,
     deadlineMs,
   });
-  const { date } = understood(leader, answer, orderedSchema);
+  const { date } = understood(leader, answer);
   const whom = to === null ? "the best node then" : to;
   const aheadMs = date - world.date();
   const differs = Math.abs(aheadMs) > agreedMs
@@ -84,8 +80,8 @@ export async function cancelSwitchover(
   { form, common, world }: How,
 ): Promise<Outcome> {
   const deadlineMs = changeDeadlineMs(common);
-  const question = { method: "raft.cancelSwitchover", params: {}, deadlineMs };
-  const { cancelled } = understood(leader, await cluster.call(leader, question), cancelledSchema);
+  const question = { method: "raft.cancelSwitchover", params: {}, deadlineMs } as const;
+  const { cancelled } = understood(leader, await callAgent(cluster, leader, question));
   const sentence = cancelled === null
     ? "No switch over was ordered"
     : `The switch over of ${timeOf(cancelled.at)} will not happen: ${leader} goes on leading`;
@@ -96,14 +92,9 @@ export async function cancelSwitchover(
   }, { form, world });
 }
 
-function understood<Result>(
-  leader: string,
-  answer: Answer,
-  schema: v.GenericSchema<unknown, Result>,
-): Result {
-  const read = answer.kind === "answered" ? v.safeParse(schema, answer.result) : null;
-  if (read?.success === true) return read.output;
-  const because = answer.kind === "answered" ? "its answer cannot be read" : answer.because;
+function understood<T>(leader: string, answer: Answer<T>): T {
+  if (answer.kind === "answered") return answer.result;
+  const { because } = answer;
   throw new CommandError(`Cannot order or take back a switch over at ${leader}: ${because}`, {
     next: "correct what is named, or update its agent if it is of an earlier version",
   });

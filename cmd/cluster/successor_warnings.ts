@@ -1,9 +1,9 @@
 /** What the leader cannot know of its successor, which is asked before a switch over: its troubles and its host. */
-import { decodeCheckup } from "../../agent/doctor/wire_checkup.ts";
 import type { NodeAnswer } from "../calls/gather.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 import { oneLine } from "./node_tables.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 /** Named as the trouble or the doctor's finding that it is. */
 export interface SuccessorWarning {
@@ -23,9 +23,12 @@ export async function successorWarnings(
   { id, behind }: { readonly id: string; readonly behind: boolean },
   nodes: readonly NodeAnswer[],
 ): Promise<readonly SuccessorWarning[]> {
-  const question = { method: "node.checkup", params: {}, deadlineMs: checkupMs };
-  const answer = await cluster.call(id, question);
-  const findings = answer.kind === "answered" ? decodeCheckup(answer.result)?.findings ?? [] : [];
+  const answer = await callAgent(cluster, id, {
+    method: "node.checkup",
+    params: {},
+    deadlineMs: checkupMs,
+  });
+  const findings = answer.kind === "answered" ? answer.result.findings : [];
   const errors = findings.filter(({ severity }) => severity === "error");
   const address = errors.find(({ name }) => name === "virtual_address");
   if (address !== undefined) {

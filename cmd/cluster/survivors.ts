@@ -2,11 +2,11 @@
  * A former leader without a majority closes its server, mostly by killing it, and starts it only once a later
  * leader is known. Where there will be none it has to start before anybody can know what it holds.
  */
-import { decodeNodeStatus } from "../../agent/status/wire_status.ts";
-import type { FailoverSurvey } from "../../agent/members/wire_failover.ts";
+import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
 import { roundDeadlineMs } from "../calls/open.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface Starting {
   readonly ask: () => Promise<FailoverSurvey>;
@@ -30,7 +30,11 @@ export async function startServers(
     if (node === null || started.has(node)) return survey;
     started.add(node);
     world.say(`Starting the MySQL of ${node}, as nobody knows what it holds`);
-    await cluster.call(node, { method: "mysql.start", params: {}, deadlineMs: roundDeadlineMs });
+    await callAgent(cluster, node, {
+      method: "mysql.start",
+      params: {},
+      deadlineMs: roundDeadlineMs,
+    });
     while (!await isAlive(cluster, node)) {
       if (world.now() >= endsAt) {
         throw new CommandError(`Nothing was changed: the MySQL of ${node} does not answer yet`, {
@@ -51,8 +55,10 @@ function stoppedIn({ refused }: FailoverSurvey): string | null {
 }
 
 async function isAlive(cluster: Cluster, node: string): Promise<boolean> {
-  const question = { method: "node.status", params: {}, deadlineMs: roundDeadlineMs };
-  const answer = await cluster.call(node, question);
-  const decoded = answer.kind === "answered" ? decodeNodeStatus(answer.result) : null;
-  return decoded?.kind === "decoded" && decoded.status.mysql.state === "ALIVE";
+  const answer = await callAgent(cluster, node, {
+    method: "node.status",
+    params: {},
+    deadlineMs: roundDeadlineMs,
+  });
+  return answer.kind === "answered" && answer.result.mysql.state === "ALIVE";
 }

@@ -3,7 +3,7 @@
  * until its point of no return every failure leaves it writable, see `raft/transfer.ts`.
  */
 import { seconds } from "../../agent/history/changes.ts";
-import { decodeSuccessors, type SuccessorsAnswer } from "../../agent/operations/wire_successors.ts";
+import type { SuccessorsAnswer } from "../../agent/rpc/wire_cluster.ts";
 import { primaryIsWritable } from "../calls/conditions.ts";
 import { gatherAnywhere, type Gathered, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
@@ -19,6 +19,7 @@ import { cancelSwitchover, scheduleSwitchover } from "./scheduled_switchover.ts"
 import { type SuccessorWarning, successorWarnings } from "./successor_warnings.ts";
 import { assessCluster } from "./verdict.ts";
 import { oneLine } from "./node_tables.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface SwitchoverRequest {
   readonly kind: "switchover";
@@ -104,14 +105,15 @@ async function askLeader(
     );
   }
   const { id: leader, term } = view;
-  const question = { method: "raft.successors", params: {}, deadlineMs: roundDeadlineMs };
-  const answer = await cluster.call(leader, question);
+  const answer = await callAgent(cluster, leader, {
+    method: "raft.successors",
+    params: {},
+    deadlineMs: roundDeadlineMs,
+  });
   if (answer.kind === "silent") throw unreachableAgent(leader, answer);
   if (answer.kind === "refused" && answer.denied) throw refusedBy(leader, answer.because);
-  const told = answer.kind === "answered" ? decodeSuccessors(answer.result) : null;
-  if (told !== null) return { leader, term, ...told };
-  const because = answer.kind === "refused" ? answer.because : "its answer cannot be read";
-  throw new CommandError(`Cannot ask ${leader} who could take over: ${because}`, {
+  if (answer.kind === "answered") return { leader, term, ...answer.result };
+  throw new CommandError(`Cannot ask ${leader} who could take over: ${answer.because}`, {
     next: "update its agent, or run xenon raft trytoleader on the node that should lead",
   });
 }
@@ -149,7 +151,11 @@ function chosen(
 
 /** The candidate asks the leader, as it does for "raft trytoleader". */
 async function takeOver(cluster: Cluster, { leader, to }: Plan, deadlineMs: number): Promise<void> {
-  const answer = await cluster.call(to, { method: "raft.tryToLeader", params: {}, deadlineMs });
+  const answer = await callAgent(cluster, to, {
+    method: "raft.tryToLeader",
+    params: {},
+    deadlineMs,
+  });
   if (answer.kind === "answered") return;
   const seen = await gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
   const now = seen === null ? "" : `; now: ${assessCluster(seen).sentence}`;

@@ -1,10 +1,10 @@
 /** `config show --all`: the settings that differ between the agents of a cluster. */
 import type { EffectiveSetting } from "../../agent/config/config_effective.ts";
 import { displayName } from "../../agent/config/config_schema.ts";
-import { decodeSettings } from "../../agent/rpc/wire_settings.ts";
 import { gather } from "../calls/gather.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster } from "../ports.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 interface Reply {
   readonly id: string;
@@ -19,16 +19,16 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
   const replies = await Promise.all(nodes.map(async (node): Promise<Reply> => {
     const { id } = node;
     if (node.kind === "missing") return { id, settings: null, because: node.because };
-    const question = { method: "node.settings", params: {}, deadlineMs };
-    const answer = await cluster.call(id, question);
-    const list = answer.kind === "answered" ? decodeSettings(answer.result) : null;
-    const because = answer.kind === "answered" ? "its answer is not understood" : answer.because;
-    if (list === null) return { id, settings: null, because };
-    return {
-      id,
-      settings: new Map(list.map((one) => [`${one.section}.${one.key}`, one])),
-      because,
-    };
+    const answer = await callAgent(cluster, id, {
+      method: "node.settings",
+      params: {},
+      deadlineMs,
+    });
+    if (answer.kind !== "answered") return { id, settings: null, because: answer.because };
+    const settings = new Map(
+      answer.result.settings.map((one) => [`${one.section}.${one.key}`, one]),
+    );
+    return { id, settings, because: "" };
   }));
   const known = replies.flatMap(({ id, settings }) => settings === null ? [] : [{ id, settings }]);
   const keys = [...new Set(known.flatMap(({ settings }) => [...settings.keys()]))];

@@ -5,7 +5,7 @@ import {
   describeWaiting,
 } from "../../agent/config/config_change.ts";
 import { countProblems, describeFinding } from "../../agent/config/config_findings.ts";
-import { decodeReloaded, type Reloaded } from "../../agent/rpc/wire_reload.ts";
+import type { Reloaded } from "../../agent/rpc/wire_node.ts";
 import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
@@ -14,6 +14,7 @@ import { wrongConfig } from "../lookup.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 interface Reply {
   readonly id: string;
@@ -35,15 +36,14 @@ export async function reloadConfigs(
 }
 
 async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Promise<Reply> {
-  const answer = await cluster.call(id, { method: "node.reload", params: {}, deadlineMs });
+  const answer = await callAgent(cluster, id, { method: "node.reload", params: {}, deadlineMs });
   if (answer.kind === "silent") return { id, reloaded: null, failed: unreachableAgent(id, answer) };
-  const reloaded = answer.kind === "answered" ? decodeReloaded(answer.result) : null;
-  if (reloaded === null) {
-    const because = answer.kind === "refused" ? answer.because : "its answer is not understood";
-    const message = `Cannot reload the configuration of "${id}": ${because}`;
+  if (answer.kind === "refused") {
+    const message = `Cannot reload the configuration of "${id}": ${answer.because}`;
     const next = "if the agent is an older version, restart it with systemctl restart xenon";
     return { id, reloaded: null, failed: new CommandError(message, { next }) };
   }
+  const reloaded = answer.result;
   const problems = countProblems(reloaded.findings);
   return { id, reloaded, failed: problems === 0 ? null : wrongConfig(reloaded.path, problems) };
 }

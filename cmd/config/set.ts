@@ -5,13 +5,15 @@
 import { displayName } from "../../agent/config/config_schema.ts";
 import { readWanted } from "../../agent/config/config_edit.ts";
 import { describeChange, describeWaiting } from "../../agent/config/config_change.ts";
-import { decodeSetting, type SettingAnswer } from "../../agent/rpc/wire_set.ts";
+import type { SettingAnswer } from "../../agent/rpc/wire_node.ts";
 import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, Programs, Surroundings } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
+import type { Input } from "../../agent/rpc/methods.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 type SetCommand = ConfigCommand & { readonly kind: "set" };
 
@@ -82,15 +84,13 @@ async function writeEach(
 async function setOne(
   cluster: Cluster,
   id: string,
-  how: { readonly params: Readonly<Record<string, unknown>>; readonly deadlineMs: number },
+  how: { readonly params: Input<"node.set">; readonly deadlineMs: number },
 ): Promise<Reply> {
-  const answer = await cluster.call(id, { method: "node.set", ...how });
+  const answer = await callAgent(cluster, id, { method: "node.set", ...how });
   if (answer.kind === "silent") return { id, failed: unreachableAgent(id, answer) };
-  const decoded = answer.kind === "answered" ? decodeSetting(answer.result) : null;
-  if (decoded !== null) return { id, answer: decoded };
-  const because = answer.kind === "refused" ? answer.because : "its answer is not understood";
+  if (answer.kind === "answered") return { id, answer: answer.result };
   const next = "correct that on its host";
-  return { id, failed: new CommandError(`${id}: ${because}`, { next }) };
+  return { id, failed: new CommandError(`${id}: ${answer.because}`, { next }) };
 }
 
 function nothingChanged(

@@ -1,10 +1,8 @@
 /** What `xenon doctor` asks the agents of a cluster: how each host is, and whether they can work together. */
 import { compareMembers, type Member } from "../../agent/doctor/cluster_checks.ts";
 import { type Finding, good } from "../../agent/doctor/finding.ts";
-import { type Checkup, decodeCheckup, decodeProof } from "../../agent/doctor/wire_checkup.ts";
-import { decodeChecked } from "../../agent/rpc/wire_sender.ts";
+import type { Checkup } from "../../agent/doctor/wire_checkup.ts";
 import { lastChoices } from "../../agent/troubles/trouble.ts";
-import { messageOf } from "../../lib/message_of.ts";
 import { gatherAnywhere, type NodeAnswer } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError } from "../exit.ts";
@@ -12,6 +10,8 @@ import type { CommonOptions } from "../options.ts";
 import type { Answer, Cluster, World } from "../ports.ts";
 import { adviceFor } from "../why/advice.ts";
 import type { Found } from "./show.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 /** A new login may wait ten seconds for a name server, and there are several one after the other. */
 const usualCheckMs = 40_000;
@@ -77,17 +77,12 @@ function notInCluster(error: unknown): null {
   throw error;
 }
 
-function ask(
+function ask<M extends MethodName>(
   cluster: Cluster,
   endpoint: string,
-  { method, params = {}, common }: {
-    readonly method: string;
-    readonly params?: Readonly<Record<string, unknown>>;
-    readonly common: CommonOptions;
-  },
-): Promise<Answer> {
-  const deadlineMs = common.timeoutMs ?? usualCheckMs;
-  return cluster.call(endpoint, { method, params, deadlineMs });
+  { common, ...call }: MethodCall<M> & { readonly common: CommonOptions },
+): Promise<Answer<Result<M>>> {
+  return callAgent(cluster, endpoint, { ...call, deadlineMs: common.timeoutMs ?? usualCheckMs });
 }
 
 async function checkupOfMember(
@@ -95,10 +90,11 @@ async function checkupOfMember(
   id: string,
   { common, world }: OwnHost,
 ): Promise<Member | Found> {
-  const answer = await ask(cluster, id, { method: "node.checkup", common });
-  const checkup = answer.kind === "answered" ? decodeCheckup(answer.result) : null;
-  if (checkup !== null) return { id, checkup, aheadMs: checkup.date - world.date() };
-  const because = answer.kind === "answered" ? "it answers in another way" : answer.because;
+  const answer = await ask(cluster, id, { method: "node.checkup", params: {}, common });
+  if (answer.kind === "answered") {
+    return { id, checkup: answer.result, aheadMs: answer.result.date - world.date() };
+  }
+  const { because } = answer;
   return {
     node: id,
     severity: "note",
@@ -152,11 +148,10 @@ async function prove(
 ): Promise<{ readonly known: boolean; readonly findings: readonly Named[] }> {
   const leading = answering.includes(cluster.local) ? cluster.local : answering[0];
   if (leading === undefined || answering.length < 2) return { known: false, findings: [] };
-  const answer = await ask(cluster, leading, { method: "cluster.examine", common });
-  const proof = answer.kind === "answered" ? decodeProof(answer.result) : null;
+  const answer = await ask(cluster, leading, { method: "cluster.examine", params: {}, common });
   // An older agent knows what its own rounds found.
-  if (proof === null) return { known: false, findings: [] };
-  const { unlike, unreached } = proof;
+  if (answer.kind !== "answered") return { known: false, findings: [] };
+  const { unlike, unreached } = answer.result;
   const findings = [
     ...unlike.map(({ name, setting: about, sentence }): Named => ({
       // Unequal timing spoils no election.
@@ -174,16 +169,6 @@ async function prove(
   return { known: true, findings: findings.length === 0 ? [well] : findings };
 }
 
-/** What a donor says against a copy; one that cannot be read is one more reason. */
-function problemsIn(answer: Answer): readonly string[] {
-  if (answer.kind !== "answered") return [answer.because];
-  try {
-    return decodeChecked(answer.result).problems;
-  } catch (error) {
-    return [messageOf(error)];
-  }
-}
-
 /** Over ssh each way, where copies go so. */
 async function copyWays(
   cluster: Cluster,
@@ -198,7 +183,7 @@ async function copyWays(
   const found = await Promise.all(ways.map(async ({ from, to, destination }) => {
     const params = { destination };
     const answer = await ask(cluster, from, { method: "backup.check", params, common });
-    const problems = problemsIn(answer);
+    const problems = answer.kind === "answered" ? answer.result.problems : [answer.because];
     const about = `${from} ${to}`;
     if (problems.length === 0) return [good("copy_way", `${from} can send copies to ${to}`, about)];
     return problems.map((problem): Named => ({

@@ -48,12 +48,7 @@ export async function accept(request: Acceptance): Promise<Outcome> {
     );
   }
   const params = { gtids: report.unverified, forced: force };
-  const clear = {
-    method: "errant.clear",
-    params,
-    schema: wire.reportSchema,
-    what: "store the result",
-  };
+  const clear = { method: "errant.clear", params, what: "store the result" } as const;
   if (report.unverified !== "") await ask(cluster, id, clear);
   if ((await askReport(cluster, id)).diverged) {
     throw new CommandError(`${id} has new errant transactions`, {
@@ -72,7 +67,7 @@ async function commitAll(
   let [gtids, movedAt, toldAt] = [all, world.now(), world.now()];
   while (gtids !== "") {
     const params = { gtids, node: replica.id, automatic: false };
-    const call = { method: "errant.commit", params, schema: wire.commitSchema, what };
+    const call = { method: "errant.commit", params, what } as const;
     const left = minus(gtids, (await ask(cluster, primary.id, call)).executed);
     if (left !== minus(gtids)) movedAt = world.now();
     else if (world.now() - movedAt < stalledMs) await world.sleep(200);
@@ -117,7 +112,7 @@ async function verify(pair: Pair, report: wire.Report, done: readonly string[]):
 /** Of both servers, because a table may exist on only one of them. */
 async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly TableName[]> {
   const params = { names: report.tables, all: report.scope === "all" };
-  const call = { method: "errant.tables", params, schema: wire.tablesSchema, what: "list tables" };
+  const call = { method: "errant.tables", params, what: "list tables" } as const;
   const lists = await Promise.all(
     [pair.primary, pair.replica].map(({ id }) => ask(pair.cluster, id, call)),
   );
@@ -151,8 +146,7 @@ async function compare(pair: Pair, table: TableName): Promise<string | null> {
   try {
     return (await once(true)).difference;
   } finally {
-    const unlock = { method: "errant.unlock", params: {}, schema: v.unknown(), what: "unlock" };
-    await ask(cluster, primary.id, unlock);
+    await ask(cluster, primary.id, { method: "errant.unlock", params: {}, what: "unlock" });
   }
 }
 
@@ -163,7 +157,7 @@ async function checksum(
 ) {
   const params = { ...request, id: JSON.stringify([request, world.date(), world.now()]) };
   const what = `read the checksum of ${nameOf(request.table)}`;
-  const call = { method: "errant.checksum", params, schema: wire.checksumSchema, what };
+  const call = { method: "errant.checksum", params, what } as const;
   for (let calls = 0;; calls++) {
     const result = await ask(cluster, node, call);
     if (result !== null) return result;

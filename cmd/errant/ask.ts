@@ -1,31 +1,27 @@
 /** The `errant.*` calls of a command, with decoded answers. */
-import * as v from "valibot";
-import { type Report, reportSchema } from "../../agent/errant/wire_errant.ts";
+import type { Report } from "../../agent/errant/wire_errant.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 /** An agent answers every call within 30 s. */
 const deadlineMs = 35_000;
 
-export interface Call<Schema> {
-  readonly method: string;
-  readonly params: Readonly<Record<string, unknown>>;
-  readonly schema: Schema;
+export interface Call<M extends MethodName> extends MethodCall<M> {
   /** Follows "Cannot". */
   readonly what: string;
 }
 
 /** Throws if the agent is unreachable, refuses, or is of a version without the method. */
-export async function ask<Schema extends v.GenericSchema>(
+export async function ask<M extends MethodName>(
   cluster: Cluster,
   node: string,
-  { method, params, schema, what }: Call<Schema>,
-): Promise<v.InferOutput<Schema>> {
-  const answer = await cluster.call(node, { method, params, deadlineMs });
-  const result = answer.kind === "answered" ? v.safeParse(schema, answer.result) : null;
-  if (result?.success) return result.output;
-  const because = answer.kind === "answered" ? "its answer cannot be read" : answer.because;
-  throw new CommandError(`Cannot ${what} on ${node}: ${because}`, {
+  { what, ...call }: Call<M>,
+): Promise<Result<M>> {
+  const answer = await callAgent(cluster, node, { ...call, deadlineMs });
+  if (answer.kind === "answered") return answer.result;
+  throw new CommandError(`Cannot ${what} on ${node}: ${answer.because}`, {
     next:
       "check with xenon cluster status that it is healthy and runs this version, then repeat the command",
   });
@@ -35,5 +31,5 @@ export async function ask<Schema extends v.GenericSchema>(
 export function askReport(cluster: Cluster, node: string, gtids?: string): Promise<Report> {
   const params = gtids === undefined ? {} : { gtids };
   const what = "read the errant transactions";
-  return ask(cluster, node, { method: "errant.report", params, schema: reportSchema, what });
+  return ask(cluster, node, { method: "errant.report", params, what });
 }

@@ -1,10 +1,6 @@
 /** Errant transactions of servers that are in no cluster yet. Nothing is stored or changed. */
 import { collectTopology } from "../../agent/adoption/topology.ts";
-import {
-  type NodeReplication,
-  nodeReplicationSchema,
-  replicationMethod,
-} from "../../agent/adoption/wire_replication.ts";
+import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
 import type { Cluster } from "../ports.ts";
 import { ask, askReport } from "./ask.ts";
 import type { NodeReport } from "./show.ts";
@@ -21,7 +17,7 @@ export async function collectObserved(
   others: readonly string[],
   only: string | null,
 ): Promise<Collected> {
-  const call = { method: replicationMethod, params: {}, schema: nodeReplicationSchema };
+  const call = { method: "node.replication", params: {} } as const;
   const ids = [...new Set([cluster.local, ...others, ...only === null ? [] : [only]])];
   const { servers, withoutServer, primaries } = await collectTopology(
     ids,

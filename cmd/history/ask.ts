@@ -1,9 +1,9 @@
 /** The history as all members that answer remember it together. */
 import { type Change, changesOf } from "../../agent/history/changes.ts";
-import { decodeHistory } from "../../agent/history/history_sync.ts";
 import { joinParts, type Part } from "../../agent/history/part.ts";
 import type { Gathered, Unanswered } from "../calls/gather.ts";
 import type { Cluster } from "../ports.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface ClusterHistory {
   readonly changes: readonly Change[];
@@ -18,10 +18,10 @@ export async function askHistory(
   deadlineMs: number,
 ): Promise<ClusterHistory> {
   const answered = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
-  const question = { method: "node.history", params: {}, deadlineMs };
+
   const told = await Promise.all(answered.map(async (id) => {
-    const answer = await cluster.call(id, question);
-    return { id, parts: answer.kind === "answered" ? decodeHistory(answer.result) : null };
+    const answer = await callAgent(cluster, id, { method: "node.history", params: {}, deadlineMs });
+    return { id, parts: answer.kind === "answered" ? answer.result.parts : null };
   }));
   const kept = await cluster.history?.() ?? [];
   const parts = [kept, ...told.map((one) => one.parts ?? [])].reduce<readonly Part[]>(

@@ -1,11 +1,5 @@
 /** Runs `xenon jobs ...`, and follows the jobs that other commands begin. */
-import {
-  decodeJobList,
-  decodeJobNumber,
-  decodeJobPage,
-  type JobPage,
-  type JobSummary,
-} from "../../agent/rpc/wire_jobs.ts";
+import type { JobPage, JobSummary } from "../../agent/rpc/wire_jobs.ts";
 import { CommandError, exitCodes, failure, type Outcome, success } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { refusedBy, unreachableAgent } from "../calls/gather.ts";
@@ -13,6 +7,8 @@ import { jobsTable, progressLine } from "./lines.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import type { Answer, Cluster, Surroundings } from "../ports.ts";
 import type { JobsCommand } from "./command.ts";
+import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
+import type { MethodName, Result } from "../../agent/rpc/methods.ts";
 
 /** Begun work is written down before the agent answers. */
 const submitMs = 10_000;
@@ -26,9 +22,7 @@ export async function runJobs(command: JobsCommand, around: Surroundings): Promi
   const deadlineMs = factsDeadlineMs(command.common);
   switch (command.kind) {
     case "list": {
-      const jobs = decodeJobList(
-        await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs }),
-      );
+      const { jobs } = await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs });
       const facts = { table: jobsTable(jobs), value: { jobs } };
       return printFacts(facts, { form: command.form, world: around.world });
     }
@@ -45,8 +39,11 @@ export async function cancelJob(
   number: number | null,
   deadlineMs: number,
 ): Promise<Outcome> {
-  const question = { method: "jobs.cancel", params: { number }, deadlineMs };
-  const canceled = decodeJobNumber(await askJobs(cluster, question));
+  const { number: canceled } = await askJobs(cluster, {
+    method: "jobs.cancel",
+    params: { number },
+    deadlineMs,
+  });
   return success(`Job ${canceled} is being canceled: see xenon jobs follow ${canceled}\n`);
 }
 
@@ -56,8 +53,11 @@ export async function submitJob(
   job: { readonly kind: string; readonly wish: Readonly<Record<string, unknown>> },
   { around, deadlineMs }: { readonly around: Surroundings; readonly deadlineMs: number },
 ): Promise<Outcome> {
-  const question = { method: "jobs.submit", params: { ...job }, deadlineMs: submitMs };
-  const number = decodeJobNumber(await askJobs(cluster, question));
+  const { number } = await askJobs(cluster, {
+    method: "jobs.submit",
+    params: job,
+    deadlineMs: submitMs,
+  });
   return await followJob(cluster, { number, around, deadlineMs });
 }
 
@@ -108,10 +108,13 @@ async function readPage(
   at: { readonly number: number | null; readonly from: number; readonly deadlineMs: number },
 ): Promise<JobPage | null> {
   const { number, from, deadlineMs } = at;
-  const question = { method: "jobs.read", params: { number, from }, deadlineMs };
-  const answer = await cluster.call(cluster.local, question);
+  const answer = await callAgent(cluster, cluster.local, {
+    method: "jobs.read",
+    params: { number, from },
+    deadlineMs,
+  });
   if (answer.kind === "refused") throw refused(cluster, answer);
-  return answer.kind === "silent" ? null : decodeJobPage(answer.result);
+  return answer.kind === "silent" ? null : answer.result;
 }
 
 function outcomeOf(job: JobSummary): Outcome {
@@ -126,11 +129,11 @@ function detachedFrom(number: number | null): Outcome {
 }
 
 /** One question to the agent of this host about its jobs. */
-export async function askJobs(
+export async function askJobs<M extends MethodName>(
   cluster: Cluster,
-  question: Parameters<Cluster["call"]>[1],
-): Promise<unknown> {
-  const answer = await cluster.call(cluster.local, question);
+  call: AgentCall<M>,
+): Promise<Result<M>> {
+  const answer = await callAgent(cluster, cluster.local, call);
   if (answer.kind === "answered") return answer.result;
   if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   throw refused(cluster, answer);

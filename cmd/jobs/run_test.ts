@@ -102,7 +102,7 @@ Deno.test("a wrong secret has a next step of its own, whatever the agent calls i
   const saying = (answer: Answer): Cluster => {
     return { local: "a:1", call: () => Promise.resolve(answer) };
   };
-  const question = { method: "jobs.list", params: {}, deadlineMs: 1_000 };
+  const question = { method: "jobs.list", params: {}, deadlineMs: 1_000 } as const;
   const because = "no job has the signature 7";
   for (
     const [denied, next] of [[true, /^check that rpc.secret-file/], [

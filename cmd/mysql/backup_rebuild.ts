@@ -1,5 +1,4 @@
 /** `mysql backup`, `cancelbackup`, `restore` and `rebuildme`: asks the agent of this host and follows it. */
-import { decodeJobList } from "../../agent/rpc/wire_jobs.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { askJobs, cancelJob, submitJob } from "../jobs/run.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
@@ -26,9 +25,7 @@ export async function mysqlBackup(
       return await submitJob(cluster, { kind: "restore", wish }, { around, deadlineMs });
     }
     case "cancelbackup": {
-      const jobs = decodeJobList(
-        await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs }),
-      );
+      const { jobs } = await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs });
       const running = jobs.find(({ state }) => state === "running");
       if (running?.kind === "backup") return await cancelJob(cluster, running.number, deadlineMs);
       const why = running === undefined ? "" : `: job ${running.number} is a ${running.kind}`;

@@ -3,9 +3,8 @@ import type { Facts } from "../output/facts.ts";
 import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
 import type { Cluster } from "../ports.ts";
-import { decodeRewindRecords, readersWarning } from "../../agent/rewind/records.ts";
+import { readersWarning } from "../../agent/rewind/records.ts";
 import { askAgent } from "../calls/ask.ts";
-import { CommandError } from "../exit.ts";
 
 /** `mysql status`: replication and server of this host, with the original's keys and the node's sentence. */
 export async function mysqlStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
@@ -21,10 +20,13 @@ const next = "run the same version of xenon everywhere";
 /** The newest first. */
 export async function showRewound(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const what = "tell what was taken back";
-  const question = { method: "node.takenBack", params: {}, deadlineMs };
-  const answer = await askAgent(cluster, { ...question, what, next });
-  const taken = decodeRewindRecords(answer.result);
-  if (taken === null) throw new CommandError(`Cannot ${what}: the answer cannot be read`, { next });
+  const { taken } = await askAgent(cluster, {
+    method: "node.takenBack",
+    params: {},
+    deadlineMs,
+    what,
+    next,
+  });
   const rows = taken.map(({ at, transactions, gtids, file }) => {
     return [at, String(transactions), gtids, file];
   });

@@ -80,5 +80,5 @@ Deno.test("mysql takenback says why there is no list", async () => {
     /Cannot tell what was taken back: unknown method/,
   );
   const strange = clusterThat({ kind: "answered", result: [] });
-  await assert.rejects(showRewound(strange, 100), /the answer cannot be read/);
+  await assert.rejects(showRewound(strange, 100), /Cannot read the result of node\.takenBack/);
 });

@@ -1,5 +1,5 @@
 /** Runs `xenon mysql hold` and `xenon mysql release`. */
-import { callAgent } from "../calls/ask.ts";
+import { requestChange } from "../calls/ask.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import type { Outcome } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
@@ -10,7 +10,7 @@ export async function holdOrRelease(cluster: Cluster, command: HoldCommand): Pro
   const params = command.kind === "hold"
     ? { forMs: command.forMs, reason: command.reason }
     : { clearDelay: command.clearDelay };
-  return await callAgent(cluster, {
+  return await requestChange(cluster, {
     method: `mysql.${command.kind}`,
     params,
     deadlineMs: changeDeadlineMs(command.common),

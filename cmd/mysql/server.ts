@@ -1,20 +1,15 @@
 /** `mysql start`, `shutdown`, `kill` and `sysvar`: the process and the settings of this host's server. */
-import { askAgent, callAgent } from "../calls/ask.ts";
+import { askAgent, requestChange } from "../calls/ask.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
+import type { Input, Result } from "../../agent/rpc/methods.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface ServerRequest {
   readonly what: "start" | "shutdown";
-  readonly params: Readonly<Record<string, unknown>>;
+  readonly params: Input<"mysql.shutdown">;
   /** For all of it; the work goes on without the command after that. */
   readonly deadlineMs: number;
-}
-
-/** What the agent tells about its work on the server. */
-interface WorkPage {
-  readonly number: number;
-  readonly state: "running" | "done" | "failed";
-  readonly sentences: readonly string[];
 }
 
 const questionMs = 3_000;
@@ -29,16 +24,14 @@ export async function workOnServer(
 ): Promise<Outcome> {
   const { what, params, deadlineMs } = wish;
   const endsAt = world.now() + deadlineMs;
-  const ask = async (method: string) => {
-    const question = { method, params: method === "mysql.work" ? {} : params };
-    const answer = await askAgent(cluster, {
-      ...question,
+  const ask = (method: `mysql.${ServerRequest["what"] | "work"}`) =>
+    askAgent(cluster, {
+      method,
+      params: method === "mysql.work" ? {} : params,
       deadlineMs: questionMs,
       what: `${what} mysqld`,
       next,
     });
-    return pageOf(answer.result);
-  };
   const first = await ask(`mysql.${what}`);
   let said = 0;
   for (let page = first;; page = await ask("mysql.work")) {
@@ -59,7 +52,7 @@ export async function workOnServer(
 /** `mysql kill`: SIGKILL, which is safe on a leader too, as nothing is acknowledged any more. */
 export async function killServer(cluster: Cluster, deadlineMs: number): Promise<Outcome> {
   const what = "kill mysqld";
-  return await callAgent(cluster, { method: "mysql.kill", params: {}, deadlineMs, what, next });
+  return await requestChange(cluster, { method: "mysql.kill", params: {}, deadlineMs, what, next });
 }
 
 /** Below the 90 s that systemd allows a stop command by default. */
@@ -67,14 +60,14 @@ const prestopMs = 80_000;
 
 /** `mysql prestop`: an agent that is stopped or frozen must not delay the stop of MySQL. */
 export async function prepareStop(cluster: Cluster, pid: number): Promise<Outcome> {
-  const ping = await cluster.call(cluster.local, {
+  const ping = await callAgent(cluster, cluster.local, {
     method: "node.ping",
     params: {},
     deadlineMs: questionMs,
   });
   if (ping.kind === "silent") return success("Nothing to do: the agent does not answer\n");
-  const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs };
-  return await callAgent(cluster, { ...question, what: "prepare the stop of mysqld", next });
+  const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;
+  return await requestChange(cluster, { ...question, what: "prepare the stop of mysqld", next });
 }
 
 /** `mysql sysvar`: the agent reads the statement and sends settings of its own making. */
@@ -82,7 +75,7 @@ export async function setVariables(
   cluster: Cluster,
   wish: { readonly statement: string; readonly deadlineMs: number },
 ): Promise<Outcome> {
-  return await callAgent(cluster, {
+  return await requestChange(cluster, {
     method: "mysql.setGlobal",
     params: { statement: wish.statement },
     deadlineMs: wish.deadlineMs,
@@ -91,21 +84,11 @@ export async function setVariables(
   });
 }
 
-function ended(what: string, { state, sentences }: WorkPage): Outcome {
+function ended(what: string, { state, sentences }: Result<"mysql.work">): Outcome {
   const last = sentences.at(-1) ?? "";
   if (state === "done") return success(`${last}\n`);
   // An error log has lines of its own; they stand above the sentence.
   const [because = "", ...lines] = last.split("\n");
   const reason = because.replace(/ are:$/, " stand above");
   throw new CommandError(`Cannot ${what} mysqld: ${reason}`, { next, details: lines });
-}
-
-function pageOf(value: unknown): WorkPage {
-  const { number, state, sentences } = (value ?? {}) as Partial<WorkPage>;
-  const known = state === "running" || state === "done" || state === "failed";
-  const readable = Array.isArray(sentences) && sentences.every((one) => typeof one === "string");
-  if (known && readable && typeof number === "number") return { number, state, sentences };
-  throw new CommandError("Cannot read what the agent does, as it does not tell", {
-    next: "run the same version of xenon everywhere",
-  });
 }

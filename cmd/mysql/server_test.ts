@@ -76,8 +76,8 @@ Deno.test("an agent that restarted meanwhile, is silent, refuses or talks nonsen
     [{ ...page("running"), number: 2 }, /Lost sight of the start/],
     [{ kind: "silent", because: "connection refused" }, /Cannot reach the agent/],
     [{ kind: "refused", because: "a witness has no" }, /Cannot start mysqld: a witness has no/],
-    [{ state: "maybe" }, /Cannot read what the agent does/],
-    [null, /Cannot read what the agent does/],
+    [{ state: "maybe" }, /Cannot read the result of mysql\.work/],
+    [null, /Cannot read the result of mysql\.work/],
   ];
   for (const [answer, because] of cases) {
     const { cluster } = agent(page("running"), answer);

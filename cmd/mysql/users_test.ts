@@ -72,6 +72,6 @@ Deno.test("getuser prints exactly the original's keys", async () => {
 Deno.test("an answer that holds no accounts is refused", async () => {
   for (const result of [null, { accounts: [{ user: "x" }] }, { accounts: "x" }]) {
     const { cluster } = agent({ kind: "answered", result });
-    await assert.rejects(getUsers(cluster, deadlineMs), /Cannot read the accounts/);
+    await assert.rejects(getUsers(cluster, deadlineMs), /Cannot read the result of user\.list/);
   }
 });

@@ -1,13 +1,14 @@
 /** What changes the role of this host: `raft trytoleader`, `disable` and `enable`. */
 import { CommandError, type Outcome } from "../exit.ts";
-import { unreachableAgent } from "../calls/gather.ts";
 import type { Cluster } from "../ports.ts";
-import { callForMessages } from "../calls/ask.ts";
+import { printReport } from "../calls/ask.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
+import { unreachableAgent } from "../calls/gather.ts";
 
 export type RoleVerb = "trytoleader" | "disable" | "enable";
 
 interface RoleChange {
-  readonly method: string;
+  readonly method: `raft.${"tryToLeader" | "disable" | "enable"}`;
   /** What failed, in front of the reason. */
   readonly cannot: (node: string) => string;
 }
@@ -30,8 +31,8 @@ export async function changeRole(
   const { method, cannot } = changes[word];
   const { deadlineMs, forMs } = request;
   const params = forMs === undefined ? {} : { forMs };
-  const answer = await cluster.call(cluster.local, { method, params, deadlineMs });
-  if (answer.kind === "answered") return callForMessages(cluster.local, answer);
+  const answer = await callAgent(cluster, cluster.local, { method, params, deadlineMs });
+  if (answer.kind === "answered") return printReport(answer.result);
   if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
   throw new CommandError(`Cannot ${cannot(`"${cluster.local}"`)}: ${answer.because}`, {
     next: "see every node's own sentence with xenon cluster status",

@@ -5,13 +5,14 @@ import {
   readConfigText,
 } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
-import { createPeers, type Peers } from "../../agent/rpc/peers.ts";
+import { createPeers } from "../../agent/rpc/peers.ts";
 import { readSecretFile } from "../../agent/credentials/secrets.ts";
 import { readHistory, readMembers } from "./agent_files.ts";
 import type { Secret } from "../../agent/config/secret.ts";
 import { CommandError } from "../exit.ts";
-import type { Answer, Cluster, FoundConfig, KnownMembers } from "../ports.ts";
+import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 import { wrongConfig } from "../lookup.ts";
+import { createCluster } from "../../agent/cluster/agents.ts";
 
 /** Reads the config and the one secret a command needs; MySQL's passwords are not its business. */
 export async function openCluster(found: FoundConfig): Promise<Cluster> {
@@ -55,27 +56,4 @@ export function readWhole({ path, text }: FoundConfig): DetailedConfig {
   if (result.kind === "config") return result;
   const details = result.problems.map((problem) => describeConfigMessage(path, problem));
   throw wrongConfig(path, details.length, details);
-}
-
-/** The port of the commands over a client of the agents; `local` is where this host's agent listens. */
-export function createCluster(peers: Peers, local: string): Cluster {
-  return {
-    local,
-    async call(endpoint, { method, params, confidential, deadlineMs }): Promise<Answer> {
-      const question = { method, params, ...(confidential === true ? { confidential } : {}) };
-      const result = await peers.call(endpoint, question, { deadlineMs });
-      if ("ok" in result) return { kind: "answered", result: result.ok };
-      const { failed } = result;
-      const { kind, because } = failed;
-      if (kind === "denied") return { kind: "refused", because, denied: true };
-      const reasons = failed.kind === "rpc" ? failed.reasons : undefined;
-      if (reasons !== undefined) return { kind: "refused", because, reasons };
-      if (failed.kind === "rpc" && failed.name === "busy") {
-        return { kind: "refused", because, busy: true };
-      }
-      if (kind === "rpc" || kind === "decode") return { kind: "refused", because };
-      if (kind === "refused") return { kind: "silent", because, gone: true };
-      return { kind: "silent", because, ...(kind === "timeout" ? { late: true } : {}) };
-    },
-  };
 }

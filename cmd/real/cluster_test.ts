@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import type { CallFailure, CallResult, Peers } from "../../agent/rpc/peers.ts";
 import { exitCodes, explain } from "../exit.ts";
-import { createCluster, openCluster, readConfig } from "./cluster.ts";
+import { openCluster, readConfig } from "./cluster.ts";
+import { createCluster } from "../../agent/cluster/agents.ts";
 
 /** Peers that give one result to every call and remember what they were asked. */
 function peersOf(result: CallResult) {

@@ -1,5 +1,4 @@
 /** Runs `xenon webhook test`: the agents post, as they will when it matters, and tell what came of it. */
-import { decodeWebhookTest, type WebhookTestResults } from "../../agent/webhooks/wire_webhooks.ts";
 import { nodesOf, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
@@ -7,6 +6,8 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
 import type { WebhookCommand } from "./command.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
+import type { WebhookTestResults } from "../../agent/rpc/wire_node.ts";
 
 interface Told {
   readonly id: string;
@@ -28,7 +29,11 @@ export async function runWebhook(
 }
 
 async function ask(cluster: Cluster, id: string, deadlineMs: number): Promise<Told> {
-  const answer = await cluster.call(id, { method: "node.tryWebhooks", params: {}, deadlineMs });
+  const answer = await callAgent(cluster, id, {
+    method: "node.tryWebhooks",
+    params: {},
+    deadlineMs,
+  });
   const none = (failed: CommandError): Told => ({ id, tried: [], failed });
   if (answer.kind === "silent") return none(unreachableAgent(id, answer));
   if (answer.kind === "refused") {
@@ -36,7 +41,7 @@ async function ask(cluster: Cluster, id: string, deadlineMs: number): Promise<To
     const next = "update its agent if it is of an earlier version";
     return none(new CommandError(`Cannot test webhooks of "${id}": ${answer.because}`, { next }));
   }
-  const tried = decodeWebhookTest(answer.result) ?? [];
+  const { tried } = answer.result;
   if (tried.length > 0) return { id, tried, failed: null };
   return none(
     new CommandError(`Cannot test webhooks of "${id}", as its configuration has none`, {

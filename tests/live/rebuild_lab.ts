@@ -1,7 +1,8 @@
 /** What the live tests of rebuilds share: a cluster under load, and the jobs of one of its nodes. */
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { decodeJobList, decodeJobPage, type JobPage } from "../../agent/rpc/wire_jobs.ts";
+import { jobListSchema, type JobPage, jobPageSchema } from "../../agent/rpc/wire_jobs.ts";
 import { type StepName, stepNames } from "../../backup/rebuild/plan.ts";
 import { type Lab, type LabOptions, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -76,7 +77,7 @@ export class RebuildLab implements AsyncDisposable {
     const page = await poll(patienceMs, async () => {
       const answer = await this.call(node, "jobs.read", { number, from: 0 }).catch(() => null);
       if (answer === null) return null;
-      const read = decodeJobPage(answer);
+      const read = v.parse(jobPageSchema, answer);
       return read.job.state === "running" ? null : read;
     });
     assert.ok(page !== undefined, `job ${number} of ${node.id} does not end`);
@@ -88,7 +89,7 @@ export class RebuildLab implements AsyncDisposable {
     const awaited = stepNames.slice(stepNames.indexOf(step)) as readonly string[];
     const found = await poll(patienceMs, async () => {
       const answer = await this.call(node, "jobs.list", {}).catch(() => null);
-      const [newest] = answer === null ? [] : decodeJobList(answer);
+      const [newest] = answer === null ? [] : v.parse(jobListSchema, answer).jobs;
       assert.ok(newest?.state !== "failed", newest?.sentence);
       return newest !== undefined && awaited.includes(newest.step) ? newest : null;
     });
@@ -106,7 +107,7 @@ export class RebuildLab implements AsyncDisposable {
     const found = await poll(patienceMs, async () => {
       const answer = await this.call(node, "jobs.read", { number, from: 0 }).catch(() => null);
       if (answer === null) return null;
-      const { job, lines } = decodeJobPage(answer);
+      const { job, lines } = v.parse(jobPageSchema, answer);
       assert.equal(job.state, "running", job.sentence);
       return lines.some((one) => line.test(one)) ? true : null;
     });

@@ -1,6 +1,6 @@
 /** `xenon cluster release` on adopted servers under writes. */
 import assert from "node:assert/strict";
-import { releaseMethods, type ReleasePlan } from "../../agent/adoption/wire_release.ts";
+import type { ReleasePlan } from "../../agent/adoption/wire_release.ts";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
@@ -135,7 +135,7 @@ Deno.test("an interrupted release is finished by a second run, and keeps the ope
   };
   await xenon(existing, primary, "cluster pause");
   for (const node of [primary, existing.db(1)]) {
-    await callAgent(lab, node, { method: releaseMethods.detach, params: { plan } });
+    await callAgent(lab, node, { method: "release.detach", params: { plan } });
   }
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.startAgents();

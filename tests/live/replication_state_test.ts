@@ -1,15 +1,16 @@
 /** The replication state of hand-made topologies, read from real servers. */
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import { collectTopology } from "../../agent/adoption/topology.ts";
 import { topologyLines } from "../../agent/adoption/topology_text.ts";
-import { decodeNodeReplication } from "../../agent/adoption/wire_replication.ts";
 import { ExistingTopology, replicationOf, sql } from "./existing_topology.ts";
+import { nodeReplicationSchema } from "../../agent/adoption/wire_replication.ts";
 
 function collect(existing: ExistingTopology, numbers: readonly number[]) {
   return collectTopology(numbers.map(String), async (id) => {
     const node = existing.db(Number(id));
     const host = { id, mysql: node.mysql, witness: false, error: "", vip: null, managers: [] };
-    const answer = decodeNodeReplication({ ...host, server: await replicationOf(node) });
+    const answer = v.parse(nodeReplicationSchema, { ...host, server: await replicationOf(node) });
     return answer ?? assert.fail("The answer does not match its schema");
   });
 }
