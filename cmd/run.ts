@@ -1,4 +1,4 @@
-/** From the words of a command line to its outcome, through the ports it is handed. */
+/** Parses a command line and dispatches it to the runner of its command group. */
 import { runCluster } from "./cluster/run.ts";
 import type { Command } from "./command.ts";
 import { type ExitCode, exitCodes, explain, failure, type Outcome, success } from "./exit.ts";
@@ -8,16 +8,32 @@ import type { Surroundings } from "./ports.ts";
 import { buildTree, parseArguments } from "./program.ts";
 import { runVersion } from "./version.ts";
 import { runXenon } from "./xenon.ts";
+import { completeArguments } from "./completion/run.ts";
+import { completionScripts } from "./completion/scripts.ts";
+import { runConfig } from "./config/run.ts";
+import { runDoctor } from "./doctor/run.ts";
+import { runErrant } from "./errant/run.ts";
+import { runHistory } from "./history/run.ts";
+import { runInit } from "./init/run.ts";
+import { runJobs } from "./jobs/run.ts";
+import { runMysql } from "./mysql/run.ts";
+import { runRaft } from "./raft/run.ts";
+import { runTop } from "./top/run.ts";
+import { runWebhook } from "./webhook/run.ts";
+import { runWhy } from "./why/run.ts";
 
-/** What the completion scripts call; it is no command for people. */
+/** The hidden command that the completion scripts call. */
 const completeWord = "__complete";
 
-/** Understands and runs one command line. Never rejects. */
+/** Never rejects: errors become an outcome with an exit code. */
 export async function run(words: readonly string[], around: Surroundings): Promise<Outcome> {
   try {
     if (words[0] === completeWord) {
-      const { completeArguments: completeWords } = await import("./completion/run.ts");
-      return await completeWords(buildTree(() => {}), words, around);
+      return await completeArguments(
+        buildTree(() => {}),
+        words,
+        around,
+      );
     }
     const parsed = parseArguments(words);
     if (parsed.kind === "help") return success(parsed.text);
@@ -40,29 +56,29 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
     case "cluster":
       return await runCluster(command, around);
     case "top":
-      return await (await import("./top/run.ts")).runTop(command, around);
+      return await runTop(command, around);
     case "why":
-      return await (await import("./why/run.ts")).runWhy(command, around);
+      return await runWhy(command, around);
     case "history":
-      return await (await import("./history/run.ts")).runHistory(command, around);
+      return await runHistory(command, around);
     case "errant":
-      return await (await import("./errant/run.ts")).runErrant(command, around);
+      return await runErrant(command, around);
     case "jobs":
-      return await (await import("./jobs/run.ts")).runJobs(command, around);
+      return await runJobs(command, around);
     case "mysql":
-      return await (await import("./mysql/run.ts")).runMysql(command, around);
+      return await runMysql(command, around);
     case "raft":
-      return await (await import("./raft/run.ts")).runRaft(command, around);
+      return await runRaft(command, around);
     case "init":
-      return await (await import("./init/run.ts")).runInit(command, around);
+      return await runInit(command, around);
     case "doctor":
-      return await (await import("./doctor/run.ts")).runDoctor(command, around);
+      return await runDoctor(command, around);
     case "completion":
-      return success((await import("./completion/scripts.ts")).completionScripts[command.shell]);
+      return success(completionScripts[command.shell]);
     case "config":
-      return await (await import("./config/run.ts")).runConfig(command, around);
+      return await runConfig(command, around);
     case "webhook":
-      return await (await import("./webhook/run.ts")).runWebhook(command, around);
+      return await runWebhook(command, around);
     case "xenon":
       return await runXenon(command, around);
     case "perf":
@@ -70,7 +86,7 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
   }
 }
 
-/** A program that ran for long has printed everything itself. */
+/** Long-running commands print their own output and return only an exit code. */
 function ended(code: number): Outcome {
   const known = Object.values(exitCodes).find((one) => one === code);
   const shown: ExitCode = known ?? exitCodes.failed;

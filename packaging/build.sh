@@ -1,11 +1,11 @@
 #!/bin/sh
-# Builds dist/xenon: one executable file that holds the program and the Deno runtime, for machines that have
-# neither Deno nor Node. The same sources and the same runtime give the same bytes. Beside it: what it is made of
-# (xenon.cdx.json) and the checksums of the folder (SHA256SUMS).
+# Builds dist/xenon, a self-extracting executable with the program and the Deno runtime, for hosts without Deno
+# or Node. The build is reproducible. Also writes an SBOM (xenon.cdx.json) and checksums (SHA256SUMS).
 #
-# The file is a short shell script followed by two gzipped files, the program and the runtime. Each is unpacked
-# once, under a name made of its SHA-256, so that a new program with the same runtime starts at once.
+# The file is a shell script followed by the gzipped program and runtime. Each is unpacked once, under a name
+# that contains its SHA-256, so that versions with the same runtime share it.
 #
+#     packaging/build.sh [OUTPUT]
 #     packaging/build.sh [OUTPUT]
 set -eu
 
@@ -20,20 +20,19 @@ main() {
   mkdir -p "$(dirname -- "$output")" .cache
   make_scratch "$(dirname -- "$output")/.build.XXXXXX"
 
-  bundle_program "$runtime" "$scratch/program"
-  "$runtime" run --quiet -A packaging/pack.ts "$scratch/program" "$scratch/program.js"
+  bundle_program "$runtime" "$scratch/program.js"
   gzip -9n <"$scratch/program.js" >"$scratch/program.gz"
   compress_runtime "$runtime"
   find_packed "$scratch/program.js" | write_launcher >"$scratch/xenon"
   cat "$scratch/program.gz" "$runtime_gz" >>"$scratch/xenon"
   chmod 755 "$scratch/xenon"
-  "$runtime" run -A packaging/contents.ts sbom "$scratch/program" "$runtime" "$output.cdx.json"
+  "$runtime" run -A packaging/contents.ts sbom "$scratch/program.js" "$runtime" "$output.cdx.json"
   mv -f "$scratch/xenon" "$output"
   write_sums "$(dirname -- "$output")"
-  echo "build: $output, $(($(wc -c <"$output") / 1000000)) MB, unpacks itself (not by deno compile)" >&2
+  echo "build: $output, $(($(wc -c <"$output") / 1000000)) MB, self-extracting" >&2
 }
 
-# Compressing the runtime takes much longer than all the rest, so its result is kept.
+# Compressing the runtime is by far the slowest step, so the result is cached.
 compress_runtime() {
   runtime_sum=$(sum_of "$1")
   runtime_gz=.cache/deno-$runtime_sum.9.gz
@@ -42,7 +41,7 @@ compress_runtime() {
   mv -f "$scratch/runtime.gz" "$runtime_gz"
 }
 
-# The script reads both parts from the end of the file, so it need not know its own length.
+# The launcher locates both parts from the end of the file, so it need not know its own length.
 find_packed() {
   sed -e "s/@PROGRAM_SUM@/$(sum_of "$1")/" \
     -e "s/@PROGRAM_SIZE@/$(wc -c <"$scratch/program.gz")/" \

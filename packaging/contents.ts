@@ -1,8 +1,8 @@
 /**
- * What a build holds that others wrote, found in the built program itself, whose folder is PROGRAM.
+ * Lists the third-party components of a build, as found in the bundle PROGRAM.
  *
  *     deno run -A packaging/contents.ts sbom PROGRAM RUNTIME OUTPUT       CycloneDX 1.5, as JSON
- *     deno run -A packaging/contents.ts licences PROGRAM RUNTIME OUTPUT   names, versions and licence texts
+ *     deno run -A packaging/contents.ts licences PROGRAM RUNTIME OUTPUT   licence texts
  */
 import manifest from "../deno.json" with { type: "json" };
 
@@ -15,42 +15,39 @@ interface Part {
 }
 
 interface Lock {
-  readonly npm: Readonly<Record<string, { readonly integrity: string }>>;
+  readonly packages: Readonly<Record<string, { readonly integrity?: string }>>;
 }
 
-const lock: Lock = JSON.parse(Deno.readTextFileSync(new URL("../deno.lock", import.meta.url)));
+const lock: Lock = JSON.parse(Deno.readTextFileSync("package-lock.json"));
 const [form = "", program = "", runtime = "", output = ""] = Deno.args;
-const parts = [await runtimePart(), ...npmParts(await npmFolder())];
+const parts = [await runtimePart(), ...npmParts()];
 const forms: Readonly<Record<string, () => string>> = {
   sbom: () => `${JSON.stringify(sbom(), null, 2)}\n`,
   licences: () => parts.map(chapter).join("\n"),
 };
 const write = forms[form];
-if (write === undefined) throw new Error(`Cannot write "${form}": known are ${Object.keys(forms)}`);
+if (write === undefined) {
+  throw new Error(`Unknown format "${form}": expected one of ${Object.keys(forms)}`);
+}
 Deno.writeTextFileSync(output, write());
 
-/** The bundler writes the name of each module above it. */
-function npmParts(folder: string): readonly Part[] {
-  const text = [...Deno.readDirSync(program)].filter(({ name }) => name.endsWith(".js"))
-    .map(({ name }) => Deno.readTextFileSync(`${program}/${name}`)).join("\n");
-  const found = text.matchAll(/^ *\/\/ npm:((?:@[^/\s]+\/)?[^/\s]+)\/([^/\s]+)\//gm);
-  const names = new Set([...found].map(([, name, version]) => `${name}@${version}`));
-  if (names.size === 0) throw new Error(`Cannot find the packages of "${program}"`);
-  return [...names].sort().map((one) => npmPart(folder, one));
+/** The bundler writes each module's path in a comment above it. */
+function npmParts(): readonly Part[] {
+  const found = Deno.readTextFileSync(program)
+    .matchAll(/^ *\/\/ \S*?((?:node_modules\/(?:@[^/\s]+\/)?[^/\s]+\/)+)/gm);
+  const directories = new Set([...found].map(([, path = ""]) => path.slice(0, -1)));
+  if (directories.size === 0) throw new Error(`Cannot find any npm package in "${program}"`);
+  return [...directories].sort().map(npmPart);
 }
 
-function npmPart(folder: string, nameAndVersion: string): Part {
-  const at = nameAndVersion.lastIndexOf("@");
-  const [name, version] = [nameAndVersion.slice(0, at), nameAndVersion.slice(at + 1)];
-  const place = `${folder}/${name}/${version}`;
-  const { license } = JSON.parse(Deno.readTextFileSync(`${place}/package.json`));
-  const locked = Object.entries(lock.npm).find(([key]) => key.split("_")[0] === nameAndVersion);
-  const [, sum = ""] = locked?.[1].integrity.split("sha512-") ?? [];
+function npmPart(directory: string): Part {
+  const { name, version, license } = JSON.parse(Deno.readTextFileSync(`${directory}/package.json`));
+  const [, sum = ""] = lock.packages[directory]?.integrity?.split("sha512-") ?? [];
   return {
     name,
     version,
     licence: String(license),
-    licenceText: licenceIn(place),
+    licenceText: licenceIn(directory),
     hash: sum === "" ? null : { alg: "SHA-512", content: Uint8Array.fromBase64(sum).toHex() },
   };
 }
@@ -70,14 +67,6 @@ function licenceIn(folder: string): string {
   const file = [...Deno.readDirSync(folder)].find(({ name }) => /^licen[cs]e/i.test(name));
   if (file === undefined) throw new Error(`Cannot find a licence in "${folder}"`);
   return Deno.readTextFileSync(`${folder}/${file.name}`).trim();
-}
-
-/** Where Deno keeps the packages of the one registry that it uses. */
-async function npmFolder(): Promise<string> {
-  const { stdout } = await new Deno.Command(Deno.execPath(), { args: ["info", "--json"] }).output();
-  const { npmCache } = JSON.parse(new TextDecoder().decode(stdout));
-  const [registry] = [...Deno.readDirSync(npmCache)].filter(({ isDirectory }) => isDirectory);
-  return `${npmCache}/${registry?.name}`;
 }
 
 function sbom() {

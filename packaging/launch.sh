@@ -1,9 +1,7 @@
 #!/bin/sh
-# xenon: starts the program on the Deno runtime that comes with it. XENON_HOME chooses its cache.
-v8_flags=--max-old-space-size=96
-# A small heap keeps an agent beside a database small. A command that ends at once is slower with it. To collect so
-# little is less work than to wake other threads for it, and the best compiler keeps megabytes for code that waits.
-agent_flags=--max-semi-space-size=1,--single-threaded-gc,--no-turbofan,--optimize-for-size,--heap-growing-percent=10
+# Runs xenon on the Deno runtime that ships with it. XENON_HOME selects the cache directory.
+# With V8's default heap sizing, an agent grows to about 190 MB.
+v8_flags=--max-old-space-size=96,--max-semi-space-size=1,--optimize-for-size
 options="--quiet --no-config --no-lock --no-remote --no-npm"
 
 die() {
@@ -16,29 +14,20 @@ case $0 in
   # Started as `sh xenon` or through PATH.
   *) if [ -f "$0" ]; then self=./$0; else self=$(command -v -- "$0"); fi ;;
 esac
-# Each program that is started here costs every command more than a millisecond.
-case $self in
-  /*) [ ! -L "$self" ] ;;
-  *) false ;;
-esac || self=$(readlink -f -- "$self")
-[ -r "$self" ] || die "Cannot read its own file \"$0\""
+self=$(readlink -f -- "$self")
+[ -r "$self" ] || die "Cannot read the executable \"$0\""
 
-# "Uid:", the real one, the effective one.
-user=
-[ -r /proc/self/status ] && while read -r key _ value _; do
-  [ "$key" = Uid: ] && user=$value && break
-done </proc/self/status
-[ -n "$user" ] || user=$(id -u)
+user=$(id -u)
 if [ "$user" = 0 ]; then
-  usual_cache=/var/cache/xenon
+  default_cache=/var/cache/xenon
 else
-  usual_cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon
+  default_cache=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon
 fi
-cache=${XENON_HOME:-${CACHE_DIRECTORY:-$usual_cache}}
+cache=${XENON_HOME:-${CACHE_DIRECTORY:-$default_cache}}
 case $cache in /*) ;; *) cache=$PWD/$cache ;; esac
 
-# The cache holds code, so only this account and root may be able to write there. If it cannot be created, it
-# holds nothing.
+# The cache holds code, so only this user and root may have write access. A directory that cannot be created
+# holds nothing and is safe.
 is_private() {
   [ -e "$1" ] || (umask 022 && mkdir -p -- "$1") 2>/dev/null || [ -e "$1" ] || return 0
   case $(stat -L -c '%u %A' -- "$1") in
@@ -46,36 +35,24 @@ is_private() {
     *) return 1 ;;
   esac
 }
-# With User=mysql in the unit, /var/cache/xenon belongs to that account, and root needs another directory.
+# With User=mysql in the unit, /var/cache/xenon belongs to that user, and root needs another directory.
 is_private "$cache" || {
-  cache=$usual_cache-$user
+  cache=$default_cache-$user
   is_private "$cache" ||
-    die "Cannot use \"$cache\" as another account can write there: remove it, or set XENON_HOME"
+    die "Cannot use \"$cache\" because another user can write to it: remove it, or set XENON_HOME"
 }
-for code in "$cache/code-$user" "$cache/agent-$user"; do
-  [ ! -e "$code" ] || [ -O "$code" ] || rm -rf -- "$code"
-done
 
 export XENON_SELF="$self" DENO_DIR="$cache/code-$user"
 export DENO_NO_UPDATE_CHECK=1 DENO_NO_PROMPT=1
 unset RUST_BACKTRACE
+[ ! -e "$DENO_DIR" ] || [ -O "$DENO_DIR" ] || rm -rf -- "$DENO_DIR"
 
 @FIND@
 
 case " $* " in
-  *" agent "*)
-    v8_flags=$v8_flags,$agent_flags
-    # Compiled code is kept for one set of flags only.
-    DENO_DIR=$cache/agent-$user
-    # Whoever reads a program for the first time needs 30 MB for that, which an agent would keep for ever.
-    "$runtime" cache $options "${program%/*}"/*.js >/dev/null 2>&1 || :
-    ;;
-  *)
-    # Compiled code is kept whole, not only what runs while a file is loaded, which is a third of a command's
-    # time. It has ended before faster code or a tidy memory would be worth their making.
-    v8_flags=$v8_flags,--no-lazy,--no-sparkplug,--no-maglev,--no-turbofan,--regexp-interpret-all,--min-semi-space-size=8
-    ;;
+  # Deno's first analysis of a program takes 30 MB, which a long-running agent would never release.
+  *" agent "*) "$runtime" cache $options "$program" >/dev/null 2>&1 || : ;;
 esac
 exec "$runtime" run $options --cached-only --v8-flags=$v8_flags -A "$program" "$@"
-# Whatever follows is not for the shell.
+# Binary data may follow.
 exit 126

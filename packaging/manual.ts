@@ -1,8 +1,7 @@
 /**
- * Writes the man pages, one for the program and one for each group of commands, out of the words that the
- * program itself prints as help.
+ * Generates the man pages from the help texts: one for xenon and one per command group.
  *
- *     deno run -A packaging/manual.ts FOLDER DATE
+ *     deno run -A packaging/manual.ts DIRECTORY DATE
  */
 import manifest from "../deno.json" with { type: "json" };
 import { buildTree, parseArguments } from "../cmd/program.ts";
@@ -17,10 +16,10 @@ write("xenon", [
   ...section("DESCRIPTION", [
     text(tree.description()),
     ".PP",
-    text("Each command has a page of its own, and explains itself with --help."),
+    text("Each command has its own man page and accepts --help."),
   ]),
   ...section("COMMANDS", groups.flatMap((one) => item(one.name(), one.description()))),
-  ...options(tree, "OPTIONS OF ALL COMMANDS"),
+  ...options(tree, "GLOBAL OPTIONS"),
   ...examples([]),
   ...also(groups.map((one) => `xenon-${one.name()}`)),
 ]);
@@ -59,7 +58,7 @@ function section(title: string, lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : [`.SH ${title}`, ...lines];
 }
 
-/** An option, an argument or a command with what it does. */
+/** An option, argument or command with its description. */
 function item(term: string, description: string): readonly string[] {
   return [".TP", `.B ${roff(term)}`, text(description)];
 }
@@ -94,7 +93,7 @@ function usage(command: Tree): string {
   return `${names.join(" ")} ${command.usage()}`;
 }
 
-/** Examples stand at the end of a help text and nowhere else. */
+/** Examples exist only at the end of the help text, so they are extracted from it. */
 function examplesOf(path: readonly string[]): readonly string[] {
   const parsed = parseArguments(["help", ...path]);
   const help = parsed.kind === "help" ? parsed.text : "";
@@ -114,7 +113,7 @@ function also(pages: readonly string[]): readonly string[] {
   return section("SEE ALSO", [pages.map((page) => `.BR ${roff(page)} (1)`).join(",\n")]);
 }
 
-/** Text on a line of its own, where a first dot or quote would be a request. */
+/** A text line. A leading dot or quote is escaped, because roff would read it as a request. */
 function text(words: string): string {
   return roff(words).replace(/^(?=[.'])/, "\\&");
 }

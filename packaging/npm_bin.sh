@@ -1,6 +1,6 @@
 #!/bin/sh
-# xenon as npm installs it, from a tarball or a git address: its sources, run by the Deno that npm brought.
-# XENON_HOME chooses the cache.
+# Launcher for an npm installation: runs xenon's sources with the Deno that npm installed.
+# XENON_HOME selects the cache directory.
 set -eu
 
 die() {
@@ -10,20 +10,20 @@ die() {
 
 self=$(readlink -f -- "$0")
 sources=$(dirname -- "$(dirname -- "$self")")
-# npm puts what a package needs below it, or beside it.
+# npm installs dependencies either inside the package or beside it.
 libraries=$sources/node_modules
 [ -d "$libraries/@deno" ] || libraries=$(dirname -- "$sources")
 runtime=
 for one in "$libraries"/@deno/linux-*/deno; do
   if [ -x "$one" ]; then runtime=$one; fi
 done
-[ -n "$runtime" ] || die "Cannot find Deno, which npm leaves out with --omit=optional: install xenon without that"
+[ -n "$runtime" ] || die "Cannot find Deno, which npm skips with --omit=optional: reinstall xenon without that flag"
 
 if [ "$(id -u)" = 0 ]; then usual=/var/cache/xenon; else usual=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/xenon; fi
 cache=${XENON_HOME:-${CACHE_DIRECTORY:-$usual}}
 case $cache in /*) ;; *) cache=$PWD/$cache ;; esac
 
-# As in launch.sh: the cache holds code, so only this account and root may be able to write there.
+# As in launch.sh: the cache holds code, so only this user and root may have write access.
 is_private() {
   [ -e "$1" ] || (umask 022 && mkdir -p -- "$1") 2>/dev/null || [ -e "$1" ] || return 0
   case $(stat -L -c '%u %A' -- "$1") in
@@ -34,16 +34,16 @@ is_private() {
 is_private "$cache" || {
   cache=$usual-$(id -u)
   is_private "$cache" ||
-    die "Cannot use \"$cache\" as another account can write there: remove it, or set XENON_HOME"
+    die "Cannot use \"$cache\" because another user can write to it: remove it, or set XENON_HOME"
 }
 
-# Deno runs no TypeScript below a folder node_modules, so it reads the sources through links elsewhere.
+# Deno does not run TypeScript under node_modules, so it reads the sources through symlinks in the cache.
 place=$cache/npm-$(printf '%s %s' "$sources" "$libraries" | sha256sum | cut -c 1-16)
 if [ ! -e "$place/main.ts" ]; then
   (umask 022 && mkdir -p "$place") 2>/dev/null ||
-    die "Cannot create \"$place\": set XENON_HOME to a folder that may be written"
+    die "Cannot create \"$place\": set XENON_HOME to a writable directory"
   ln -sfn "$libraries" "$place/node_modules"
-  # The last one says that all are there.
+  # main.ts comes last, because its presence marks the links as complete.
   for one in agent backup cmd lab lib mysql raft deno.json package.json main.ts; do
     ln -sfn "$sources/$one" "$place/$one"
   done

@@ -1,7 +1,6 @@
-# What every way of packaging needs: the runtime, the program as JavaScript files, and the script that starts
-# the one with the other. To be sourced in the repository's root.
+# Functions shared by all package builds. Source this file in the repository's root.
 
-# The npm package `deno` is a launcher; the program itself comes in a package of its own for each platform.
+# The npm package `deno` is only a launcher. The binary is in a separate package for each platform.
 find_runtime() {
   for candidate in node_modules/@deno/*/deno; do
     if "$candidate" --version >/dev/null 2>&1; then
@@ -9,21 +8,23 @@ find_runtime() {
       return
     fi
   done
-  echo "build: Cannot find a Deno for this machine below node_modules/@deno: run npm ci" >&2
+  echo "build: Cannot find a Deno binary for this machine in node_modules/@deno: run npm ci" >&2
   exit 1
 }
 
-# bundle_program RUNTIME FOLDER: xenon.js and the files that it loads.
+# bundle_program RUNTIME FILE: bundles main.ts into one JavaScript file.
+# Libraries come from node_modules, so that the module paths in the bundle are the same on every machine.
+# Do not add --minify: the minifier drops `using` declarations whose variable is unused, and so their cleanup.
 bundle_program() {
-  "$1" run --quiet -A packaging/bundle.ts "$2" >&2
+  "$1" bundle --quiet --platform deno --node-modules-dir=manual --no-lock --output "$2" main.ts >&2
 }
 
-# The script that starts the program; the words on standard input say where program and runtime are.
+# Prints the launcher. Standard input supplies the lines that locate the program and the runtime.
 write_launcher() {
   sed -e '/^@FIND@$/r /dev/stdin' -e '/^@FIND@$/d' packaging/launch.sh
 }
 
-# make_scratch TEMPLATE: sets $scratch to a folder that goes away with the script, however that ends.
+# make_scratch TEMPLATE: sets $scratch to a temporary directory that is removed on exit.
 make_scratch() {
   scratch=$(mktemp -d "$1")
   trap 'rm -rf "$scratch"' EXIT
@@ -35,7 +36,7 @@ sum_of() {
   sha256sum <"$1" | cut -d ' ' -f 1
 }
 
-# write_sums FOLDER: of everything that was built there.
+# write_sums DIRECTORY: writes SHA256SUMS for all build outputs in it.
 write_sums() (
   cd "$1"
   find . -maxdepth 1 -type f -name 'xenon*' -printf '%P\n' | LC_ALL=C sort | xargs sha256sum >SHA256SUMS
@@ -45,14 +46,14 @@ version_of_program() {
   sed -n 's/^  "version": "\(.*\)",$/\1/p' deno.json
 }
 
-# Seconds since 1970 of the commit, or of the newest entry in the changelog's file where there is no history.
+# Unix time of the last commit, or the changelog's modification time outside a git checkout.
 time_of_sources() {
   echo "${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || stat -c %Y CHANGELOG.md)}"
 }
 
-# lay_out_tree ROOT UNITS: every file of a package where it belongs, the unit in the folder UNITS.
+# lay_out_tree ROOT UNITS: installs all files of a package under ROOT, and the systemd units in ROOT/UNITS.
 lay_out_tree() {
-  program=$1/usr/lib/xenon
+  program=$1/usr/lib/xenon/xenon.js
   documents=$1/usr/share/doc/xenon
   manual=$1/usr/share/man/man1
   mkdir -p "$1/usr/lib/xenon" "$1/usr/bin" "$documents/examples" "$manual"
@@ -80,9 +81,9 @@ lay_out_tree() {
   completion fish fish/vendor_completions.d/xenon.fish
 }
 
-# completion SHELL FILE, below /usr/share.
+# completion SHELL FILE: FILE is relative to /usr/share.
 completion() {
   file=$root/usr/share/$2
   mkdir -p "$(dirname -- "$file")"
-  "$runtime" run --quiet --no-config -A "$program/xenon.js" completion "$1" >"$file"
+  "$runtime" run --quiet --no-config -A "$program" completion "$1" >"$file"
 }

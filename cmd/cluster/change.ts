@@ -9,6 +9,7 @@ import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 import { unreachableAgent } from "../calls/gather.ts";
+import { enableGtid } from "./enable_gtid.ts";
 
 /** The options of `add`. The agent gets those that were given. */
 export interface AddOptions {
@@ -87,7 +88,7 @@ export async function runChange(
   const { world } = around;
   const { kind, nodes, wait, dryRun = false, common } = command;
   if (command.enableGtid) {
-    const stopped = await (await import("./enable_gtid.ts")).enableGtid(cluster, command, around);
+    const stopped = await enableGtid(cluster, command, around);
     if (stopped !== null) return stopped;
   }
   const request = { ...command, deadlineMs: changeDeadlineMs(common) };

@@ -14,13 +14,13 @@ import {
 } from "./node_tables.ts";
 import type { Cluster } from "../ports.ts";
 import { pauseOf, verdictOf } from "./verdict.ts";
+import { askObserved, withObserved } from "./observed.ts";
 
 /** `cluster status`: the table, its row count, the arithmetic, and one sentence a node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const gathered = await gather(cluster, deadlineMs);
   const facts = statusFacts(gathered);
   if (gathered.view.cluster !== null) return facts;
-  const { askObserved, withObserved } = await import("./observed.ts");
   return withObserved(facts, await askObserved(cluster, gathered.view, deadlineMs));
 }
 

@@ -19,8 +19,16 @@ import type { Cluster, Surroundings, World } from "../ports.ts";
 import type { ClusterCommand } from "./command.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { resolveWhen } from "../when.ts";
+import { runChange } from "./change.ts";
+import { failOver } from "./failover.ts";
+import { leaveCluster } from "./leave.ts";
+import { clusterLog } from "./log.ts";
+import { pauseFailovers, resumeFailovers } from "./pause.ts";
+import { readdressMembers } from "./readdress.ts";
+import { releaseCluster } from "./release.ts";
+import { switchOver } from "./switchover.ts";
 
-const shown = {
+const views = {
   status: clusterStatus,
   gtid: clusterGtid,
   mysql: clusterMysql,
@@ -28,7 +36,6 @@ const shown = {
   xenon: clusterXenon,
 } as const;
 
-/** The runner of the group. */
 export async function runCluster(command: ClusterCommand, around: Surroundings): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(command.common, around);
@@ -39,33 +46,32 @@ export async function runCluster(command: ClusterCommand, around: Surroundings):
     case "addidle":
     case "remove":
     case "removeidle":
-      return await (await import("./change.ts")).runChange(cluster, command, around);
+      return await runChange(cluster, command, around);
     case "leave": {
       const found = await findConfig(world, command.common.config);
-      const wish = { ...command, deadlineMs: factsDeadlineMs(command.common) };
-      return await (await import("./leave.ts")).leaveCluster(cluster, wish, {
+      const request = { ...command, deadlineMs: factsDeadlineMs(command.common) };
+      return await leaveCluster(cluster, request, {
         programs: around.programs,
         found,
       });
     }
     case "release":
-      return await (await import("./release.ts")).releaseCluster(cluster, command, around);
+      return await releaseCluster(cluster, command, around);
     case "readdress":
-      return await (await import("./readdress.ts")).readdressMembers(command.addresses, {
+      return await readdressMembers(command.addresses, {
         self: cluster.local,
         programs: around.programs,
         found: await findConfig(world, command.common.config),
       });
     case "switchover":
-      return await (await import("./switchover.ts")).switchOver(cluster, command, around);
+      return await switchOver(cluster, command, around);
     case "failover":
-      return await (await import("./failover.ts")).failOver(cluster, command, around);
+      return await failOver(cluster, command, around);
     case "pause":
-      return await (await import("./pause.ts")).pauseFailovers(cluster, command, around);
+      return await pauseFailovers(cluster, command, around);
     case "resume":
-      return await (await import("./pause.ts")).resumeFailovers(cluster, command, around);
+      return await resumeFailovers(cluster, command, around);
     case "log": {
-      const { clusterLog } = await import("./log.ts");
       return show(await clusterLog(cluster, spanOf(command, world), world), command);
     }
     default: {
@@ -73,7 +79,7 @@ export async function runCluster(command: ClusterCommand, around: Surroundings):
         return await waitForStatus(cluster, command, world);
       }
       const { kind, common, watchMs } = command;
-      const read = async () => show(await shown[kind](cluster, factsDeadlineMs(common)), command);
+      const read = async () => show(await views[kind](cluster, factsDeadlineMs(common)), command);
       return watchMs === undefined ? await read() : await watch(read, watchMs, around);
     }
   }
@@ -86,7 +92,7 @@ async function waitForStatus(
 ): Promise<Outcome> {
   const { gathered, failed } = await waitUntil(cluster, {
     condition: wait === "leader" ? primaryIsWritable : clusterIsHealthy,
-    wanted: wait === "leader" ? "an open leader" : "a healthy cluster",
+    wanted: wait === "leader" ? "a writable primary" : "a healthy cluster",
     limitMs: waitMs(common),
     deadlineMs: roundDeadlineMs,
   }, world);
@@ -96,7 +102,7 @@ async function waitForStatus(
   return withFailure(outcome, failed);
 }
 
-/** Without a start or a stop the span has no end on that side. */
+/** A missing start or stop time leaves the range open on that side. */
 function spanOf(command: ClusterCommand & { readonly kind: "log" }, world: World): LogRequest {
   const nowMs = world.date();
   const { since, until } = command;

@@ -1,9 +1,11 @@
 /** Locates what the demo needs: mysqld, the cache of data directory templates, and xenon itself. */
+import { homedir } from "node:os";
 import { versionOf } from "../../mysql/server/server.ts";
 import { CommandError } from "../exit.ts";
 import type { World } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { has } from "../../mysql/capabilities.ts";
+import { selfCommand } from "../real/executable.ts";
 
 const requirement = "MySQL 5.7 or later";
 
@@ -47,20 +49,17 @@ async function whyUnusable(path: string): Promise<string | null> {
 export function templateFolder(world: World): string {
   if (world.executable === "") return new URL("../../.cache/templates", import.meta.url).pathname;
   const cache = world.env("XENON_HOME") ?? world.env("DENO_DIR")?.replace(/\/[^/]*$/, "");
-  return cache === undefined ? "/tmp/xenon-templates" : `${cache}/templates`;
+  // A compiled executable has no launcher script to set DENO_DIR.
+  const userCache = world.env("XDG_CACHE_HOME") ?? `${homedir()}/.cache`;
+  return `${cache ?? `${userCache}/xenon`}/templates`;
 }
 
 /** The command line that starts this xenon as a child process, without arguments. */
 export function programOf(world: World): readonly string[] {
-  if (world.executable === "") {
-    const main = new URL("../../main.ts", import.meta.url).pathname;
-    return [Deno.execPath(), "run", "--quiet", "-A", main];
-  }
+  const command = selfCommand(world.executable);
   const home = world.env("XENON_HOME");
   // Child processes get a clean environment, but need XENON_HOME to find the unpacked program.
-  return home === undefined
-    ? [world.executable]
-    : ["/usr/bin/env", `XENON_HOME=${home}`, world.executable];
+  return home === undefined ? command : ["/usr/bin/env", `XENON_HOME=${home}`, ...command];
 }
 
 function isFile(path: string): boolean {

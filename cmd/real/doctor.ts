@@ -1,4 +1,4 @@
-/** What `xenon doctor` looks at and writes on this host. */
+/** What `xenon doctor` reads and writes on this host. */
 import type { Config } from "../../agent/config/config_shape.ts";
 import { readHostFacts } from "../../agent/process/host_facts.ts";
 import { readNodeReplication } from "../../agent/process/replication.ts";
@@ -7,10 +7,11 @@ import { stopHookPath, stopHookText } from "../../agent/doctor/stop_hook.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
+import { executablePath, selfCommand } from "./executable.ts";
 
 const statementMs = 10_000;
 const reloadMs = 60_000;
-/** MySQL reads it as its own user, and ignores a file that others may write. */
+/** MySQL reads the file as its own user, and ignores it if it is world-writable. */
 const optionMode = 0o644;
 
 export { checkFiles } from "../../agent/process/check_files.ts";
@@ -23,7 +24,7 @@ export const doctor: Doctor = {
   tell,
 };
 
-/** Whole or not at all: a server that starts meanwhile reads the old lines or the new ones. */
+/** Writes atomically, so that a server that starts meanwhile never reads a partial file. */
 async function writeOptions(path: string, text: string): Promise<void> {
   // The server reads only names that end in .cnf.
   const temporary = `${path}.new`;
@@ -39,8 +40,7 @@ async function writeOptions(path: string, text: string): Promise<void> {
 
 async function installStopHook(unit: string, configPath: string): Promise<void> {
   const path = stopHookPath(unit);
-  const self = Deno.env.get("XENON_SELF");
-  const program = self ? [self] : [Deno.execPath(), "run", "--quiet", "-A", Deno.mainModule];
+  const program = selfCommand(executablePath());
   // If this fails, so does the write, which names the remedy.
   await Deno.mkdir(path.replace(/\/[^/]*$/, ""), { recursive: true }).catch(() => {});
   await writeOptions(path, stopHookText(program, await Deno.realPath(configPath)));

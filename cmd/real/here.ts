@@ -1,10 +1,16 @@
-/** Runs a command line in this process, with the parts that it needs and no others. */
+/**
+ * Runs a command line in this process. Modules that bring in the MySQL client or the agent are
+ * imported only by the commands that use them.
+ */
 import { run } from "../run.ts";
 import { openCluster } from "./cluster.ts";
 import { print } from "./print.ts";
 import { createWorld } from "./world.ts";
+import { openPages } from "./pages.ts";
+import { writePrivate } from "./private_file.ts";
+import { openScreen } from "./screen.ts";
 
-/** Prints what comes of it; the number is the exit code. */
+/** Prints the outcome and returns the exit code. */
 export async function runHere(words: readonly string[], version: string): Promise<number> {
   const outcome = await run(words, {
     world: createWorld(version),
@@ -15,10 +21,9 @@ export async function runHere(words: readonly string[], version: string): Promis
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
       openIdleState: async (found) => await (await import("./idle_state.ts")).openIdleState(found),
       checkFiles: async (found) => (await import("./doctor.ts")).checkFiles(found),
-      writePrivate: async (path, text, how) =>
-        await (await import("./private_file.ts")).writePrivate(path, text, how),
-      openScreen: async () => (await import("./screen.ts")).openScreen(),
-      openPages: async () => (await import("./pages.ts")).openPages(),
+      writePrivate,
+      openScreen: () => Promise.resolve(openScreen()),
+      openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
       runDemo: async (options, world) =>

@@ -1,7 +1,7 @@
-/** Writes what a command leaves behind. */
+/** Prints the outcome of a command. */
 import type { Outcome } from "../exit.ts";
 
-/** Writes both texts to their end. A reader that closed its pipe has seen enough. */
+/** Writes both texts completely. A closed pipe, as with `| head`, is not an error. */
 export function print({ stdout, stderr }: Pick<Outcome, "stdout" | "stderr">): void {
   const encoder = new TextEncoder();
   for (const [stream, text] of [[Deno.stdout, stdout], [Deno.stderr, stderr]] as const) {

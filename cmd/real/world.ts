@@ -1,14 +1,14 @@
-/** The process a command really runs in. */
+/** The real process environment of a command. */
 import type { World } from "../ports.ts";
 import { decodeFileText } from "../../agent/config/file_text.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { readSecret } from "./secret_input.ts";
+import { executablePath } from "./executable.ts";
 
-/** The world of this process; `version` is what `xenon version` says. */
 export function createWorld(version: string): World {
   return {
     workingFolder: Deno.cwd(),
-    // The self-extracting file runs its program from a cache, so it passes on where it stands.
-    executable: Deno.env.get("XENON_SELF") ?? "",
+    executable: executablePath(),
     version,
     get colour() {
       return !Deno.noColor && Deno.stdout.isTerminal();
@@ -22,8 +22,7 @@ export function createWorld(version: string): World {
     say: (line) => {
       Deno.stderr.writeSync(new TextEncoder().encode(`${line}\n`));
     },
-    readSecret: async (source, fileOption) =>
-      await (await import("./secret_input.ts")).readSecret(source, fileOption),
+    readSecret: async (source, fileOption) => await readSecret(source, fileOption),
     env: (name) => Deno.env.get(name),
     readText,
   };

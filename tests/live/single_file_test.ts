@@ -1,9 +1,9 @@
-/** dist/xenon as an operator gets it: one file on a machine without Deno and Node. */
+/** Tests dist/xenon as an operator receives it: one file on a host without Deno or Node. */
 import assert from "node:assert/strict";
 import manifest from "../../deno.json" with { type: "json" };
 
 const built = new URL("../../dist/xenon", import.meta.url).pathname;
-/** Enough for a cold start on a busy machine, and an end for a test that hangs. */
+/** Long enough for a cold start on a busy machine. */
 const startMsMax = 60_000;
 
 interface Ended {
@@ -12,7 +12,7 @@ interface Ended {
   readonly stderr: string;
 }
 
-/** Runs a file with nothing in the environment but a path and the cache. */
+/** Runs a program with only PATH and the given variables in its environment. */
 async function start(
   program: string,
   words: readonly string[],
@@ -46,7 +46,7 @@ function names(folder: string): readonly string[] {
   return [...Deno.readDirSync(folder)].map((entry) => entry.name);
 }
 
-Deno.test("the single file says its version on a machine without Deno and Node", async () => {
+Deno.test("the single file prints its version on a host without Deno or Node", async () => {
   await withFolder(async (folder) => {
     const env = { XENON_HOME: folder };
     const wanted = { code: 0, stdout: `xenon ${manifest.version}\n`, stderr: "" };
@@ -56,7 +56,7 @@ Deno.test("the single file says its version on a machine without Deno and Node",
   });
 });
 
-Deno.test("the single file passes words and exit codes through", async () => {
+Deno.test("the single file passes arguments and exit codes through", async () => {
   await withFolder(async (folder) => {
     const ended = await start(built, ["cluster", "add", "a b"], { XENON_HOME: folder });
     assert.equal(ended.code, 2);
@@ -75,7 +75,7 @@ Deno.test("the single file looks for config.path beside itself, not beside its c
   });
 });
 
-Deno.test("first starts at the same moment all succeed and unpack one runtime", async () => {
+Deno.test("concurrent first starts all succeed and unpack one runtime", async () => {
   await withFolder(async (folder) => {
     const starts = Array.from({ length: 4 }, () => {
       return start(built, ["version"], { XENON_HOME: folder });
@@ -98,12 +98,12 @@ Deno.test("a damaged file refuses to start and leaves nothing behind", async () 
     await Deno.writeFile(damaged, bytes.subarray(0, bytes.length - 1_000_000), { mode: 0o755 });
     const ended = await start(damaged, ["version"], { XENON_HOME: `${folder}/cache` });
     assert.equal(ended.code, 126);
-    assert.match(ended.stderr, /^xenon: Cannot unpack .* as the file is damaged/);
+    assert.match(ended.stderr, /^xenon: Cannot unpack .*: the file is damaged/);
     assert.deepEqual(names(`${folder}/cache`), []);
   });
 });
 
-Deno.test("a start sweeps away what a killed start left behind an hour ago", async () => {
+Deno.test("a start removes files that an interrupted start left more than an hour ago", async () => {
   await withFolder(async (folder) => {
     const [old, young] = [`${folder}/.new.old`, `${folder}/.new.young`];
     await Deno.writeTextFile(old, "half");
@@ -115,7 +115,7 @@ Deno.test("a start sweeps away what a killed start left behind an hour ago", asy
   });
 });
 
-Deno.test("a cache that cannot be made is named together with the way out", async () => {
+Deno.test("a cache directory that cannot be created is reported with a remedy", async () => {
   const ended = await start(built, ["version"], { XENON_HOME: "/dev/null/xenon" });
   assert.equal(ended.code, 126);
   assert.match(ended.stderr, /^xenon: Cannot create "\/dev\/null\/xenon": set XENON_HOME/);
@@ -127,7 +127,7 @@ Deno.test("a cache that is incomplete, changed or writable by others is repaired
     const wanted = await version();
     const find = (prefix: string) =>
       `${folder}/${names(folder).find((name) => name.startsWith(prefix))}`;
-    const [runtime, program] = [find("deno-"), `${find("xenon-")}/xenon.js`];
+    const [runtime, program] = [find("deno-"), find("xenon-")];
     const inodes = () => [runtime, program].map((path) => Deno.statSync(path).ino);
     const before = inodes();
     await version();
@@ -170,6 +170,6 @@ Deno.test({
       Deno.chmodSync(`${folder}/xenon-0`, 0o777);
       const refused = await version();
       assert.equal(refused.code, 126);
-      assert.match(refused.stderr, /"\/var\/cache\/xenon-0" as another account can write there/);
+      assert.match(refused.stderr, /"\/var\/cache\/xenon-0" because another user can write to it/);
     }),
 });
