@@ -1,4 +1,4 @@
-/** What the groups of the command tree share: options, arguments and the shape of help texts. */
+/** Options, argument parsers and help formatting shared by the command groups. */
 import {
   type CommandUnknownOpts as Tree,
   InvalidArgumentError,
@@ -6,127 +6,120 @@ import {
 } from "@commander-js/extra-typings";
 import { withPort } from "../agent/config/endpoint.ts";
 import { type CommonOptions, outputForms } from "./options.ts";
-import { parseWhen, type When, whenWanted } from "./when.ts";
+import { parseWhen, timeFormats, type When } from "./when.ts";
 
 export type { Tree };
 
-/** Takes what the words mean. */
+/** Receives the parsed command. */
 export type Found<Command> = (command: Command) => void;
 
-/** Longest time an operator may grant one question. */
 const timeoutSecondsMax = 600;
-/** More looks than that are of no use to anybody. */
-const everySecondsMin = 0.2;
-const everySecondsMax = 3600;
-const usualWatchMs = 1_000;
-/** Most nodes one command may name. */
+const watchSecondsMin = 0.2;
+const watchSecondsMax = 3600;
+const defaultWatchMs = 1_000;
 const nodesMax = 16;
 
-/** The options that stand before or behind every command. */
+/** Reads the global options, which may appear before or after the command. */
 export function commonOf(command: Tree): CommonOptions {
   const options: { config?: string; timeout?: number } = command.optsWithGlobals();
   return { config: options.config, timeoutMs: options.timeout };
 }
 
-/** The option of every command that prints facts. */
 export function outputOption() {
-  return new Option("-o, --output <form>", "How to print facts; brief fits a narrow terminal")
+  return new Option("-o, --output <format>", "Output format")
     .choices(
       outputForms,
     );
 }
 
-/** The option of commands whose facts are worth a second look. */
 export function watchOption() {
-  return new Option("--watch [seconds]", "Show it anew every second, or every so many, until q")
-    .argParser(parseEvery);
+  return new Option("--watch [seconds]", "Refresh at this interval (default: 1); press q to quit")
+    .argParser(parseInterval);
 }
 
-/** Between two looks, in milliseconds; undefined for one look. */
+/** The refresh interval in milliseconds, or undefined without `--watch`. */
 export function watchMsOf(watch: number | true | undefined): number | undefined {
-  return watch === true ? usualWatchMs : watch;
+  return watch === true ? defaultWatchMs : watch;
 }
 
-/** The lines of examples below a help text. */
+/** Formats the examples at the end of a help text. */
 export function examples(...lines: readonly string[]): string {
   return `\nExamples:\n${lines.map((line) => `  ${line}`).join("\n")}`;
 }
 
-/** Seconds as typed to milliseconds. */
-export function parseTimeout(word: string): number {
-  const seconds = /^\d+(\.\d+)?$/.test(word) ? Number(word) : NaN;
+/** Parses seconds and returns milliseconds. */
+export function parseTimeout(text: string): number {
+  const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : NaN;
   if (!(seconds > 0 && seconds <= timeoutSecondsMax)) {
-    throw new InvalidArgumentError(`Wanted is a number of seconds up to ${timeoutSecondsMax}.`);
+    throw new InvalidArgumentError(`Expected a number of seconds up to ${timeoutSecondsMax}.`);
   }
   return Math.max(1, Math.round(seconds * 1000));
 }
 
-/** Seconds between two looks to milliseconds. */
-function parseEvery(word: string): number {
-  const seconds = /^\d+(\.\d+)?$/.test(word) ? Number(word) : NaN;
-  if (!(seconds >= everySecondsMin && seconds <= everySecondsMax)) {
+/** Parses seconds and returns milliseconds. */
+function parseInterval(text: string): number {
+  const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : NaN;
+  if (!(seconds >= watchSecondsMin && seconds <= watchSecondsMax)) {
     throw new InvalidArgumentError(
-      `Wanted is a number of seconds from ${everySecondsMin} to ${everySecondsMax}.`,
+      `Expected a number of seconds from ${watchSecondsMin} to ${watchSecondsMax}.`,
     );
   }
   return Math.round(seconds * 1000);
 }
 
-/** A point in time as typed. */
-export function parseTime(word: string): When {
-  const when = parseWhen(word);
-  if (when === null) throw new InvalidArgumentError(`Wanted is ${whenWanted}.`);
+export function parseTime(text: string): When {
+  const when = parseWhen(text);
+  if (when === null) throw new InvalidArgumentError(`Expected ${timeFormats}.`);
   return when;
 }
 
-/** A span of time from now on, as typed: "30m". */
-export function parseSpan(word: string): When & { readonly kind: "ago" } {
-  const when = parseWhen(word);
+/** Parses a positive duration such as "30m". */
+export function parseSpan(text: string): When & { readonly kind: "ago" } {
+  const when = parseWhen(text);
   if (when?.kind !== "ago" || when.ms === 0) {
-    throw new InvalidArgumentError('Wanted is a span such as "30m", "2h" or "1d".');
+    throw new InvalidArgumentError('Expected a duration such as "30m", "2h" or "1d".');
   }
   return when;
 }
 
-/** Longest reason that a status shows. */
 const reasonCharactersMax = 200;
 
-/** A reason in the operator's own words, on one line. */
-export function parseReason(word: string): string {
-  const reason = word.replace(/\s+/g, " ").trim();
+/** Parses free text for the status and collapses it to one line. */
+export function parseReason(text: string): string {
+  const reason = text.replace(/\s+/g, " ").trim();
   if (reason.length > reasonCharactersMax) {
-    throw new InvalidArgumentError(`Wanted are ${reasonCharactersMax} characters or fewer.`);
+    throw new InvalidArgumentError(`Expected at most ${reasonCharactersMax} characters.`);
   }
   return reason;
 }
 
-/** A parser of whole numbers between two limits, both included. */
-export function wholeNumber(min: number, max: number): (word: string) => number {
-  return (word) => {
-    const number = /^\d+$/.test(word) ? Number(word) : NaN;
+/** Returns a parser for integers in an inclusive range. */
+export function wholeNumber(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const number = /^\d+$/.test(text) ? Number(text) : NaN;
     if (!(number >= min && number <= max)) {
-      throw new InvalidArgumentError(`Wanted is a whole number from ${min} to ${max}.`);
+      throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
     }
     return number;
   };
 }
 
-/** The word "json" behind a command, as the original has it. */
-export function parseExact(word: string): true {
-  if (word !== "json") throw new InvalidArgumentError('The only word here is "json".');
+/** Parses the trailing `json` argument that radondb/xenon's commands accept. */
+export function parseExact(text: string): true {
+  if (text !== "json") throw new InvalidArgumentError('Expected "json" or no argument.');
   return true;
 }
 
-/** Checks one `host:port` or `host`. */
-export function parseNode(word: string): string {
-  const [node = "", ...more] = parseNodes(word);
-  if (more.length > 0) throw new InvalidArgumentError("Wanted is one node.");
+/** Parses one `host:port` or `host`. */
+export function parseNode(text: string): string {
+  const [node = "", ...more] = parseNodes(text);
+  if (more.length > 0) throw new InvalidArgumentError("Expected one node.");
   return node;
 }
 
-/** Splits and checks `host:port,host`; outer commas are trimmed, as operators paste them. */
-export function parseNodes(word: string): readonly string[] {
-  const nodes = word.replace(/^,+|,+$/g, "").split(",").map((node) => withPort(node.trim()));
+/** Parses `host:port,host`. Leading and trailing commas, common in pasted lists, are ignored. */
+export function parseNodes(text: string): readonly string[] {
+  const nodes = text.replace(/^,+|,+$/g, "").split(",").map((node) => withPort(node.trim()));
   for (const node of nodes) {
     const port = Number(/^(?:\[[0-9a-fA-F:]+\]|[^\s:[\]]+):(\d{1,5})$/.exec(node)?.[1]);
     if (!(port >= 1 && port <= 65535)) {
@@ -134,7 +127,12 @@ export function parseNodes(word: string): readonly string[] {
     }
   }
   if (nodes.length > nodesMax) {
-    throw new InvalidArgumentError(`${nodes.length} nodes are more than ${nodesMax}.`);
+    throw new InvalidArgumentError(`Expected at most ${nodesMax} nodes, but got ${nodes.length}.`);
   }
   return [...new Set(nodes)];
+}
+
+/** Finds a subcommand by its name or by a hidden alias. */
+export function findSubcommand(parent: Tree, name: string): Tree | undefined {
+  return parent.commands.find((one) => one.name() === name || one.aliases().includes(name));
 }

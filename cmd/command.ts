@@ -1,6 +1,5 @@
 /**
- * What an operator can ask for, after the words of the command line are understood. Each group of
- * commands describes its own part beside its words, in `cmd/GROUP/command.ts`.
+ * The parsed form of a command line. Each command group defines its part in `cmd/GROUP/command.ts`.
  */
 import type { AgentCommand } from "./agent/command.ts";
 import type { ClusterCommand } from "./cluster/command.ts";
@@ -21,7 +20,7 @@ import type { WebhookCommand } from "./webhook/command.ts";
 import type { WhyCommand } from "./why/command.ts";
 import type { XenonCommand } from "./xenon.ts";
 
-/** `group` is the first word of the command line and says which runner the command goes to. */
+/** `group` is the first argument of the command line and selects the runner. */
 export type Command =
   | AgentCommand
   | ClusterCommand
@@ -42,7 +41,7 @@ export type Command =
   | WhyCommand
   | XenonCommand;
 
-/** What became of the words: a command, a text to show, or a mistake. */
+/** The result of parsing: a command, a help text or a usage error. */
 export type Parsed =
   | { readonly kind: "command"; readonly command: Command }
   | { readonly kind: "help"; readonly text: string }

@@ -1,19 +1,19 @@
 /**
- * How a command ends: a code that scripts can rely on, and on failure one line on stderr that says
- * what went wrong and what to do next; findings with a place in a file stand above it, one a line.
+ * Exit codes and error output. A failed command prints one line on stderr with the problem and the
+ * next step. Details, such as config errors, are printed above it, one per line.
  */
 
 export const exitCodes = {
   ok: 0,
   failed: 1,
   usage: 2,
-  /** Facts were printed, but some nodes did not answer. */
+  /** Output was printed, but some nodes did not respond. */
   partial: 3,
 } as const;
 
 export type ExitCode = typeof exitCodes[keyof typeof exitCodes];
 
-/** What a command leaves behind: both texts end with a newline unless empty. */
+/** The result of a command. Both texts end with a newline unless empty. */
 export interface Outcome {
   readonly code: ExitCode;
   readonly stdout: string;
@@ -27,15 +27,15 @@ interface CommandErrorOptions {
   readonly details?: readonly string[];
 }
 
-/** A failure that a command expected and for which it knows the operator's next step. */
+/** An expected failure, with the operator's next step. */
 export class CommandError extends Error {
   override readonly name = "CommandError";
   readonly code: ExitCode;
   readonly next: string;
-  /** Findings that stand on lines of their own above the message, as compilers print them. */
+  /** Printed above the message, one per line. */
   readonly details: readonly string[];
 
-  /** The message says what cannot be done and why; next is a sentence that begins lower case. */
+  /** `message` states what failed and why. `next` starts in lower case. */
   constructor(message: string, options: CommandErrorOptions) {
     super(message, { cause: options.cause });
     this.details = options.details ?? [];
@@ -44,9 +44,8 @@ export class CommandError extends Error {
   }
 }
 
-/** Longest line on stderr, in characters: a reason may quote what another program printed. */
+/** Limits a line on stderr, because a reason may quote another program's output. */
 const lineLengthMax = 1000;
-/** More findings than this are not read anyway. */
 const detailsMax = 100;
 
 /** Turns anything thrown by a command into its outcome. */
@@ -55,24 +54,23 @@ export function explain(error: unknown): Outcome {
     return failure(error.code, `${withCauses(error)}; next: ${error.next}`, error.details);
   }
   const message = error instanceof Error ? withCauses(error) : String(error);
-  const next = "next: run it again with --help, or look at the agent's log";
+  const next = "next: check the usage with --help, or see the agent's log";
   return failure(exitCodes.failed, `${message}; ${next}`);
 }
 
-/** An outcome that printed facts or a short confirmation. */
 export function success(stdout: string, code: ExitCode = exitCodes.ok): Outcome {
   return { code, stdout, stderr: "" };
 }
 
-/** An outcome with one line on stderr, below the lines of its details where there are any. */
+/** An outcome with one error line on stderr, preceded by any details. */
 export function failure(
   code: ExitCode,
-  sentence: string,
+  reason: string,
   details: readonly string[] = [],
 ): Outcome {
   const shown = details.slice(0, detailsMax).map(oneLine);
   if (details.length > detailsMax) shown.push(`and ${details.length - detailsMax} more`);
-  const lines = [...shown, `xenon: ${oneLine(sentence)}`];
+  const lines = [...shown, `xenon: ${oneLine(reason)}`];
   return { code, stdout: "", stderr: `${lines.join("\n")}\n` };
 }
 
@@ -81,7 +79,7 @@ function oneLine(text: string): string {
   return line.length > lineLengthMax ? `${line.slice(0, lineLengthMax - 3)}...` : line;
 }
 
-/** The reason of a failure is often only in its cause, "fetch failed" for one. */
+/** Appends the causes, because errors such as "fetch failed" have their reason only there. */
 function withCauses(error: Error): string {
   const causesMax = 4;
   const messages = [error.message || error.name];

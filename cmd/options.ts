@@ -1,20 +1,19 @@
-/** What every command may be told, whatever its group. */
+/** Options shared by all command groups. */
 
-/** What `-o` takes: tables for people, values and lines for programs. */
+/** The values of `-o`. */
 export const outputForms = ["table", "wide", "brief", "json", "yaml", "tsv"] as const;
 
 export type OutputForm = typeof outputForms[number];
 
 /**
- * How facts are shown. `exact` is the original's JSON, with its keys and no others; `usual` is what nobody
- * asked for: a table, or a brief view where the terminal is too narrow for it.
+ * `exact` is radondb/xenon's JSON, without additional keys. `usual` is the default: a table, or the
+ * brief view if the terminal is too narrow.
  */
 export type FactsForm = OutputForm | "exact" | "usual";
 
-/** Options every command has. */
 export interface CommonOptions {
-  /** The config named on the command line. */
+  /** The value of `--config`. */
   readonly config: string | undefined;
-  /** How long the agents may take, in milliseconds. */
+  /** The value of `--timeout`, in milliseconds. */
   readonly timeoutMs: number | undefined;
 }

@@ -1,4 +1,4 @@
-/** `xenon perf ...`: its words, and what it shows. */
+/** `xenon perf`: command definition and runner. */
 import type { Outcome } from "./exit.ts";
 import { printFacts } from "./output/facts.ts";
 import { findConfig } from "./lookup.ts";
@@ -20,16 +20,16 @@ export interface PerfCommand {
   readonly common: CommonOptions;
 }
 
-/** Adds `perf` with its command. */
 export function addPerf(tree: Tree, found: Found<PerfCommand>): void {
-  const group = tree.command("perf").description("What the MySQL server of this host is doing")
+  const group = tree.command("perf").description("Diagnose a slow or hung local MySQL server")
     .addHelpText("after", examples("xenon perf quickstack"));
   group.command("quickstack")
+    .summary("Print the stack traces of all mysqld threads")
     .description(
-      "Stacks of all threads of the server, by quickstack, else eu-stack, else gdb. The server " +
-        "stands still meanwhile, 10 s at most: prefer a follower",
+      "Print the stack traces of all mysqld threads, using quickstack, eu-stack or gdb. This " +
+        "freezes the server for up to 10 s, so prefer a replica",
     )
-    .argument("[json]", "The original's JSON, with exactly its keys", parseExact)
+    .argument("[json]", "Print JSON in the format of radondb/xenon", parseExact)
     .addOption(outputOption())
     .addHelpText("after", examples("xenon perf quickstack", "xenon perf quickstack json"))
     .action((exact, { output }, self) => {
@@ -38,7 +38,6 @@ export function addPerf(tree: Tree, found: Found<PerfCommand>): void {
     });
 }
 
-/** The runner of the group. */
 export async function runPerf(command: PerfCommand, around: Surroundings): Promise<Outcome> {
   const { world, programs } = around;
   const { program, pid, text } = await programs.takeStacks(

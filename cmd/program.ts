@@ -1,6 +1,6 @@
 /**
- * The command tree of all groups (`arguments.ts` of each); the words of a command line become a Command, a help
- * text or a usage error. Nothing runs here.
+ * Builds the command tree from all groups and parses a command line into a Command, a help text or
+ * a usage error. Nothing is executed here.
  */
 import {
   Command as Root,
@@ -27,28 +27,27 @@ import { addVersion } from "./version.ts";
 import { addWebhook } from "./webhook/command.ts";
 import { addWhy } from "./why/command.ts";
 import { addXenon } from "./xenon.ts";
-import { examples, type Found, parseTimeout, type Tree } from "./arguments.ts";
+import { examples, findSubcommand, type Found, parseTimeout, type Tree } from "./arguments.ts";
 
 const helpWidth = 80;
 
-/** Understands the words after the program's name. */
-export function parseArguments(words: readonly string[]): Parsed {
-  if (words.length === 1 && ["--version", "-V", "-v"].includes(words[0] ?? "")) {
+/** Parses the arguments after the program name. */
+export function parseArguments(args: readonly string[]): Parsed {
+  if (args.length === 1 && ["--version", "-V", "-v"].includes(args[0] ?? "")) {
     return { kind: "command", command: { group: "version", kind: "own" } };
   }
   let found: Command | undefined;
   let help = "";
-  let mistake = "";
-  const [group = ""] = separate(buildTrunk(), words).names;
-  const tree = buildTree((command) => found = command, group);
-  const { names, options } = separate(tree, words);
+  let errorText = "";
+  const tree = buildTree((command) => found = command);
+  const { names, options } = separate(tree, args);
   const asked = names[0] === "help" ? names.slice(1) : names;
   const path = commandPath(tree, asked);
   const target = path.at(-1) ?? tree;
   prepare(tree, {
     writeOut: (text) => void (help += text),
-    writeErr: (text) => void (mistake += text),
-    // Left alone, commander reads the environment and the terminal to decide these.
+    writeErr: (text) => void (errorText += text),
+    // By default, commander reads these from the environment and the terminal.
     getOutHasColors: () => false,
     getErrHasColors: () => false,
     getOutHelpWidth: () => helpWidth,
@@ -56,82 +55,85 @@ export function parseArguments(words: readonly string[]): Parsed {
   });
   const unknown = asked[path.length];
   if (names[0] === "help" && unknown !== undefined) {
-    return { kind: "usageError", because: unknownWord(target, unknown) };
+    return { kind: "usageError", because: unknownCommand(target, unknown) };
   }
   try {
-    // `help a b` is `a b --help`, so that help reaches every depth.
-    const meant = names[0] === "help" ? [...options, ...asked, "--help"] : words;
+    // Rewrite `help a b` as `a b --help`, which works at any depth.
+    const meant = names[0] === "help" ? [...options, ...asked, "--help"] : args;
     tree.parse([...meant], { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     if (help !== "") return { kind: "help", text: help };
-    // A group alone: commander shows its help as a mistake, and it is none.
-    if (mistake.startsWith("Usage:") && target.args.length <= 1) {
-      return { kind: "help", text: mistake };
+    // Commander reports a group without a subcommand as an error. Show its help instead.
+    if (errorText.startsWith("Usage:") && target.args.length <= 1) {
+      return { kind: "help", text: errorText };
     }
-    return { kind: "usageError", because: mistakeOf(target, mistake || error.message) };
+    return { kind: "usageError", because: usageErrorOf(target, errorText || error.message) };
   }
   if (found === undefined) return { kind: "help", text: help };
   return { kind: "command", command: found };
 }
 
-/** By the first word. */
-const groups = new Map<string, (tree: Tree, found: Found<Command>) => void>([
-  ["agent", addAgent],
-  ["cluster", addCluster],
-  ["top", addTop],
-  ["why", addWhy],
-  ["history", addHistory],
-  ["errant", addErrant],
-  ["mysql", addMysql],
-  ["jobs", addJobs],
-  ["raft", addRaft],
-  ["xenon", addXenon],
-  ["ping", addXenon],
-  ["perf", addPerf],
-  ["init", addInit],
-  ["doctor", addDoctor],
-  ["config", addConfig],
-  ["webhook", addWebhook],
-  ["completion", addCompletion],
-  ["demo", addDemo],
-  ["version", addVersion],
-]);
+/** In the order of the help text. */
+const groups: readonly ((tree: Tree, found: Found<Command>) => void)[] = [
+  addAgent,
+  addCluster,
+  addTop,
+  addWhy,
+  addHistory,
+  addErrant,
+  addMysql,
+  addJobs,
+  addRaft,
+  addXenon,
+  addPerf,
+  addInit,
+  addDoctor,
+  addConfig,
+  addWebhook,
+  addCompletion,
+  addDemo,
+  addVersion,
+];
 
-/** The tree without behaviour, for help texts and completion; where a group is named, its branch is enough. */
-export function buildTree(found: Found<Command>, group = ""): Tree {
-  const tree = buildTrunk();
-  const only = groups.get(group);
-  for (const add of only === undefined ? new Set(groups.values()) : [only]) add(tree, found);
+/** The complete command tree. `found` receives the command that a later parse selects. */
+export function buildTree(found: Found<Command>): Tree {
+  const tree: Tree = new Root("xenon")
+    .description("High availability for MySQL: automatic failover with one agent per server.")
+    .option("--config <file>", "Path of the local agent's config file")
+    .option("--timeout <seconds>", "How long to wait for agents to respond", parseTimeout)
+    .addHelpText(
+      "after",
+      examples(
+        "xenon cluster status",
+        "xenon cluster switchover --dry-run",
+        "xenon help cluster add",
+      ),
+    );
+  for (const add of groups) add(tree, found);
   return tree;
 }
 
-function buildTrunk(): Tree {
-  return new Root("xenon")
-    .description("High availability for MySQL: one agent beside each server.")
-    .option("--config <file>", "Config of the agent on this host")
-    .option("--timeout <seconds>", "How long to wait for the agents", parseTimeout)
-    .addHelpText("after", examples("xenon cluster status", "xenon help cluster add"));
-}
-
-/** Commander must neither exit nor print by itself, in every command of the tree. */
+/** Configures help, and keeps commander from exiting or printing, for every command in the tree. */
 function prepare(tree: Tree, output: OutputConfiguration): void {
   tree.exitOverride().configureOutput(output).configureHelp({
     showGlobalOptions: true,
-    // Names alone: arguments stand in each command's own help, and would leave no room here.
+    // Names only: arguments would leave no room for the descriptions.
     subcommandTerm: (command) => command.name(),
-    // Every switch is off unless it is given.
+    // Aliases are former names. They keep working but are not shown.
+    commandUsage: (command) => `${nameOf(command)} ${command.usage()}`,
+    // Omit "(default: false)" on flags.
     optionDescription: (option) =>
       option.isBoolean() ? option.description : new Help().optionDescription(option),
   });
   tree.helpOption("-h, --help", "Show this help");
-  if (tree.commands.length > 0) tree.helpCommand("help [command]", "Show the help of a command");
+  if (tree.commands.length > 0) tree.helpCommand("help [command]", "Show help for a command");
   tree.showSuggestionAfterError(true);
   for (const child of tree.commands) prepare(child, output);
 }
 
-/** The words that name something apart from the options, which may stand anywhere between them. */
-function separate(tree: Tree, words: readonly string[]): {
+/** Separates command names and positional arguments from options, which may appear anywhere. */
+function separate(tree: Tree, args: readonly string[]): {
   readonly names: readonly string[];
   readonly options: readonly string[];
 } {
@@ -139,76 +141,78 @@ function separate(tree: Tree, words: readonly string[]): {
   const options: string[] = [];
   const takesValue = new Set(optionsWithValue(tree));
   let valueFollows = false;
-  for (const word of words) {
-    const option = valueFollows || word.startsWith("-");
-    (option ? options : names).push(word);
-    valueFollows = !valueFollows && takesValue.has(word);
+  for (const arg of args) {
+    const option = valueFollows || arg.startsWith("-");
+    (option ? options : names).push(arg);
+    valueFollows = !valueFollows && takesValue.has(arg);
   }
   return { names, options };
 }
 
-/** Options that take the next word as their value, in this command and all below it. */
+/** All options in this subtree that take the next argument as their value. */
 function optionsWithValue(tree: Tree): readonly string[] {
   const own = tree.options.filter((option) => option.required)
     .flatMap(({ short, long }) => [short, long].filter((name) => name !== undefined));
   return [...own, ...tree.commands.flatMap(optionsWithValue)];
 }
 
-/** The commands that the first names lead to, outermost first. */
+/** The commands that the leading names select, outermost first. */
 function commandPath(tree: Tree, names: readonly string[]): readonly Tree[] {
   const path: Tree[] = [];
   for (const name of names) {
-    const { commands } = path.at(-1) ?? tree;
-    const next: Tree | undefined = commands.find((one) => one.name() === name);
+    const next = findSubcommand(path.at(-1) ?? tree, name);
     if (next === undefined) break;
     path.push(next);
   }
   return path;
 }
 
-/** One line about the mistake and where to read how it is done. */
-function mistakeOf(target: Tree, text: string): string {
+/** One line that describes the usage error and names the help command. */
+function usageErrorOf(target: Tree, text: string): string {
   const [unmatched] = target.args.slice(1);
-  if (text.startsWith("Usage:") && unmatched !== undefined) return unknownWord(target, unmatched);
-  const line = withBeginnings(target, withoutValues(target, text)).replace(/^error: /, "").replace(
-    /\s+/g,
-    " ",
-  ).trim()
+  if (text.startsWith("Usage:") && unmatched !== undefined) {
+    return unknownCommand(target, unmatched);
+  }
+  const line = withPrefixSuggestions(target, withoutValues(target, text)).replace(/^error: /, "")
+    .replace(
+      /\s+/g,
+      " ",
+    ).trim()
     .replace(/\.$/, "");
-  return `Cannot understand the command line: ${line}; ${nextOf(target)}`;
+  return `Invalid command line: ${line}; ${helpHint(target)}`;
 }
 
-/** What commander cannot place may be a password, so it is not repeated. */
+/** Removes unrecognized arguments from the message, because one of them may be a password. */
 function withoutValues(target: Tree, text: string): string {
   const takesPassword = [...target.registeredArguments, ...target.options]
     .some((one) => /^(passw|value$)/.test(one.name()));
   return text
     .replace(/(too many arguments[^]*? but got \d+)[^]*/, "$1")
-    .replace(/unknown option '([^]*)'/, (_all, word: string) => {
+    .replace(/unknown option '([^]*)'/, (_all, arg: string) => {
       // A password may begin with a dash.
-      if (takesPassword) return "unknown option (not shown, as it may be a password)";
-      return `unknown option '${/^--[^=]*|^-.?/.exec(word)?.[0] ?? ""}'`;
+      if (takesPassword) return "unknown option (not shown because it may be a password)";
+      return `unknown option '${/^--[^=]*|^-.?/.exec(arg)?.[0] ?? ""}'`;
     });
 }
 
-/** A command that was only begun is more likely meant than one that differs by a letter. */
-function withBeginnings(target: Tree, text: string): string {
-  const begun = /unknown command '([^']+)'/.exec(text)?.[1];
+/** Suggests commands that start with the typed prefix, in preference to similar spellings. */
+function withPrefixSuggestions(target: Tree, text: string): string {
+  const prefix = /unknown command '([^']+)'/.exec(text)?.[1];
   const meant = target.commands.map((one) => one.name())
-    .filter((name) => begun !== undefined && name.startsWith(begun));
+    .filter((name) => prefix !== undefined && name.startsWith(prefix));
   if (meant.length === 0) return text;
   return `${text.replace(/\(Did you mean[^)]*\)/, "").trim()} (Did you mean ${meant.join(", ")}?)`;
 }
 
-function unknownWord(target: Tree, word: string): string {
-  return `Cannot run "${nameOf(target)}" as "${word}" is unknown; ${nextOf(target)}`;
+function unknownCommand(target: Tree, arg: string): string {
+  return `Unknown command "${arg}" for "${nameOf(target)}"; ${helpHint(target)}`;
 }
 
-function nextOf(target: Tree): string {
+function helpHint(target: Tree): string {
   return `next: ${nameOf(target).replace("xenon", "xenon help")}`;
 }
 
-/** The command as it is typed, from the program's name on. */
+/** The full command name, starting with "xenon". */
 function nameOf(target: Tree): string {
   const parents = target.parent === null ? [] : [nameOf(target.parent)];
   return [...parents, target.name()].join(" ");

@@ -60,7 +60,7 @@ Deno.test("run() prints help to stdout with 0 and mistakes to stderr with 2", as
   assert.match(help.stdout, /^Usage: xenon /);
   const mistake = await run(["cluster", "sttus"], { world, programs });
   assert.equal(mistake.code, exitCodes.usage);
-  assert.match(mistake.stderr, /^xenon: Cannot understand the command line: .*'sttus'.*\n$/);
+  assert.match(mistake.stderr, /^xenon: Invalid command line: .*'sttus'.*\n$/);
   assert.equal(mistake.stdout, "");
 });
 

@@ -1,4 +1,4 @@
-/** `xenon version`: its words, and what it shows. */
+/** `xenon version`: command definition and runner. */
 import { type Outcome, success } from "./exit.ts";
 import { printFacts } from "./output/facts.ts";
 import { gather } from "./calls/gather.ts";
@@ -15,10 +15,9 @@ export type VersionCommand =
     | { readonly kind: "all"; readonly form: FactsForm; readonly common: CommonOptions }
   );
 
-/** Adds `version`. */
 export function addVersion(tree: Tree, found: Found<VersionCommand>): void {
-  tree.command("version").description("Print the version of this program, or of all nodes")
-    .option("--all", "Ask every node for the versions of its agent and its MySQL", false)
+  tree.command("version").description("Print the xenon version")
+    .option("--all", "Show the xenon and MySQL versions of every node", false)
     .addOption(outputOption())
     .addHelpText("after", examples("xenon version", "xenon version --all"))
     .action(({ all, output }, self) =>
@@ -30,7 +29,6 @@ export function addVersion(tree: Tree, found: Found<VersionCommand>): void {
     );
 }
 
-/** The runner of the group. */
 export async function runVersion(command: VersionCommand, around: Surroundings): Promise<Outcome> {
   const { world } = around;
   if (command.kind === "own") return success(`xenon ${world.version}\n`);

@@ -1,8 +1,8 @@
-/** Points in time as an operator types them. Nothing here reads a clock. */
+/** Parses times given on the command line. Nothing here reads the clock. */
 
 export type When =
   | { readonly kind: "at"; readonly ms: number }
-  /** A time of day in the operator's own zone. */
+  /** A time of day in the local time zone. */
   | { readonly kind: "today"; readonly hours: number; readonly minutes: number; readonly s: number }
   | { readonly kind: "ago"; readonly ms: number };
 
@@ -13,17 +13,17 @@ const unitMs: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** What a text may look like, for messages. */
-export const whenWanted =
-  'a time such as "2026/07/31 15:58:33", "2026-07-31T15:58:33Z", "15:58" or "10m" ago';
+/** The accepted formats, for error messages. */
+export const timeFormats =
+  'a time such as "2026/07/31 15:58:33", "2026-07-31T15:58:33Z" or "15:58", or a duration such as "10m"';
 
-/** Reads one; null where it is none of the known forms. */
-export function parseWhen(word: string): When | null {
-  const ago = /^(\d{1,6})([smhd])$/.exec(word);
+/** Returns null if the text is in none of the accepted formats. */
+export function parseWhen(text: string): When | null {
+  const ago = /^(\d{1,6})([smhd])$/.exec(text);
   if (ago !== null) {
     return { kind: "ago", ms: Number(ago[1]) * (unitMs[ago[2] ?? ""] ?? 0) };
   }
-  const day = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(word);
+  const day = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
   if (day !== null) {
     const [hours, minutes, s] = [day[1], day[2], day[3] ?? "0"].map(Number) as [
       number,
@@ -32,10 +32,10 @@ export function parseWhen(word: string): When | null {
     ];
     return { kind: "today", hours, minutes, s };
   }
-  return parseDate(word);
+  return parseDate(text);
 }
 
-/** Milliseconds since 1970, given the present time. */
+/** Unix time in milliseconds. A duration counts back from now. */
 export function resolveWhen(when: When, nowMs: number): number {
   switch (when.kind) {
     case "at":
@@ -47,24 +47,24 @@ export function resolveWhen(when: When, nowMs: number): number {
   }
 }
 
-/** The same of what is to come: "2h" is in two hours, and "04:00" said in the evening is tomorrow's. */
+/** Like `resolveWhen`, but in the future: "2h" is in two hours, and "04:00" is the next 04:00. */
 export function resolveAhead(when: When, nowMs: number): number {
   if (when.kind === "ago") return nowMs + when.ms;
   const ms = resolveWhen(when, nowMs);
   if (when.kind !== "today" || ms > nowMs) return ms;
-  // A day may have 23 hours.
+  // Daylight saving time: a day may have 23 or 25 hours.
   return new Date(nowMs).setHours(when.hours + 24, when.minutes, when.s, 0);
 }
 
-/** The original's form and ISO 8601; without a zone it is the operator's own. */
-function parseDate(word: string): When | null {
+/** Accepts radondb/xenon's format and ISO 8601. The default zone is the local one. */
+function parseDate(text: string): When | null {
   const parts =
     /^(\d{4})[/-](\d\d)[/-](\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d(?:\.\d{1,6})?))?)?(Z|[+-]\d\d:?\d\d)?$/
-      .exec(word);
+      .exec(text);
   if (parts === null) return null;
   const [, year, month, day, hours = "00", minutes = "00", seconds = "00", zone = ""] = parts;
   const ms = Date.parse(`${year}-${month}-${day}T${hours}:${minutes}:${seconds}${zone}`);
-  // Date.parse takes the 31st of February for the 3rd of March.
+  // Date.parse would read February 31 as March 3.
   const real = Number(day) <= new Date(Date.UTC(Number(year), Number(month), 0)).getUTCDate();
   return Number.isNaN(ms) || !real ? null : { kind: "at", ms };
 }

@@ -1,4 +1,4 @@
-/** `xenon xenon ping`, and `xenon ping`, which is the same in one word less. */
+/** `xenon xenon ping`, the name in radondb/xenon, and its short form `xenon ping`. */
 import { type Outcome, success } from "./exit.ts";
 import { refusedBy, unreachableAgent } from "./calls/gather.ts";
 import { openCluster } from "./calls/open.ts";
@@ -15,23 +15,23 @@ export interface XenonCommand {
 
 /** Adds `xenon` with its command, and `ping`. */
 export function addXenon(tree: Tree, found: Found<XenonCommand>): void {
-  const group = tree.command("xenon").description("The agent of this host as a program")
+  const group = tree.command("xenon").description("Commands for compatibility with radondb/xenon")
     .addHelpText("after", examples("xenon xenon ping"));
   for (const parent of [group, tree]) {
     const words = parent === tree ? "xenon ping" : "xenon xenon ping";
     parent.command("ping")
-      .description("Ask the agent of this host whether it is there; silence means yes")
-      .addHelpText("after", examples(`${words} && echo the agent answers`))
+      .description("Check that the local agent responds; prints nothing on success")
+      .addHelpText("after", examples(`${words} && echo the agent is up`))
       .action((_options, self) => found({ group: "xenon", kind: "ping", common: commonOf(self) }));
   }
 }
 
-const usualPingMs = 1000;
+const defaultPingMs = 1000;
 
-/** The runner of the group: prints nothing when the agent of this host answers. */
+/** Prints nothing if the local agent responds. */
 export async function runXenon({ common }: XenonCommand, around: Surroundings): Promise<Outcome> {
   const cluster = await openCluster(common, around);
-  const deadlineMs = common.timeoutMs ?? usualPingMs;
+  const deadlineMs = common.timeoutMs ?? defaultPingMs;
   const answer = await callAgent(cluster, cluster.local, {
     method: "node.ping",
     params: {},

@@ -1,40 +1,40 @@
-/** The words that change the cluster, which `xenon cluster` and `xenon raft` share. */
+/** Definitions of the membership commands that `xenon cluster` and `xenon raft` share. */
 import type { ChangeCommand, ChangeVerb } from "./change.ts";
 import { commonOf, examples, type Found, parseNode, parseNodes, type Tree } from "../arguments.ts";
 
 const waitHelp: Readonly<Record<ChangeVerb, string>> = {
-  add: "Until they have their vote and follow; up to --timeout, else 60 s",
-  addidle: "Until they follow; up to --timeout, else 60 s",
-  remove: "Until they are no members any more; up to --timeout, else 60 s",
-  removeidle: "Until they are no members any more; up to --timeout, else 60 s",
+  add: "Wait until the nodes vote and replicate (up to --timeout, default 60 s)",
+  addidle: "Wait until the nodes replicate (up to --timeout, default 60 s)",
+  remove: "Wait until the nodes are removed (up to --timeout, default 60 s)",
+  removeidle: "Wait until the nodes are removed (up to --timeout, default 60 s)",
 };
 
-/** Adds one of them to a group; `kind` is also the word that is typed. */
+/** Adds one membership command to a group. `kind` is also its name. */
 export function addChange<Kind extends ChangeVerb>(
   group: Tree,
   found: Found<ChangeCommand<Kind>>,
   { kind, description }: { readonly kind: Kind; readonly description: string },
 ): void {
-  const words = `xenon ${group.name()} ${kind}`;
-  // Its type of arguments is read off the word, which must not be generic for that.
+  const line = `xenon ${group.name()} ${kind}`;
+  // Commander infers argument types from the name, which therefore must not be generic.
   const command = group.command(kind as ChangeVerb)
     .description(description)
-    .argument("<nodes>", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
+    .argument("<nodes>", "Comma-separated agents, each HOST or HOST:PORT", parseNodes)
     .option("--wait", waitHelp[kind], false);
   if (kind === "add") {
-    command.option("--alone", "Found a cluster of this node only")
-      .option("--dry-run", "Print the existing replication and every change; change nothing")
+    command.option("--alone", "Bootstrap a single-node cluster")
+      .option("--dry-run", "Show the existing replication and the planned changes; change nothing")
       .option(
         "--primary <node>",
         "The server with the correct data, if that is ambiguous",
         parseNode,
       )
-      .option("--enable-gtid", "First turn gtid_mode on without a restart; takes two runs")
+      .option("--enable-gtid", "Enable GTIDs online first; requires two runs")
       .option("--yes", "Confirm the second run of --enable-gtid")
-      .option("--ignore-managers", "Continue although keepalived or another manager is running");
+      .option("--ignore-managers", "Continue even if keepalived or another manager is running");
   }
   command
-    .addHelpText("after", examples(`${words} 10.0.0.2:8801,10.0.0.3:8801 --wait`))
+    .addHelpText("after", examples(`${line} 10.0.0.2:8801,10.0.0.3:8801 --wait`))
     .action((nodes, { wait }, self) => {
       const { wait: _, ...given } = self.opts();
       found({ kind, nodes, wait, ...given, common: commonOf(self) });

@@ -1,4 +1,4 @@
-/** The words of `xenon cluster ...`. */
+/** Command definitions of `xenon cluster`. */
 import { Option } from "@commander-js/extra-typings";
 import type { ChangeCommand } from "./change.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
@@ -61,26 +61,27 @@ export type StatusWait = "healthy" | "leader";
 
 type ShownKind = "gtid" | "mysql" | "raft" | "xenon";
 
-/** Adds `cluster` with all its commands. */
 export function addCluster(tree: Tree, found: Found<ClusterCommand>): void {
-  const group = tree.command("cluster").description("The whole cluster, asked at every node")
+  const group = tree.command("cluster").description(
+    "Inspect the cluster, switch over, and manage members",
+  )
     .addHelpText("after", examples("xenon cluster status", "xenon help cluster add"));
   const changed = (change: ChangeCommand) => found({ group: "cluster", ...change });
   addChange(group, changed, {
     kind: "add",
-    description: "Form a cluster with these nodes, adopting their replication, or join them to it",
+    description: "Bootstrap a cluster or add members, adopting existing replication",
   });
   addChange(group, changed, {
     kind: "addidle",
-    description: "Let these nodes replicate without a vote and without acknowledging",
+    description: "Add idle members: replicas that neither vote nor acknowledge commits",
   });
   addChange(group, changed, {
     kind: "remove",
-    description: "Take these nodes out of the cluster; their servers stay as they are",
+    description: "Remove members, leaving their MySQL servers unchanged",
   });
   addChange(group, changed, {
     kind: "removeidle",
-    description: "Take these idle nodes out; a node with a vote is refused",
+    description: "Remove idle members only",
   });
   addSwitchover(group, found);
   addFailover(group, found);
@@ -91,37 +92,37 @@ export function addCluster(tree: Tree, found: Found<ClusterCommand>): void {
   addStatus(group, found);
   addFacts(group, found, {
     kind: "gtid",
-    description: "Every node with its GTID sets, the leader last",
+    description: "Show the GTID sets of every node, the primary last",
   });
   addFacts(group, found, {
     kind: "mysql",
-    description: "Every server with its replication: position, threads, lag, last error",
+    description: "Show replication position, threads, lag and last error of every node",
   });
   addFacts(group, found, {
     kind: "raft",
-    description: "Every agent with what it counted since its start",
+    description: "Show the election counters of every agent",
   });
   addFacts(group, found, {
     kind: "xenon",
-    description: "Every agent with the settings it runs by",
+    description: "Show the settings and uptime of every agent",
   });
   addLog(group, found);
 }
 
 function addSwitchover(group: Tree, found: Found<ClusterCommand>): void {
   group.command("switchover")
-    .description("Hand the leadership over, after looking at what could be in the way")
-    .option("--to <node>", "The next leader; else the best one", parseNode)
-    .option("--dry-run", "Only say what would happen", false)
+    .description("Make a replica the primary, without data loss")
+    .option("--to <node>", "The new primary (default: the best candidate)", parseNode)
+    .option("--dry-run", "Run the checks and show the plan; change nothing", false)
     .addOption(
-      new Option("--at <time>", "Not now: the leader's agent does it at that time")
+      new Option("--at <time>", "Schedule the switchover for this time")
         .argParser(parseTime).conflicts(["dryRun", "cancel"]),
     )
     .addOption(
-      new Option("--cancel", "Take back what was ordered with --at").default(false)
+      new Option("--cancel", "Cancel a scheduled switchover").default(false)
         .conflicts(["to", "dryRun"]),
     )
-    .option("--yes", "Without a question", false)
+    .option("--yes", "Do not ask for confirmation", false)
     .addOption(outputOption())
     .addHelpText(
       "after",
@@ -148,15 +149,15 @@ function addSwitchover(group: Tree, found: Found<ClusterCommand>): void {
 
 function addFailover(group: Tree, found: Found<ClusterCommand>): void {
   group.command("failover")
-    .description("Let a node lead where nobody does, also where a majority is lost for good")
-    .requiredOption("--to <node>", "The next leader", parseNode)
+    .description("Promote a node when there is no primary, even without a quorum")
+    .requiredOption("--to <node>", "The new primary", parseNode)
     .option(
       "--allow-data-loss",
-      "Go on without those that do not answer; it says first what may be lost",
+      "Evict unreachable members to force a new quorum; first shows what may be lost",
       false,
     )
-    .option("--cluster <id>", "The cluster's id, or 8 characters of it, instead of typing it")
-    .option("--dry-run", "Only say what would happen", false)
+    .option("--cluster <id>", "Confirm with the cluster ID (at least its first 8 characters)")
+    .option("--dry-run", "Show the plan; change nothing", false)
     .addOption(outputOption())
     .addHelpText(
       "after",
@@ -181,12 +182,16 @@ function addFailover(group: Tree, found: Found<ClusterCommand>): void {
 
 function addPause(group: Tree, found: Found<ClusterCommand>): void {
   group.command("pause")
-    .description(
-      "Pause failovers while you work on agents and hosts",
+    .description("Pause automatic failover for maintenance")
+    .addOption(
+      new Option("--for <duration>", "How long to pause (default: 1h, at most 7d)").argParser(
+        parseSpan,
+      ),
     )
-    .addOption(new Option("--for <span>", "So long; 1h unless you say more").argParser(parseSpan))
-    .addOption(new Option("--until <time>", "Until then").argParser(parseTime).conflicts("for"))
-    .option("--reason <text>", "What for, as others read it in the status", parseReason)
+    .addOption(
+      new Option("--until <time>", "Pause until this time").argParser(parseTime).conflicts("for"),
+    )
+    .option("--reason <text>", "Reason to show in the cluster status", parseReason)
     .addOption(outputOption())
     .addHelpText(
       "after",
@@ -203,7 +208,7 @@ function addPause(group: Tree, found: Found<ClusterCommand>): void {
       })
     );
   group.command("resume")
-    .description("End a pause or a cooldown; where nobody leads, somebody is elected")
+    .description("Resume automatic failover, ending a pause or cooldown")
     .addOption(outputOption())
     .addHelpText("after", examples("xenon cluster resume"))
     .action(({ output }, self) =>
@@ -218,34 +223,46 @@ function addPause(group: Tree, found: Found<ClusterCommand>): void {
 
 function addLeave(group: Tree, found: Found<ClusterCommand>): void {
   group.command("leave")
-    .description("Take this node out of a cluster that was a mistake; its data stays as it is")
-    .option("--yes", "Without a question", false)
-    .option("--force", "Also where other members do not answer, as they are gone for good", false)
+    .description("Reset this node's cluster membership; its data is unchanged")
+    .option("--yes", "Do not ask for confirmation", false)
+    .option(
+      "--force",
+      "Leave even if other members are unreachable; only if they are permanently lost",
+      false,
+    )
     .addHelpText("after", examples("xenon cluster leave", "xenon cluster leave --yes"))
     .action(({ yes, force }, self) =>
       found({ group: "cluster", kind: "leave", yes, force, common: commonOf(self) })
     );
 }
 
-const exactHelp = "The original's JSON, with exactly its keys";
+const exactHelp = "Print JSON in the format of radondb/xenon";
 
-interface Words<Kind> {
-  /** Also the word that is typed. */
+interface Definition<Kind> {
+  /** Also the name of the command. */
   readonly kind: Kind;
   readonly description: string;
 }
 
 function addStatus(group: Tree, found: Found<ClusterCommand>): void {
   group.command("status")
-    .description("Every node with its role, its server and its replication")
+    .description("Show the role, MySQL state and replication state of every node")
     .argument("[json]", exactHelp, parseExact)
     .addOption(outputOption())
     .option(
       "--wait",
-      "Until all is well: a leader is open, all others follow; up to --timeout, else 60 s",
+      "Wait until the cluster is healthy (up to --timeout, default 60 s)",
     )
-    .option("--wait-leader", "Until a leader is open for writes; up to --timeout, else 60 s")
-    .addOption(watchOption().conflicts(["wait", "waitLeader"]))
+    .option(
+      "--wait-primary",
+      "Wait until there is a writable primary (up to --timeout, default 60 s)",
+    )
+    .addOption(
+      new Option("--wait-leader", "Former name of --wait-primary").hideHelp().implies({
+        waitPrimary: true,
+      }),
+    )
+    .addOption(watchOption().conflicts(["wait", "waitPrimary"]))
     .addHelpText(
       "after",
       examples(
@@ -256,12 +273,12 @@ function addStatus(group: Tree, found: Found<ClusterCommand>): void {
         "xenon cluster status --watch 5",
       ),
     )
-    .action((exact, { output, wait, waitLeader, watch }, self) =>
+    .action((exact, { output, wait, waitPrimary, watch }, self) =>
       found({
         group: "cluster",
         kind: "status",
         form: output ?? (exact ? "exact" : "usual"),
-        wait: wait ? "healthy" : waitLeader ? "leader" : undefined,
+        wait: wait ? "healthy" : waitPrimary ? "leader" : undefined,
         watchMs: watchMsOf(watch),
         common: commonOf(self),
       })
@@ -271,21 +288,21 @@ function addStatus(group: Tree, found: Found<ClusterCommand>): void {
 function addFacts(
   group: Tree,
   found: Found<ClusterCommand>,
-  { kind, description }: Words<ShownKind>,
+  { kind, description }: Definition<ShownKind>,
 ): void {
-  const words = `xenon cluster ${kind}`;
+  const line = `xenon cluster ${kind}`;
   const command = group.command(kind).description(description).addOption(outputOption())
     .addOption(watchOption());
   if (kind === "gtid") {
     command.argument("[json]", exactHelp, parseExact)
-      .addHelpText("after", examples(words, `${words} json`, `${words} -o wide`))
+      .addHelpText("after", examples(line, `${line} json`, `${line} -o wide`))
       .action((exact, { output, watch }, self) => {
         const form: FactsForm = output ?? (exact ? "exact" : "usual");
         found({ group: "cluster", kind, form, watchMs: watchMsOf(watch), common: commonOf(self) });
       });
     return;
   }
-  command.addHelpText("after", examples(words, `${words} -o wide`))
+  command.addHelpText("after", examples(line, `${line} -o wide`))
     .action(({ output, watch }, self) =>
       found({
         group: "cluster",
@@ -299,10 +316,10 @@ function addFacts(
 
 function addLog(group: Tree, found: Found<ClusterCommand>): void {
   group.command("log")
-    .description("The newest log lines of all nodes, merged by time")
-    .option("--start-datetime <time>", "Only lines from then on", parseTime)
-    .option("--stop-datetime <time>", "Only lines until then", parseTime)
-    .option("--logdir <folder>", "Has no effect: agents send the lines they keep themselves")
+    .description("Show recent log lines of all agents, merged by time")
+    .option("--start-datetime <time>", "Show lines from this time on", parseTime)
+    .option("--stop-datetime <time>", "Show lines up to this time", parseTime)
+    .option("--logdir <dir>", "Ignored; accepted for compatibility with radondb/xenon")
     .addOption(outputOption())
     .addHelpText(
       "after",

@@ -4,7 +4,7 @@ import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expec
 
 const group = "cluster";
 
-Deno.test("the words of xenon cluster are understood", () => {
+Deno.test("xenon cluster parses its commands and options", () => {
   const add = { group, kind: "add", wait: false, common: nothing } as const;
   const remove = { ...add, kind: "remove" } as const;
   const facts = { group, common: nothing } as const;
@@ -50,19 +50,19 @@ Deno.test("the words of xenon cluster are understood", () => {
   });
 });
 
-Deno.test("wrong words of xenon cluster are refused with the next step", () => {
+Deno.test("xenon cluster rejects invalid arguments", () => {
   expectRefusals({
     "cluster statsu": /'statsu' \(Did you mean status\?\); next: xenon help cluster$/,
-    "cluster status xml": /The only word here is "json"; next: xenon help cluster status$/,
-    "cluster log --start-datetime never": /Wanted is a time such as "2026\/07\/31 15:58:33"/,
+    "cluster status xml": /Expected "json" or no argument; next: xenon help cluster status$/,
+    "cluster log --start-datetime never": /Expected a time such as "2026\/07\/31 15:58:33"/,
     "cluster mysql json": /too many arguments/,
     "cluster status json json": /too many arguments/,
     "cluster status --timeot 5": /unknown option '--timeot' \(Did you mean --timeout\?\)/,
-    "cluster status --timeout abc": /Wanted is a number of seconds up to 600/,
-    "cluster status --timeout 0": /Wanted is a number of seconds/,
-    "cluster status --timeout 601": /Wanted is a number of seconds/,
+    "cluster status --timeout abc": /Expected a number of seconds up to 600/,
+    "cluster status --timeout 0": /Expected a number of seconds/,
+    "cluster status --timeout 601": /Expected a number of seconds/,
     "cluster status -o xml": /Allowed choices are table, wide, brief, json/,
-    "cluster raft --watch 0": /Wanted is a number of seconds from 0.2 to 3600/,
+    "cluster raft --watch 0": /Expected a number of seconds from 0.2 to 3600/,
     "cluster status --watch --wait": /'--watch \[seconds\]' cannot be used with option '--wait'/,
     "cluster add": /missing required argument 'nodes'; next: xenon help cluster add$/,
     "cluster add b:": /Node "b:" is not host:port/,
@@ -73,8 +73,8 @@ Deno.test("wrong words of xenon cluster are refused with the next step", () => {
     "cluster remove": /missing required argument 'nodes'; next: xenon help cluster remove$/,
     "cluster remove b:1 c:2": /too many arguments/,
     "help cluster nothing":
-      /^Cannot run "xenon cluster" as "nothing" is unknown; next: xenon help cluster$/,
-    "help cluster add b:1": /^Cannot run "xenon cluster add" as "b:1" is unknown; next: /,
+      /^Unknown command "nothing" for "xenon cluster"; next: xenon help cluster$/,
+    "help cluster add b:1": /^Unknown command "b:1" for "xenon cluster add"; next: /,
   });
 });
 

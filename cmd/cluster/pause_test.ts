@@ -60,7 +60,7 @@ Deno.test("cluster pause lasts an hour unless it is said, and seven days at most
     const [words, because] of [
       [["--for", "8d"], /the most is 7 days/],
       [["--until", "2026-12-22"], /that is over/],
-      [["--for", "soon"], /a span such as "30m"/],
+      [["--for", "soon"], /a duration such as "30m"/],
       [["--for", "1h", "--until", "04:00"], /cannot be used with/],
     ] as const
   ) {

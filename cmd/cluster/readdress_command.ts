@@ -1,4 +1,4 @@
-/** The arguments of `xenon cluster readdress`. */
+/** Command definition of `xenon cluster readdress`. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, parseNodes, type Tree } from "../arguments.ts";
@@ -9,7 +9,6 @@ export interface ReaddressRequest {
   readonly addresses: ReadonlyMap<string, string>;
 }
 
-/** Adds the command to the group. */
 export function addReaddress(
   group: Tree,
   found: (
@@ -17,12 +16,16 @@ export function addReaddress(
   ) => void,
 ): void {
   group.command("readdress")
-    .summary("Give members new addresses; run it on every host with its agent stopped")
+    .summary("Change the addresses of members")
     .description(
-      "Give members new addresses in the state and configuration of this host. Run the same " +
+      "Change the addresses of members in this host's state and configuration. Run the same " +
         "command on every host, with that host's agent stopped",
     )
-    .argument("<changes>", "OLD=NEW, separated by commas; each HOST or HOST:PORT", parseChanges)
+    .argument(
+      "<changes>",
+      "Comma-separated OLD=NEW pairs, each side HOST or HOST:PORT",
+      parseChanges,
+    )
     .addHelpText("after", examples("xenon cluster readdress 10.0.0.1=10.7.0.1,10.0.0.2=10.7.0.2"))
     .action((addresses, _options, self) =>
       found({ group: "cluster", kind: "readdress", addresses, common: commonOf(self) })
@@ -37,7 +40,7 @@ function parseChanges(argument: string): ReadonlyMap<string, string> {
       throw new InvalidArgumentError(`"${change}" is not OLD=NEW.`);
     }
     if (addresses.has(from)) throw new InvalidArgumentError(`${from} is given twice.`);
-    // An address that stays may be listed with the others.
+    // Unchanged addresses may be listed too.
     if (from !== to) addresses.set(from, to);
   }
   return addresses;

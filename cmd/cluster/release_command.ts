@@ -1,4 +1,4 @@
-/** The definition of `xenon cluster release`. */
+/** Command definition of `xenon cluster release`. */
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, type Tree } from "../arguments.ts";
 
@@ -14,9 +14,9 @@ export interface ReleaseCommand {
 export function addRelease(group: Tree, found: Found<ReleaseCommand>): void {
   group.command("release")
     .description("Dissolve the cluster and leave plain replication with the same primary")
-    .option("--dry-run", "Only print the changes", false)
+    .option("--dry-run", "Show the planned changes; change nothing", false)
     .option("--yes", "Do not ask for confirmation", false)
-    .option("--force", "Finish an interrupted release without members that are lost", false)
+    .option("--force", "Finish an interrupted release without unreachable members", false)
     .addHelpText("after", examples("xenon cluster release --dry-run", "xenon cluster release"))
     .action((options, self) => {
       const { dryRun, yes, force } = options;

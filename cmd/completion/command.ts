@@ -1,4 +1,4 @@
-/** The words of `xenon completion`. */
+/** Command definition of `xenon completion`. */
 import { Argument } from "@commander-js/extra-typings";
 import { type Shell, shells } from "./scripts.ts";
 import { examples, type Found, type Tree } from "../arguments.ts";
@@ -8,11 +8,10 @@ export interface CompletionCommand {
   readonly shell: Shell;
 }
 
-/** Adds `completion`. */
 export function addCompletion(tree: Tree, found: Found<CompletionCommand>): void {
   tree.command("completion")
-    .description("Print the script that lets a shell complete the words of xenon")
-    .addArgument(new Argument("<shell>", "The shell").choices(shells))
+    .description("Print a shell completion script")
+    .addArgument(new Argument("<shell>", "Shell to print the script for").choices(shells))
     .addHelpText(
       "after",
       examples(

@@ -1,9 +1,9 @@
 /**
- * What may stand where the cursor is, found by walking the command tree along the words before it.
- * The words are only compared, never run or expanded.
+ * Computes shell completions by walking the command tree along the words before the cursor. Words
+ * are only compared, never executed or expanded.
  */
 import type { Argument, Option } from "@commander-js/extra-typings";
-import type { Tree } from "../arguments.ts";
+import { findSubcommand, type Tree } from "../arguments.ts";
 
 export interface Candidate {
   readonly value: string;
@@ -12,22 +12,22 @@ export interface Candidate {
 
 export type Completion =
   | { readonly kind: "words"; readonly candidates: readonly Candidate[] }
-  /** The shell knows files better. */
+  /** Use the shell's file completion. */
   | { readonly kind: "files" }
-  /** Ids of nodes, which only a running agent knows; `before` stays in front of each. */
+  /** Node IDs, which must be fetched from the agent. Each is prefixed with `before`. */
   | {
     readonly kind: "nodes";
     readonly before: string;
     readonly begun: string;
-    /** Those that the list under the cursor names already. */
+    /** Nodes already in the list under the cursor. */
     readonly taken: readonly string[];
   };
 
 const nothing: Completion = { kind: "words", candidates: [] };
 /** Values with these names are paths. */
-const fileNames = new Set(["file", "path", "folder"]);
+const fileNames = new Set(["file", "path", "folder", "dir"]);
 
-/** The completion of the last of these words, which come after the program's name. */
+/** Completes the last word. `words` excludes the program name. */
 export function complete(tree: Tree, words: readonly string[]): Completion {
   const begun = words.at(-1) ?? "";
   const before = words.slice(0, -1);
@@ -49,7 +49,7 @@ export function complete(tree: Tree, words: readonly string[]): Completion {
 
 interface Place {
   readonly command: Tree;
-  /** How many arguments stand before the cursor. */
+  /** Number of positional arguments before the cursor. */
   readonly position: number;
   /** The option whose value is under the cursor. */
   readonly awaited: Option | null;
@@ -67,13 +67,13 @@ function step({ command, position, awaited }: Place, word: string): Place {
     const option = findOption(command, word);
     return { command, position, awaited: option?.required === true ? option : null };
   }
-  const next: Tree | undefined = command.commands.find((one) => one.name() === word);
+  const next = findSubcommand(command, word);
   return next === undefined
     ? { command, position: position + 1, awaited: null }
     : { command: next, position: 0, awaited: null };
 }
 
-/** The command's own options and those of all above it. */
+/** The command's own options and those of its parents. */
 function allOptions(command: Tree | null): readonly Option[] {
   return command === null ? [] : [...command.options, ...allOptions(command.parent)];
 }
@@ -91,20 +91,21 @@ function optionsOf(command: Tree, begun: string): Completion {
 }
 
 function commandsOf(command: Tree, begun: string): Completion {
-  const known = command.commands.map((one) => ({ value: one.name(), help: one.description() }));
-  const help = command.parent === null
-    ? [{ value: "help", help: "Show the help of a command" }]
-    : [];
+  const known = command.commands.map((one) => ({
+    value: one.name(),
+    help: one.summary() || one.description(),
+  }));
+  const help = command.parent === null ? [{ value: "help", help: "Show help for a command" }] : [];
   return words([...known, ...help], begun);
 }
 
-function valuesOf(wanted: Option | Argument, begun: string): Completion {
-  if (wanted.argChoices !== undefined) {
-    return words(wanted.argChoices.map((value) => ({ value, help: "" })), begun);
+function valuesOf(parameter: Option | Argument, begun: string): Completion {
+  if (parameter.argChoices !== undefined) {
+    return words(parameter.argChoices.map((value) => ({ value, help: "" })), begun);
   }
-  const name = nameOf(wanted);
+  const name = nameOf(parameter);
   if (fileNames.has(name)) return { kind: "files" };
-  if (name === "json") return words([{ value: "json", help: wanted.description }], begun);
+  if (name === "json") return words([{ value: "json", help: parameter.description }], begun);
   if (name === "node") return { kind: "nodes", before: "", begun, taken: [] };
   if (name !== "nodes") return nothing;
   const comma = begun.lastIndexOf(",");
@@ -112,10 +113,10 @@ function valuesOf(wanted: Option | Argument, begun: string): Completion {
   return { kind: "nodes", before, begun: begun.slice(comma + 1), taken: before.split(",") };
 }
 
-/** The name of a value, as help texts show it: `<nodes>`, `[json]`. */
-function nameOf(wanted: Option | Argument): string {
-  if (!("flags" in wanted)) return wanted.name();
-  return /[<[]([^>\]]+)[>\]]/.exec(wanted.flags)?.[1] ?? "";
+/** The placeholder name in the help text: `nodes` for `<nodes>`. */
+function nameOf(parameter: Option | Argument): string {
+  if (!("flags" in parameter)) return parameter.name();
+  return /[<[]([^>\]]+)[>\]]/.exec(parameter.flags)?.[1] ?? "";
 }
 
 function words(known: readonly Candidate[], begun: string): Completion {

@@ -28,7 +28,7 @@ Deno.test("complete() offers commands, at every depth and behind help", () => {
 });
 
 Deno.test("complete() offers options with those of all commands above", () => {
-  assert.deepEqual(valuesOf("cluster status --wait"), ["--wait", "--wait-leader"]);
+  assert.deepEqual(valuesOf("cluster status --wait"), ["--wait", "--wait-primary"]);
   assert.deepEqual(valuesOf("cluster status --conf"), ["--config"]);
   assert.deepEqual(valuesOf("cluster status --he"), ["--help"]);
   assert.deepEqual(valuesOf("cluster sta --keep"), []);

@@ -1,4 +1,4 @@
-/** Answers a shell that completes a command line. It must be quick, and silent about every trouble. */
+/** Handles a shell's completion request. It must be fast and never print errors. */
 import { type Candidate, complete, type Completion } from "./complete.ts";
 import { type Outcome, success } from "../exit.ts";
 import { askLocal } from "../calls/gather.ts";
@@ -6,10 +6,10 @@ import { openCluster } from "../calls/open.ts";
 import type { Surroundings } from "../ports.ts";
 import { parseTimeout, type Tree } from "../arguments.ts";
 
-/** A person waits at the keyboard, unless the line under the cursor says how long. */
-const usualDeadlineMs = 1000;
+/** Short, because a user is waiting. A `--timeout` on the line being completed overrides it. */
+const defaultDeadlineMs = 1000;
 
-/** One candidate a line, its help behind a tab. The words come behind `__complete --`. */
+/** Prints one candidate per line, with its help after a tab. The words follow `__complete --`. */
 export async function completeArguments(
   tree: Tree,
   words: readonly string[],
@@ -30,25 +30,25 @@ async function nodesOf(
   try {
     const config = valueIn(words, "--config");
     const timeout = valueIn(words, "--timeout");
-    const timeoutMs = timeout === undefined ? usualDeadlineMs : parseTimeout(timeout);
+    const timeoutMs = timeout === undefined ? defaultDeadlineMs : parseTimeout(timeout);
     const cluster = await openCluster({ config, timeoutMs }, around);
     const { members, leader } = await askLocal(cluster, timeoutMs);
     return members.filter((id) => id.startsWith(begun) && !taken.includes(id))
-      .map((id) => ({ value: before + id, help: id === leader ? "leader" : "" }));
+      .map((id) => ({ value: before + id, help: id === leader ? "primary" : "" }));
   } catch {
-    // A shell has no place for the reason.
+    // An error message would garble the prompt.
     return [];
   }
 }
 
-/** What the command line under the cursor says behind an option. */
+/** The value of an option on the line being completed. */
 function valueIn(words: readonly string[], option: string): string | undefined {
   const at = words.indexOf(option);
   const next = at < 0 ? undefined : words[at + 1];
   return next ?? words.find((word) => word.startsWith(`${option}=`))?.slice(option.length + 1);
 }
 
-/** A value with a control character could be more than one line to a shell. */
+/** Replaces control characters, which would break the line-based protocol. */
 function plain(text: string): string {
   return text.replace(/\p{Cc}/gu, " ");
 }

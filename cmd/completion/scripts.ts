@@ -1,13 +1,13 @@
 /**
- * The scripts that teach a shell to complete. Each hands the words over as they stand, reads lines
- * of `VALUE<TAB>HELP`, and evaluates nothing; the line `:files` asks for the shell's own files. They
- * need no package besides the shell, and may be loaded any number of times.
+ * Shell completion scripts. Each passes the words unchanged to `xenon __complete`, reads lines of
+ * `VALUE<TAB>HELP`, and evaluates nothing. The line `:files` requests file completion. The scripts
+ * need no extra package and can be loaded repeatedly.
  */
 export const shells = ["bash", "zsh", "fish"] as const;
 
 export type Shell = typeof shells[number];
 
-/** Bash splits words at `:` and `=`, so the line is split again at blanks and the front cut off. */
+/** Bash splits words at `:` and `=`, so the script re-splits at spaces and strips the prefix. */
 const bash = String
   .raw`# Completion of xenon for bash: source it, or put it into /etc/bash_completion.d/xenon.
 _xenon() {
@@ -32,7 +32,7 @@ complete -F _xenon xenon
 `;
 
 const zsh = String.raw`#compdef xenon
-# Completion of xenon for zsh: put it as _xenon into a folder of $fpath, or source it after compinit.
+# Completion of xenon for zsh: put it as _xenon into a directory of $fpath, or source it after compinit.
 _xenon() {
   local -a values descriptions
   local value help
@@ -66,5 +66,4 @@ complete -c xenon -e
 complete -c xenon -f -a '(__xenon_complete)'
 `;
 
-/** The script of each shell. */
 export const completionScripts: Readonly<Record<Shell, string>> = { bash, zsh, fish };

@@ -7,5 +7,5 @@ Deno.test("xenon demo parses its options", () => {
     "demo": { group, keep: false, mysqld: undefined, writers: 4 },
     "demo --keep --mysqld /m --writers 7": { group, keep: true, mysqld: "/m", writers: 7 },
   });
-  expectRefusals({ "demo --writers 0": /Wanted is a whole number from 1 to 64/ });
+  expectRefusals({ "demo --writers 0": /Expected an integer from 1 to 64/ });
 });

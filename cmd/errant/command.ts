@@ -1,11 +1,11 @@
-/** The command definitions of `xenon errant`. */
-import { InvalidArgumentError } from "@commander-js/extra-typings";
+/** Command definitions of `xenon errant`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   commonOf,
   examples,
   type Found,
   outputOption,
+  parseNode,
   parseNodes,
   type Tree,
 } from "../arguments.ts";
@@ -20,22 +20,21 @@ export type ErrantCommand =
   & { readonly group: "errant"; readonly common: CommonOptions }
   & (
     | ({ readonly kind: "list" } & Listing)
-    /** A null node is every member for `show`, and the node of this host for the others. */
+    /** A null node means all members for `show`, and the local node otherwise. */
     | ({ readonly kind: "show"; readonly node: string | null } & Listing)
     | { readonly kind: "accept"; readonly node: string | null; readonly force: boolean }
     | { readonly kind: "rebuild"; readonly node: string | null; readonly dryRun: boolean }
   );
 
-const withText = "Outside a cluster: the other agents, such as that of the source";
+const withText = "Outside a cluster: agents to compare with, such as the source's";
 
-/** Adds `errant` with its commands. */
 export function addErrant(tree: Tree, found: Found<ErrantCommand>): void {
   const group = "errant";
   const errant = tree.command(group)
-    .description("Transactions that a replica has and the primary lacks")
+    .description("Inspect and resolve errant transactions on replicas")
     .addHelpText("after", examples("xenon errant list", "xenon errant show db2"));
   errant.command("list", { isDefault: true })
-    .description("Errant transactions of all members, with time, tables and statement")
+    .description("List errant transactions with their time, tables and statement")
     .option("--with <nodes>", withText, parseNodes)
     .addOption(outputOption())
     .addHelpText("after", examples("xenon errant list", "xenon errant list -o json"))
@@ -43,8 +42,8 @@ export function addErrant(tree: Tree, found: Found<ErrantCommand>): void {
       found({ group, kind: "list", others, form: output ?? "usual", common: commonOf(self) })
     );
   errant.command("show")
-    .description("Errant transactions in full, and what to do about them")
-    .argument("[node]", "The replica; default: all members", parseNode)
+    .description("Show errant transactions in full, and how to resolve them")
+    .argument("[node]", "The replica (default: all members)", parseNode)
     .option("--with <nodes>", withText, parseNodes)
     .addOption(outputOption())
     .addHelpText("after", examples("xenon errant show", "xenon errant show db2"))
@@ -53,33 +52,27 @@ export function addErrant(tree: Tree, found: Found<ErrantCommand>): void {
       found({ group, kind: "show", node: node ?? null, others, form, common: commonOf(self) });
     });
   errant.command("accept")
-    .summary("Commit them as empty on the primary, and compare table checksums")
+    .summary("Inject empty transactions on the primary and compare checksums")
     .description(
       "Commit a replica's errant GTIDs as empty transactions on the primary, then compare the " +
         "checksums of the affected tables. The replica may become primary again only if they match",
     )
-    .argument("[node]", "The replica; default: this host", parseNode)
-    .option("--force", "Compare nothing: the replica may become primary with its data as it is")
+    .argument("[node]", "The replica (default: this host)", parseNode)
+    .option("--force", "Skip the checksums; the replica may become primary with its current data")
     .addHelpText("after", examples("xenon errant accept db2", "xenon errant accept db2 --force"))
     .action((node, { force = false }, self) =>
       found({ group, kind: "accept", node: node ?? null, force, common: commonOf(self) })
     );
   errant.command("rebuild")
-    .summary("Discard them by rebuilding the replica")
+    .summary("Discard errant transactions by rebuilding the replica")
     .description(
-      "Rebuild a replica from a member without errant transactions. Those whose GTIDs the primary " +
+      "Rebuild a replica from a member without errant transactions. Transactions that the primary " +
         "lacks are saved to files first. Runs in the agent: Ctrl-C detaches",
     )
-    .argument("[node]", "The replica; default: this host", parseNode)
-    .option("--dry-run", "Only check, and change nothing")
+    .argument("[node]", "The replica (default: this host)", parseNode)
+    .option("--dry-run", "Run the checks; change nothing")
     .addHelpText("after", examples("xenon errant rebuild db2"))
     .action((node, { dryRun = false }, self) =>
       found({ group, kind: "rebuild", node: node ?? null, dryRun, common: commonOf(self) })
     );
-}
-
-function parseNode(word: string): string {
-  const [node, ...more] = parseNodes(word);
-  if (node === undefined || more.length > 0) throw new InvalidArgumentError("Name one node.");
-  return node;
 }

@@ -1,4 +1,4 @@
-/** The words of `xenon history`. */
+/** Command definitions of `xenon history`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   commonOf,
@@ -13,27 +13,26 @@ export type HistoryCommand =
   & { readonly group: "history"; readonly common: CommonOptions; readonly form: FactsForm }
   & (
     | { readonly kind: "list" }
-    /** Without a term the newest change is shown. */
+    /** A null term means the latest change. */
     | { readonly kind: "show"; readonly term: number | null }
   );
 
 const termMax = Number.MAX_SAFE_INTEGER;
 
-/** Adds `history` with its commands. */
 export function addHistory(tree: Tree, found: Found<HistoryCommand>): void {
   const group = tree.command("history")
-    .description("Each change of leadership: why, how, and how long writes were away")
+    .description("Show past failovers and switchovers, with cause and write downtime")
     .addHelpText("after", examples("xenon history", "xenon history show 12"));
   group.command("list", { isDefault: true })
-    .description("All changes that any member remembers, newest first")
+    .description("List all recorded changes of primary, newest first")
     .addOption(outputOption())
     .addHelpText("after", examples("xenon history list", "xenon history list -o json"))
     .action(({ output }, self) =>
       found({ group: "history", kind: "list", form: output ?? "usual", common: commonOf(self) })
     );
   group.command("show")
-    .description("One change with its votes and steps; without a term the newest")
-    .argument("[term]", "Its term, as the list has it", wholeNumber(1, termMax))
+    .description("Show the votes and steps of one failover or switchover")
+    .argument("[term]", "Term from the list (default: the latest)", wholeNumber(1, termMax))
     .addOption(outputOption())
     .addHelpText("after", examples("xenon history show", "xenon history show 12"))
     .action((term, { output }, self) =>

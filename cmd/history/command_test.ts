@@ -2,7 +2,7 @@ import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expec
 
 const group = "history";
 
-Deno.test("the words of xenon history are understood", () => {
+Deno.test("xenon history parses its commands and options", () => {
   const common = nothing;
   expectCommands({
     "history": { group, kind: "list", form: "usual", common },

@@ -2,7 +2,7 @@ import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expec
 
 const group = "jobs";
 
-Deno.test("the words of xenon jobs are understood", () => {
+Deno.test("xenon jobs parses its commands and options", () => {
   expectCommands({
     "jobs": { group, kind: "list", form: "usual", common: nothing },
     "jobs list -o json": { group, kind: "list", form: "json", common: nothing },

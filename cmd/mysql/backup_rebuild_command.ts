@@ -1,4 +1,4 @@
-/** The words of `xenon mysql backup`, `cancelbackup`, `restore` and `rebuildme`. */
+/** Command definitions of `xenon mysql backup`, `cancelbackup`, `restore` and `rebuildme`. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { type CopyChoice, copyChoices } from "../../backup/copy_method.ts";
 import type { CommonOptions } from "../options.ts";
@@ -9,9 +9,9 @@ export type BackupCommand =
   & (
     | {
       readonly kind: "backup";
-      /** The folder that holds backups, as it was typed. */
+      /** The backup directory, as typed. */
       readonly to: string;
-      /** `host:port` of the donor's agent; null leaves the choice to the agent. */
+      /** `host:port` of the donor's agent. If null, the agent chooses. */
       readonly from: string | null;
       readonly method: CopyChoice;
     }
@@ -19,11 +19,10 @@ export type BackupCommand =
     | { readonly kind: "restore"; readonly from: string; readonly force: boolean }
   );
 
-/** Adds all three to the group. */
 export function addBackups(group: Tree, found: Found<BackupCommand>): void {
   addBackup(group, found);
   group.command("cancelbackup")
-    .description("End the backup that runs on this host; nothing of it is kept")
+    .description("Cancel the running backup and delete its files")
     .addHelpText("after", examples("xenon mysql cancelbackup"))
     .action((_options, self) =>
       found({ group: "mysql", kind: "cancelbackup", common: commonOf(self) })
@@ -33,19 +32,19 @@ export function addBackups(group: Tree, found: Found<BackupCommand>): void {
 
 function addBackup(group: Tree, found: Found<BackupCommand>): void {
   group.command("backup")
-    .summary("Copy the best follower into a new folder on this host, and verify it")
+    .summary("Back up a replica to a directory on this host")
     .description(
-      "Copy the best follower into a new folder below DIR on this host, and verify it. Nothing in " +
-        "DIR is overwritten. Runs in the agent: Ctrl-C detaches",
+      "Back up the best replica to a new subdirectory of DIR on this host, and verify the backup. " +
+        "Nothing in DIR is overwritten. Runs in the agent: Ctrl-C detaches",
     )
     .requiredOption(
       "--to <dir>",
-      "Folder of backups: empty, absent, or with backups only",
-      parseFolder,
+      "Backup directory; must be new, empty, or contain only backups",
+      parseDirectory,
     )
-    .option("--from <endpoint>", "Agent of the node to copy", parseDonor)
+    .option("--from <node>", "Node to back up (default: the best replica)", parseDonor)
     .addOption(
-      new Option("--method <method>", "How to copy").choices(copyChoices).default(
+      new Option("--method <method>", "Copy method").choices(copyChoices).default(
         "auto" as const,
       ),
     )
@@ -67,17 +66,17 @@ function addBackup(group: Tree, found: Found<BackupCommand>): void {
 
 function addRestore(group: Tree, found: Found<BackupCommand>): void {
   group.command("restore")
-    .summary("Make a backup the data of this host, which must have none")
+    .summary("Restore a backup to this host")
     .description(
-      "Make a backup the data of this host, which must have none and be in no cluster. All " +
-        "checksums are compared first",
+      "Restore a backup to this host, which must have no data and must not be a cluster member. " +
+        "All checksums are verified first",
     )
     .requiredOption(
       "--from <dir>",
-      "A backup, or a folder of backups: then the newest",
-      parseFolder,
+      "A backup, or a directory of backups to restore the newest from",
+      parseDirectory,
     )
-    .option("--force", "Also restore a backup that lacks the rows of some tables")
+    .option("--force", "Restore even if the backup lacks the rows of some tables")
     .addHelpText(
       "after",
       examples(
@@ -90,45 +89,47 @@ function addRestore(group: Tree, found: Found<BackupCommand>): void {
     );
 }
 
-function parseFolder(word: string): string {
-  if (word === "" || /\p{Cc}/u.test(word)) throw new InvalidArgumentError("Wanted is a folder.");
-  return word;
+function parseDirectory(text: string): string {
+  if (text === "" || /\p{Cc}/u.test(text)) throw new InvalidArgumentError("Expected a directory.");
+  return text;
 }
 
 export interface RebuildCommand {
   readonly group: "mysql";
   readonly kind: "rebuildme";
-  /** `host:port` of the donor's agent; null leaves the choice to the agent. */
+  /** `host:port` of the donor's agent. If null, the agent chooses. */
   readonly from: string | null;
   readonly method: CopyChoice;
   readonly force: boolean;
   readonly dryRun: boolean;
-  /** Do not ask whether the data of a healthy node shall go. */
+  /** Skip the confirmation before replacing a healthy node's data. */
   readonly yes: boolean;
   readonly common: CommonOptions;
 }
 
-/** Adds `rebuildme` to the group. */
 export function addRebuild(group: Tree, found: Found<RebuildCommand>): void {
   group.command("rebuildme")
-    .summary("Give this host a new copy of the cluster's data")
+    .summary("Rebuild this node from another member")
     .description(
-      "Give this host a new copy of the cluster's data. The old data is moved aside and goes only " +
-        "when the new server is in step. Runs in the agent: Ctrl-C detaches",
+      "Rebuild this node from another member. The old data directory is kept until the rebuilt " +
+        "replica has caught up. Runs in the agent: Ctrl-C detaches",
     )
     .option(
-      "--from <endpoint>",
-      "Agent of the node to copy, instead of the best follower",
+      "--from <node>",
+      "Donor to copy from (default: the best replica)",
       parseDonor,
     )
     .addOption(
-      new Option("--method <method>", "How to copy").choices(copyChoices).default(
+      new Option("--method <method>", "Copy method").choices(copyChoices).default(
         "auto" as const,
       ),
     )
-    .option("--force", "Also lose transactions that exist only here; they are saved if possible")
-    .option("--dry-run", "Check everything, show the steps and touch nothing")
-    .option("--yes", "Do not ask, on a terminal, whether the copy of a healthy node shall go")
+    .option(
+      "--force",
+      "Discard transactions that only this node has; they are saved to files if possible",
+    )
+    .option("--dry-run", "Run the checks and show the steps; change nothing")
+    .option("--yes", "Do not ask for confirmation before rebuilding a healthy node")
     .addHelpText(
       "after",
       examples(
@@ -152,10 +153,10 @@ export function addRebuild(group: Tree, found: Found<RebuildCommand>): void {
 }
 
 /** One agent as `host:port`. */
-export function parseDonor(word: string): string {
-  const [node, ...others] = parseNodes(word);
+export function parseDonor(text: string): string {
+  const [node, ...others] = parseNodes(text);
   if (node === undefined || others.length > 0) {
-    throw new InvalidArgumentError("Wanted is one node as host:port.");
+    throw new InvalidArgumentError("Expected one node as host:port.");
   }
   return node;
 }

@@ -1,4 +1,4 @@
-/** The words of `xenon mysql ...`. */
+/** Command definitions of `xenon mysql`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   addBackups,
@@ -28,13 +28,14 @@ export type MysqlCommand =
 interface StatusCommand {
   readonly group: "mysql";
   readonly common: CommonOptions;
-  readonly kind: "status" | "takenback";
+  readonly kind: "status" | "rewound";
   readonly form: FactsForm;
 }
 
-/** Adds `mysql` with all its commands. */
 export function addMysql(tree: Tree, found: Found<MysqlCommand>): void {
-  const group = tree.command("mysql").description("The MySQL server of this host, and accounts")
+  const group = tree.command("mysql").description(
+    "Manage the local MySQL server and MySQL accounts",
+  )
     .addHelpText(
       "after",
       examples(
@@ -47,25 +48,25 @@ export function addMysql(tree: Tree, found: Found<MysqlCommand>): void {
   addBackups(group, found);
   addRebuild(group, found);
   group.command("status")
-    .description("Replication and server of this host, as JSON")
+    .description("Print the local server's replication status as JSON")
     .addOption(outputOption())
     .addHelpText("after", examples("xenon mysql status"))
     .action(({ output }, self) =>
       found({ group: "mysql", kind: "status", form: output ?? "exact", common: commonOf(self) })
     );
-  group.command("takenback")
-    .description("What this server wrote as a leader and gave up, as nobody acknowledged it")
+  group.command("rewound").alias("takenback")
+    .description("List unacknowledged transactions that were rewound after a failover")
     .addOption(outputOption())
-    .addHelpText("after", examples("xenon mysql takenback", "xenon mysql takenback -o json"))
+    .addHelpText("after", examples("xenon mysql rewound", "xenon mysql rewound -o json"))
     .action(({ output }, self) =>
       found({
         group: "mysql",
-        kind: "takenback",
+        kind: "rewound",
         form: output ?? "table",
         common: commonOf(self),
       })
     );
-  addServerWords(group, found);
+  addServerCommands(group, found);
   addHoldCommands(group, found);
   addUserCommands(group, found);
 }
@@ -79,26 +80,25 @@ export type ServerCommand =
     | { readonly kind: "sysvar"; readonly statement: string }
   );
 
-const simple = {
-  start: "Start mysqld and wait until it answers, or say why it does not",
-  kill: "Kill mysqld at once (SIGKILL); the monitor starts it again",
-  startmonitor: "Start mysqld again whenever it dies, from now on",
-  stopmonitor: "Leave mysqld alone when it dies, from now on",
+const descriptions = {
+  start: "Start mysqld and wait until it accepts connections",
+  kill: "Kill mysqld with SIGKILL; the agent restarts it",
+  startmonitor: "Enable the automatic restart of mysqld",
+  stopmonitor: "Disable the automatic restart of mysqld",
 } as const;
 
-/** Adds the server commands to the group `mysql`. */
-function addServerWords(group: Tree, found: Found<ServerCommand>): void {
-  for (const kind of Object.keys(simple) as (keyof typeof simple)[]) {
+function addServerCommands(group: Tree, found: Found<ServerCommand>): void {
+  for (const kind of Object.keys(descriptions) as (keyof typeof descriptions)[]) {
     group.command(kind)
-      .description(simple[kind])
+      .description(descriptions[kind])
       .addHelpText("after", examples(`xenon mysql ${kind}`))
       .action((_options, self) => found({ group: "mysql", kind, common: commonOf(self) }));
   }
   group.command("shutdown")
-    .description("Stop mysqld cleanly until mysql start; a leader hands over first")
+    .description("Stop mysqld until the next mysql start; a primary switches over first")
     .option(
       "--force",
-      "Also where this node leads and nobody can take over: ends all writes",
+      "Stop the primary even if no replica can take over; this stops all writes",
       false,
     )
     .addHelpText("after", examples("xenon mysql shutdown", "xenon mysql shutdown --force"))
@@ -106,15 +106,15 @@ function addServerWords(group: Tree, found: Found<ServerCommand>): void {
       found({ group: "mysql", kind: "shutdown", force, common: commonOf(self) })
     );
   group.command("prestop")
-    .description("Switch over before systemd stops mysqld; for ExecStop of its unit")
-    .argument("<pid>", "Main process of the unit", wholeNumber(1, 2 ** 22))
+    .description("Switch over before systemd stops mysqld (for the unit's ExecStop)")
+    .argument("<pid>", "The unit's main process ID", wholeNumber(1, 2 ** 22))
     .addHelpText("after", examples("xenon mysql prestop 1234"))
     .action((pid, _options, self) =>
       found({ group: "mysql", kind: "prestop", pid, common: commonOf(self) })
     );
   group.command("sysvar")
-    .description("Set global variables of this host's server until it restarts")
-    .argument("<statement>", '"SET GLOBAL name=value", or several with commas')
+    .description("Set global variables on the local server until it restarts")
+    .argument("<statement>", '"SET GLOBAL name=value"; separate several assignments with commas')
     .addHelpText("after", examples('xenon mysql sysvar "SET GLOBAL long_query_time=0.5"'))
     .action((statement, _options, self) =>
       found({ group: "mysql", kind: "sysvar", statement, common: commonOf(self) })

@@ -8,7 +8,7 @@ const app = { user: "app", host: "%" } as const;
 const normal = { kind: "some", privileges: normalPrivileges, database: "*", table: "*" } as const;
 const prompt = { kind: "prompt" } as const;
 
-Deno.test("the words of xenon mysql are understood", () => {
+Deno.test("xenon mysql parses its commands and options", () => {
   const status = { ...common, kind: "status" } as const;
   expectCommands({
     "mysql status": { ...status, form: "exact" },

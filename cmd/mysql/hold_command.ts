@@ -1,4 +1,4 @@
-/** The definitions of `xenon mysql hold` and `xenon mysql release`. */
+/** Command definitions of `xenon mysql hold` and `xenon mysql release`. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, parseReason, parseSpan, type Tree } from "../arguments.ts";
@@ -12,12 +12,11 @@ export type HoldCommand =
 
 const holdDaysMax = 7;
 
-/** Adds both commands to the group `mysql`. */
 export function addHoldCommands(group: Tree, found: Found<HoldCommand>): void {
   group.command("hold")
     .description("Stop this replica's applier for a limited time")
-    .requiredOption("--for <span>", "How long: 30m, 2h, 1d; 7 days at most", parseHoldMs)
-    .option("--reason <text>", "Why; status shows it", parseReason)
+    .requiredOption("--for <duration>", "How long, such as 30m, 2h or 1d (at most 7d)", parseHoldMs)
+    .option("--reason <text>", "Reason to show in the cluster status", parseReason)
     .addHelpText("after", examples('xenon mysql hold --for 2h --reason "nightly dump"'))
     .action(({ for: forMs, reason = "" }, self) =>
       found({ group: "mysql", kind: "hold", forMs, reason, common: commonOf(self) })
@@ -31,8 +30,8 @@ export function addHoldCommands(group: Tree, found: Found<HoldCommand>): void {
     );
 }
 
-function parseHoldMs(word: string): number {
-  const { ms } = parseSpan(word);
+function parseHoldMs(text: string): number {
+  const { ms } = parseSpan(text);
   if (ms > holdDaysMax * 86_400_000) {
     throw new InvalidArgumentError(`A hold lasts ${holdDaysMax} days at most.`);
   }

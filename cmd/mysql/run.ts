@@ -26,7 +26,7 @@ export async function runMysql(command: MysqlCommand, around: Surroundings): Pro
       const facts = await mysqlStatus(cluster, factsDeadlineMs(command.common));
       return printFacts(facts, { form: command.form, world });
     }
-    case "takenback": {
+    case "rewound": {
       const facts = await showRewound(cluster, factsDeadlineMs(command.common));
       return printFacts(facts, { form: command.form, world });
     }

@@ -1,4 +1,4 @@
-/** The words of the account commands of `xenon mysql`. */
+/** Definitions of the account commands of `xenon mysql`. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import type { AccountRequest, Grants } from "../../mysql/accounts/users.ts";
@@ -10,7 +10,7 @@ import { commonOf, examples, type Found, outputOption, type Tree } from "../argu
 type Create = Omit<AccountRequest & { readonly kind: "create" }, "password">;
 type Password = Omit<AccountRequest & { readonly kind: "password" }, "password">;
 
-/** What to change, without the password, which is read only when the command runs. */
+/** An account change. The password is read only when the command runs. */
 export type UserChange =
   | { readonly account: Create | Password; readonly password: SecretSource }
   | { readonly account: AccountRequest & { readonly kind: "drop" } };
@@ -26,45 +26,44 @@ const everywhere = { database: "*", table: "*" } as const;
 const normal: Grants = { kind: "some", privileges: normalPrivileges, ...everywhere };
 const everything: Grants = { kind: "everything" };
 
-/** Adds the account commands to the group `mysql`. */
 export function addUserCommands(group: Tree, found: Found<UserCommand>): void {
   addCreate(group, found, {
     name: "createuser",
-    description: "Make an account with the usual privileges on everything, at the leader",
+    description: "Create an account with application privileges on all databases",
     grants: normal,
   });
   addCreate(group, found, {
     name: "createsuperuser",
-    description: "Make an account that may do everything, at the leader",
+    description: "Create an account with all privileges",
     grants: everything,
   });
   addCreateWithGrants(group, found);
   group.command("changepassword")
-    .description("Give an account a new password, at the leader")
-    .argument("<user>", "Name of the account")
-    .argument("<host>", 'Its host or pattern of hosts, such as "%"')
+    .description("Change an account's password")
+    .argument("<user>", "User name")
+    .argument("<host>", 'Host name or pattern, such as "%"')
     .argument(
       "[password]",
-      'Its new password; "-" reads it from standard input; asked for if absent',
+      'New password; "-" reads standard input (default: prompt)',
     )
     .addOption(passwordFileOption())
     .addHelpText("after", examples("xenon mysql changepassword app %"))
-    .action((...[user, host, word, { passwordFile }, self]) => {
+    .action((...[user, host, argument, { passwordFile }, self]) => {
       const account = { kind: "password", user, host } as const;
-      const password = sourceOf(word, passwordFile);
+      const password = sourceOf(argument, passwordFile);
       found({ ...start(self), kind: "changeUser", change: { account, password } });
     });
   group.command("dropuser")
-    .description("Remove an account, at the leader")
-    .argument("<user>", "Name of the account")
-    .argument("<host>", 'Its host or pattern of hosts, such as "%"')
+    .description("Drop an account")
+    .argument("<user>", "User name")
+    .argument("<host>", 'Host name or pattern, such as "%"')
     .addHelpText("after", examples("xenon mysql dropuser app %"))
     .action((...[user, host, , self]) => {
       const account = { kind: "drop", user, host } as const;
       found({ ...start(self), kind: "changeUser", change: { account } });
     });
   group.command("getuser")
-    .description("All accounts, as JSON")
+    .description("Print all accounts as JSON")
     .addOption(outputOption())
     .addHelpText("after", examples("xenon mysql getuser", "xenon mysql getuser -o table"))
     .action(({ output }, self) =>
@@ -72,20 +71,20 @@ export function addUserCommands(group: Tree, found: Found<UserCommand>): void {
     );
 }
 
-interface CreateWords {
+interface CreateDefinition {
   readonly name: string;
   readonly description: string;
   readonly grants: Grants;
 }
 
-function addCreate(group: Tree, found: Found<UserCommand>, words: CreateWords): void {
-  const { name, description, grants } = words;
+function addCreate(group: Tree, found: Found<UserCommand>, definition: CreateDefinition): void {
+  const { name, description, grants } = definition;
   group.command(name)
     .description(description)
-    .argument("<user>", "Name of the account")
-    .argument("<host>", 'Host or pattern of hosts that it comes from, such as "%"')
-    .argument("[password]", 'Its password; "-" reads it from standard input; asked for if absent')
-    .argument("[ssl]", "YES demands a client certificate (X509), NO does not")
+    .argument("<user>", "User name")
+    .argument("<host>", 'Host name or pattern, such as "%"')
+    .argument("[password]", 'Password; "-" reads standard input (default: prompt)')
+    .argument("[ssl]", "YES to require a client certificate (X509), otherwise NO")
     .addOption(passwordFileOption())
     .addHelpText(
       "after",
@@ -96,10 +95,10 @@ function addCreate(group: Tree, found: Found<UserCommand>, words: CreateWords): 
       ),
     )
     .action((...[user, host, third, fourth, { passwordFile }, self]) => {
-      // The password may be left out, so the last of three words is YES or NO.
-      const [word, ssl] = fourth === undefined ? [undefined, third] : [third, fourth];
+      // The password is optional, so a third and last argument is YES or NO.
+      const [argument, ssl] = fourth === undefined ? [undefined, third] : [third, fourth];
       const requireX509 = yesOrNo(ssl);
-      const password = sourceOf(word, passwordFile);
+      const password = sourceOf(argument, passwordFile);
       const account = { kind: "create", user, host, requireX509, grants } as const;
       found({ ...start(self), kind: "changeUser", change: { account, password } });
     });
@@ -107,15 +106,15 @@ function addCreate(group: Tree, found: Found<UserCommand>, words: CreateWords): 
 
 function addCreateWithGrants(group: Tree, found: Found<UserCommand>): void {
   group.command("createuserwithgrants")
-    .description("Make an account with chosen privileges, at the leader")
-    .requiredOption("--user <name>", "Name of the account")
-    .option("--passwd <password>", 'Its password; "-" reads it from standard input')
+    .description("Create an account with specific privileges")
+    .requiredOption("--user <name>", "User name")
+    .option("--passwd <password>", 'Password; "-" reads standard input')
     .addOption(passwordFileOption())
-    .option("--database <name>", "Database, or MySQL's pattern of names", "*")
-    .option("--table <name>", "Table", "*")
-    .option("--host <host>", "Host or pattern of hosts that it comes from", "%")
+    .option("--database <name>", "Database name or pattern", "*")
+    .option("--table <name>", "Table name", "*")
+    .option("--host <host>", "Host name or pattern", "%")
     .requiredOption("--privs <list>", 'Privileges such as "SELECT,INSERT"', privileges)
-    .option("--ssl <word>", "YES demands a client certificate (X509), NO does not", "NO")
+    .option("--ssl <YES|NO>", "Whether to require a client certificate (X509)", "NO")
     .addHelpText(
       "after",
       examples(
@@ -153,22 +152,22 @@ function privileges(text: string): readonly string[] {
   }
 }
 
-/** What stands there instead is not shown: it may be a password in the wrong place. */
-function yesOrNo(word: string | undefined): boolean {
-  if (/^yes$/i.test(word ?? "")) return true;
-  if (/^no$/i.test(word ?? "")) return false;
+/** An invalid value is not echoed, because it may be a misplaced password. */
+function yesOrNo(argument: string | undefined): boolean {
+  if (/^yes$/i.test(argument ?? "")) return true;
+  if (/^no$/i.test(argument ?? "")) return false;
   throw new InvalidArgumentError(
-    "The last word must be YES or NO: is a client certificate needed?",
+    "Expected YES or NO: whether to require a client certificate.",
   );
 }
 
-function sourceOf(word: string | undefined, passwordFile: string | undefined): SecretSource {
-  if (word !== undefined && passwordFile !== undefined) {
+function sourceOf(argument: string | undefined, passwordFile: string | undefined): SecretSource {
+  if (argument !== undefined && passwordFile !== undefined) {
     throw new InvalidArgumentError(
-      "The password is given twice: as a word and by --password-file.",
+      "The password is given twice: as an argument and with --password-file.",
     );
   }
   if (passwordFile !== undefined) return { kind: "file", path: passwordFile };
-  if (word === undefined) return { kind: "prompt" };
-  return word === "-" ? { kind: "stdin" } : { kind: "given", text: word };
+  if (argument === undefined) return { kind: "prompt" };
+  return argument === "-" ? { kind: "stdin" } : { kind: "given", text: argument };
 }

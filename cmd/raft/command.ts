@@ -1,4 +1,4 @@
-/** The words of `xenon raft ...`. */
+/** Command definitions of `xenon raft`. */
 import type { ChangeCommand } from "../cluster/change.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import type { RoleVerb } from "./change.ts";
@@ -17,7 +17,7 @@ export type RaftCommand =
   & (
     | { readonly kind: "status" | "nodes"; readonly form: FactsForm }
     | { readonly kind: RoleVerb; readonly forMs?: number }
-    | ChangeCommand<SharedWord>
+    | ChangeCommand<SharedVerb>
     | {
       readonly kind: "switch";
       readonly name: "purgeBinlog" | "checkSemiSync";
@@ -25,47 +25,46 @@ export type RaftCommand =
     }
   );
 
-/** Changes of the cluster that the original has here too. */
-type SharedWord = "add" | "remove";
+/** Membership commands that radondb/xenon also has in this group. */
+type SharedVerb = "add" | "remove";
 
-/** Adds `raft` with all its commands. */
 export function addRaft(tree: Tree, found: Found<RaftCommand>): void {
-  const group = tree.command("raft").description("The agent of this host and its role")
+  const group = tree.command("raft").description("Inspect and change the local agent's Raft role")
     .addHelpText("after", examples("xenon raft status", "xenon raft trytoleader"));
   addFacts(group, found, {
     kind: "status",
-    description: "Role, leader and members as this agent sees them, as JSON",
-    usually: "exact",
+    description: "Print this agent's role, leader and member list as JSON",
+    defaultForm: "exact",
   });
   addFacts(group, found, {
     kind: "nodes",
-    description: "The members this agent knows",
-    usually: "usual",
+    description: "List the members that this agent knows",
+    defaultForm: "usual",
   });
   addRole(group, found, {
     kind: "trytoleader",
-    description: "Let this node take the leadership over and wait until it is open for writes",
+    description: "Make this node the primary and wait until it is writable",
   });
   addDisable(group, found);
   addRole(group, found, {
     kind: "enable",
-    description: "Let this node vote and acknowledge again",
+    description: "Resume voting and acknowledging commits on this node",
   });
-  const changed = (change: ChangeCommand<SharedWord>) => found({ group: "raft", ...change });
-  addChange(group, changed, { kind: "add", description: "The same as xenon cluster add" });
-  addChange(group, changed, { kind: "remove", description: "The same as xenon cluster remove" });
-  for (const [word, description, name, on] of switches) {
-    group.command(word)
+  const changed = (change: ChangeCommand<SharedVerb>) => found({ group: "raft", ...change });
+  addChange(group, changed, { kind: "add", description: "Same as xenon cluster add" });
+  addChange(group, changed, { kind: "remove", description: "Same as xenon cluster remove" });
+  for (const [command, description, name, on] of switches) {
+    group.command(command)
       .description(description)
-      .addHelpText("after", examples(`xenon raft ${word}`))
+      .addHelpText("after", examples(`xenon raft ${command}`))
       .action((_options, self) =>
         found({ group: "raft", kind: "switch", name, on, common: commonOf(self) })
       );
   }
 }
 
-interface Words<Kind> {
-  /** Also the word that is typed. */
+interface Definition<Kind> {
+  /** Also the name of the command. */
   readonly kind: Kind;
   readonly description: string;
 }
@@ -73,7 +72,7 @@ interface Words<Kind> {
 function addRole(
   group: Tree,
   found: Found<RaftCommand>,
-  { kind, description }: Words<RoleVerb>,
+  { kind, description }: Definition<RoleVerb>,
 ): void {
   group.command(kind)
     .description(description)
@@ -83,8 +82,8 @@ function addRole(
 
 function addDisable(group: Tree, found: Found<RaftCommand>): void {
   group.command("disable")
-    .description("Let this node neither vote nor acknowledge; a leader hands over first")
-    .option("--for <span>", "Switch it on again after that", parseSpan)
+    .description("Stop voting and acknowledging commits; a primary switches over first")
+    .option("--for <duration>", "Enable the node again after this time", parseSpan)
     .addHelpText("after", examples("xenon raft disable", "xenon raft disable --for 30m"))
     .action(({ for: span }, self) => {
       const forMs = span === undefined ? {} : { forMs: span.ms };
@@ -92,25 +91,25 @@ function addDisable(group: Tree, found: Found<RaftCommand>): void {
     });
 }
 
-/** Word, what it does, the switch, and whether it is turned on. */
+/** Command name, description, the setting, and its new value. */
 const switches = [
-  ["enablepurgebinlog", "Remove binary logs that no member needs", "purgeBinlog", true],
-  ["disablepurgebinlog", "Keep all binary logs of this node", "purgeBinlog", false],
-  ["enablechecksemisync", "Verify and repair semi-sync while leading", "checkSemiSync", true],
-  ["disablechecksemisync", "Leave semi-sync alone while leading: UNSAFE", "checkSemiSync", false],
+  ["enablepurgebinlog", "Purge binary logs that no member needs", "purgeBinlog", true],
+  ["disablepurgebinlog", "Stop purging binary logs on this node", "purgeBinlog", false],
+  ["enablechecksemisync", "Check and repair semi-sync while primary", "checkSemiSync", true],
+  ["disablechecksemisync", "Stop checking semi-sync (UNSAFE)", "checkSemiSync", false],
 ] as const;
 
 function addFacts(
   group: Tree,
   found: Found<RaftCommand>,
-  words: Words<"status" | "nodes"> & { readonly usually: FactsForm },
+  definition: Definition<"status" | "nodes"> & { readonly defaultForm: FactsForm },
 ): void {
-  const { kind, description, usually } = words;
+  const { kind, description, defaultForm } = definition;
   group.command(kind)
     .description(description)
     .addOption(outputOption())
     .addHelpText("after", examples(`xenon raft ${kind}`))
     .action(({ output }, self) =>
-      found({ group: "raft", kind, form: output ?? usually, common: commonOf(self) })
+      found({ group: "raft", kind, form: output ?? defaultForm, common: commonOf(self) })
     );
 }

@@ -4,7 +4,7 @@ const group = "raft";
 const change = { group, common: nothing } as const;
 const turn = { group, kind: "switch", common: nothing } as const;
 
-Deno.test("the words of xenon raft are understood", () => {
+Deno.test("xenon raft parses its commands and options", () => {
   expectCommands({
     "raft status": { group, kind: "status", form: "exact", common: nothing },
     "raft status -o yaml": { group, kind: "status", form: "yaml", common: nothing },

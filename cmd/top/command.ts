@@ -1,4 +1,4 @@
-/** The words of `xenon top`. */
+/** Command definition of `xenon top`. */
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, type Tree } from "../arguments.ts";
 
@@ -7,10 +7,9 @@ export interface TopCommand {
   readonly common: CommonOptions;
 }
 
-/** Adds `top`. */
 export function addTop(tree: Tree, found: Found<TopCommand>): void {
   tree.command("top")
-    .description("The cluster as it is now and what happens to it, until q or Ctrl-C")
+    .description("Show live cluster status and events; press q to quit")
     .addHelpText("after", examples("xenon top", "xenon cluster status --watch"))
     .action((_options, self) => found({ group: "top", common: commonOf(self) }));
 }

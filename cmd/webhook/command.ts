@@ -1,4 +1,4 @@
-/** The words of `xenon webhook ...`. */
+/** Command definitions of `xenon webhook`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   commonOf,
@@ -12,21 +12,24 @@ import {
 export interface WebhookCommand {
   readonly group: "webhook";
   readonly kind: "test";
-  /** The agents that shall do it; undefined for the one of this host. */
+  /** The agents that send the test event. Undefined means the local agent. */
   readonly nodes: readonly string[] | "all" | undefined;
   readonly form: FactsForm;
   readonly common: CommonOptions;
 }
 
-/** Adds `webhook` with its commands. */
 export function addWebhook(tree: Tree, found: Found<WebhookCommand>): void {
   const group = tree.command("webhook")
-    .description("What is posted to others when the leadership changes")
+    .description("Test webhook notifications")
     .addHelpText("after", examples("xenon webhook test --all"));
   group.command("test")
-    .description("Let the agent post a trial to each URL of [webhooks] in its configuration")
-    .argument("[nodes]", "Agents as HOST or HOST:PORT, separated by commas", parseNodes)
-    .option("--all", "On every node of the cluster", false)
+    .description("Send a test event to every URL in the agent's [webhooks] section")
+    .argument(
+      "[nodes]",
+      "Comma-separated agents, each HOST or HOST:PORT (default: this host)",
+      parseNodes,
+    )
+    .option("--all", "Send from every member", false)
     .addOption(outputOption())
     .addHelpText("after", examples("xenon webhook test", "xenon webhook test --all"))
     .action((nodes, { all, output }, self) =>

@@ -7,5 +7,5 @@ Deno.test("the words of xenon why are understood", () => {
     "why": { group, node: undefined, form: "usual", common: nothing },
     "why 10.0.0.2 -o json": { group, node: "10.0.0.2:8801", form: "json", common: nothing },
   });
-  expectRefusals({ "why a:1,b:1": /Wanted is one node/, "why a:x": /is not host:port/ });
+  expectRefusals({ "why a:1,b:1": /Expected one node/, "why a:x": /is not host:port/ });
 });
