@@ -111,7 +111,7 @@ export function wrongConfig(
   details: readonly string[] = [],
 ): CommandError {
   const count = problems === 1 ? "one problem" : `${problems} problems`;
-  return new CommandError(`The config "${path}" has ${count}`, {
+  return new CommandError(`Cannot use the config "${path}": it has ${count}`, {
     next: "correct the file; config.example.toml documents every setting",
     details,
   });

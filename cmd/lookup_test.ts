@@ -74,22 +74,25 @@ Deno.test("findConfig() lists every place it looked at", async () => {
 });
 
 Deno.test("findConfig() never falls back when a named config is missing", async () => {
-  await assert.rejects(findConfig(worldOf({ files: everywhere }), "gone.toml"), /--config names/);
+  await assert.rejects(
+    findConfig(worldOf({ files: everywhere }), "gone.toml"),
+    /specified by --config/,
+  );
   const env = { XENON_CONFIG: "/gone.toml" };
   await assert.rejects(
     findConfig(worldOf({ files: everywhere, env }), undefined),
-    /as XENON_CONFIG names "\/gone\.toml", which does not exist/,
+    /"\/gone\.toml", specified by XENON_CONFIG, does not exist/,
   );
   const files = without("/home/op/here.toml");
   await assert.rejects(
     findConfig(worldOf({ files }), undefined),
-    /"\/home\/op\/config\.path" names "\/home\/op\/here\.toml"/,
+    /"\/home\/op\/here\.toml", specified by "\/home\/op\/config\.path"/,
   );
 });
 
 Deno.test("findConfig() names a config to which an editor added an ending", async () => {
   const files = { "/a.toml.txt": "", [`${packagedConfig}.txt`]: "" };
-  const expected = /^CommandError: Cannot find the config "(.*)" as it is named "\1\.txt"$/;
+  const expected = /^CommandError: Cannot find the config "(.*)": the file is named "\1\.txt"$/;
   await assert.rejects(findConfig(worldOf({ files }), "/a.toml"), expected);
   await assert.rejects(findConfig(worldOf({ files }), undefined), expected);
 });

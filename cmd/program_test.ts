@@ -19,9 +19,8 @@ Deno.test("each mistake is refused in one line that names the next step", () => 
     "mysql stat": /unknown command 'stat' \(Did you mean status\?\); next: xenon help mysql$/,
     "mysql st": /'st' \(Did you mean status, start, startmonitor, stopmonitor\?\); next/,
     "clutser status": /unknown command 'clutser' \(Did you mean cluster\?\); next: xenon help$/,
-    "help nothing": /^Cannot run "xenon" as "nothing" is unknown; next: xenon help$/,
-    "--config a.toml help nothing":
-      /^Cannot run "xenon" as "nothing" is unknown; next: xenon help$/,
+    "help nothing": /^Unknown command "nothing" for "xenon"; next: xenon help$/,
+    "--config a.toml help nothing": /^Unknown command "nothing" for "xenon"; next: xenon help$/,
   });
 });
 
@@ -35,7 +34,7 @@ Deno.test("the value of an option of any command is never taken for a command", 
   const command = { group: "demo", keep: false, mysqld: "cluster", writers: 4 } as const;
   expectCommands({ "demo --mysqld cluster": command });
   expectRefusals({
-    "help demo --mysqld cluster nothing": /^Cannot run "xenon demo" as "nothing" is unknown/,
+    "help demo --mysqld cluster nothing": /^Unknown command "nothing" for "xenon demo"/,
   });
 });
 

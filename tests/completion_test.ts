@@ -63,11 +63,11 @@ Deno.test({
       const folder = await prepare("fish", agents);
       const [first = "", second = "", leader = ""] = agents.members;
       const offered = (line: string) => fishOffers(folder, line);
-      assert.match(await offered("xenon cluster gti"), /^gtid\tEvery node with its GTID sets/);
+      assert.match(await offered("xenon cluster gti"), /^gtid\tShow the GTID sets/);
       assert.equal(await offered("xenon cluster status -o ya"), "yaml\n");
       // Fish puts them into an order of its own.
       const nodes = (await offered("xenon --timeout 20 cluster remove ")).trim().split("\n").sort();
-      assert.deepEqual(nodes, [first, second, `${leader}\tleader`].sort());
+      assert.deepEqual(nodes, [first, second, `${leader}\tprimary`].sort());
       assert.match(await offered("xenon --config ./scr"), /^\.\/script/);
       await offered("xenon '$(touch PWNED1)' cluster (touch PWNED2) rem");
       assert.deepEqual(namesIn(agents.folder, "PWNED"), []);

@@ -81,5 +81,5 @@ Deno.test("xenon cluster rejects invalid arguments", () => {
 Deno.test("xenon cluster add refuses more nodes than one addition may name", () => {
   const nodes = Array.from({ length: 17 }, (_, index) => `b${index}:1`).join(",");
   const parsed = parseArguments(["cluster", "add", nodes]);
-  assert.match(parsed.kind === "usageError" ? parsed.because : "", /17 nodes are more than 16/);
+  assert.match(parsed.kind === "usageError" ? parsed.because : "", /at most 16 nodes, but got 17/);
 });

@@ -77,9 +77,9 @@ async function linesOf(words: readonly string[], config = "[server]"): Promise<s
 }
 
 Deno.test("completeWords() knows the nodes of the cluster, and not those that are named already", async () => {
-  const all = `${first}\t\n${second}\t\n${leader}\tleader\n`;
+  const all = `${first}\t\n${second}\t\n${leader}\tprimary\n`;
   assert.equal(await linesOf(["cluster", "remove", ""]), all);
-  const list = `${first},${second}\t\n${first},${leader}\tleader\n`;
+  const list = `${first},${second}\t\n${first},${leader}\tprimary\n`;
   assert.equal(await linesOf(["cluster", "remove", `${first},`]), list);
 });
 

@@ -56,7 +56,7 @@ Deno.test("config check lists every problem, also of the files that the config n
   assert.match(wrong.stdout, /^problem: .*x\.toml:2:1 server\.endpoint: .*\nproblem: .*:4:1 raft/);
   assert.match(
     wrong.stderr,
-    /^xenon: Cannot use the config ".*x\.toml" as it has 2 problems; next/,
+    /^xenon: Cannot use the config ".*x\.toml": it has 2 problems; next/,
   );
   const files = await xenon("config check -o json", {
     files: { "/etc/xenon/xenon.toml": good },
@@ -177,7 +177,7 @@ Deno.test("config reload --all reports each node, including failures", async () 
   const [first = "", second = "", third = ""] = guideNodes;
   assert.ok(stdout.startsWith(`${first} log.level: "INFO" -> "DEBUG"`));
   assert.ok(stdout.includes(`${second} problem: ${path}:4:1 raft.witnes: Unknown\n`));
-  assert.match(stderr, new RegExp(`^${second}: Cannot use the config .* as it has one problem`));
+  assert.match(stderr, new RegExp(`^${second}: Cannot use the config .*: it has one problem`));
   assert.match(stderr, new RegExp(`^${third}: Cannot reload .* knows no method.*restart`, "m"));
   assert.match(stderr, /^xenon: Cannot reload the configuration on 2 of 3 nodes; next: /m);
   const json = JSON.parse((await reload("config reload --all -o json", [taken, refused])).stdout);

@@ -10,5 +10,8 @@ Deno.test("xenon history parses its commands and options", () => {
     "history show": { group, kind: "show", term: null, form: "usual", common },
     "history show 12 -o json": { group, kind: "show", term: 12, form: "json", common },
   });
-  expectRefusals({ "history show x": /whole number/, "history show 0": /whole number/ });
+  expectRefusals({
+    "history show x": /Expected an integer/,
+    "history show 0": /Expected an integer/,
+  });
 });

@@ -9,5 +9,5 @@ Deno.test("xenon jobs parses its commands and options", () => {
     "jobs follow": { group, kind: "follow", number: null, common: nothing },
     "jobs cancel 3": { group, kind: "cancel", number: 3, common: nothing },
   });
-  expectRefusals({ "jobs follow x": /whole number/ });
+  expectRefusals({ "jobs follow x": /Expected an integer/ });
 });

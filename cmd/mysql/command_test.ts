@@ -83,8 +83,8 @@ Deno.test("createuserwithgrants has the original's options and defaults", () => 
 Deno.test("wrong words are refused without showing what may be a password", () => {
   expectRefusals({
     "mysql createuser app": /missing required argument 'host'/,
-    "mysql createuser app % secret": /^(?!.*secret).*The last word must be YES or NO/,
-    "mysql createuser app % secret maybe": /^(?!.*secret).*The last word must be YES or NO/,
+    "mysql createuser app % secret": /^(?!.*secret).*Expected YES or NO/,
+    "mysql createuser app % secret maybe": /^(?!.*secret).*Expected YES or NO/,
     "mysql createuser app % secret NO --password-file /f": /^(?!.*secret).*given twice/,
     "mysql createuserwithgrants --user x": /required option '--privs <list>' not specified/,
     "mysql createuserwithgrants --user x --privs SUPER": /Cannot grant "SUPER": the privileges are/,
@@ -144,7 +144,7 @@ Deno.test("the words of backups are understood", () => {
   });
   expectRefusals({
     "mysql backup": /--to/,
-    "mysql backup --to=": /folder/,
+    "mysql backup --to=": /Expected a directory/,
     "mysql restore": /--from/,
   });
 });

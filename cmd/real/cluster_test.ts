@@ -64,7 +64,7 @@ Deno.test("readConfig() lists every mistake with its line, below them one line t
       second ?? "",
       /^\/etc\/xenon\/xenon\.toml:5:\d+ raft\.heartbeat-timeout: Expected /,
     );
-    assert.match(third ?? "", /^xenon: Cannot use the config ".*" as it has 2 problems; next: /);
+    assert.match(third ?? "", /^xenon: Cannot use the config ".*": it has 2 problems; next: /);
     return true;
   });
 });

@@ -25,7 +25,7 @@ Deno.test("xenon agent lists every mistake of its config with its line and ends 
   assert.match(lineOf(node, "host = 5", problems), /mysql\.host: Expected .*, found 5$/);
   assert.match(lineOf(node, "[replicaton]", problems), /Unknown section, did you mean replication/);
   assert.equal(problems.length, 3, result.stderrTail);
-  assert.match(result.stderrTail, /xenon: Cannot use the config ".*" as it has 3 problems; next: /);
+  assert.match(result.stderrTail, /xenon: Cannot use the config ".*": it has 3 problems; next: /);
   assert.throws(() => node.state(), Deno.errors.NotFound);
 });
 
