@@ -7,11 +7,13 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
+import { skippable } from "../programs.ts";
 import { findMysqld, TemporaryFolder } from "./lab.ts";
 import { accounts } from "./ordinary_data.ts";
 import { documentedOptions, ownOptionFile, packagedFiles } from "./ordinary_files.ts";
 import { furnish } from "./ordinary_host.ts";
 import { unpackedBeside } from "./ordinary_lab.ts";
+import { rollBack, upgradeAgain, whyNoRollback } from "./rollback.ts";
 import { address, SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 
 const built = new URL("../../dist/xenon.deb", import.meta.url).pathname;
@@ -58,6 +60,7 @@ async function serve(test: Deno.TestContext): Promise<void> {
     "one that hangs or dies is started again, one that was stopped is not": supervise,
     "its log is rotated": rotate,
     "upgraded, another agent runs and takes writes": upgrade,
+    "the documented rollbacks to 0.2.0 and 0.1.0 work": rollBackAndForth,
     "all the while MySQL went on": async () => {
       assert.equal(await mainPid(host, "mysql"), server);
     },
@@ -66,7 +69,8 @@ async function serve(test: Deno.TestContext): Promise<void> {
     ...exists(builtForRedHat) ? { "the package for Red Hat does the same": useRpm } : {},
   };
   for (const [name, step] of Object.entries(steps)) {
-    if (!await test.step(name, () => step(host))) break;
+    const skipped = skippable(name, step === rollBackAndForth ? await whyNoRollback() : null);
+    if (!await test.step({ ...skipped, fn: () => step(host) }) && !skipped.ignore) break;
   }
 }
 
@@ -123,6 +127,15 @@ async function upgrade(host: SystemdHost): Promise<void> {
   await repack(host.path("/root/next.deb"));
   await host.must("dpkg -i /root/next.deb");
   assert.notEqual(await mainPid(host, "xenon"), agent);
+  await takesWrites(host);
+}
+
+async function rollBackAndForth(host: SystemdHost): Promise<void> {
+  for (const version of ["0.2.0", "0.1.0"] as const) {
+    await rollBack(host, version);
+    await takesWrites(host);
+  }
+  await upgradeAgain(host, "/root/next.deb");
   await takesWrites(host);
 }
 
