@@ -1,8 +1,9 @@
 /**
- * Sets of global transaction identifiers as immutable values, with the algebra that elections need.
+ * GTID sets as immutable values, with the set operations that elections need.
  *
  * A set maps a source (a server UUID, or `uuid:tag` since MySQL 8.3) to sorted intervals that neither
- * touch nor overlap. All functions are pure and linear in the number of intervals.
+ * touch nor overlap. A long history has thousands of sources, of which only a few change. So recent
+ * results are cached, and sets share the interval lists of unchanged sources.
  * Manual: https://dev.mysql.com/doc/refman/9.7/en/replication-gtids-concepts.html
  */
 
@@ -18,7 +19,7 @@ export interface GtidSet {
   readonly sources: ReadonlyMap<string, readonly Interval[]>;
 }
 
-/** How one set stands to another. GTID sets are only partly ordered, so there are four answers. */
+/** GTID sets are only partially ordered, so a comparison has four results. */
 export type GtidOrder = "behind" | "equal" | "ahead" | "diverged";
 
 /** The set without transactions. */
@@ -37,13 +38,63 @@ const tagPattern = /^[a-z_][a-z0-9_]{0,31}$/;
  * @throws {SyntaxError} naming the position when the text is no GTID set.
  */
 export function parse(text: string): GtidSet {
-  const found = new Map<string, Interval[]>();
-  let position = 0;
+  const at = recentTexts.findLastIndex((recent) => recent.text === text);
+  const [recent] = at < 0 ? [] : recentTexts.splice(at, 1);
+  if (recent === undefined) return remember(text, parseNew(text));
+  recentTexts.push(recent);
+  return recent.set;
+}
+
+/** The most recently used is last. */
+const recentTexts: { readonly text: string; readonly set: GtidSet }[] = [];
+const recentTextsMax = 64;
+const recentCharactersMax = 5 * 1024 * 1024;
+let recentCharacters = 0;
+
+function remember(text: string, set: GtidSet): GtidSet {
+  recentTexts.push({ text, set });
+  recentCharacters += text.length;
+  while (recentTexts.length > recentTextsMax || recentCharacters > recentCharactersMax) {
+    recentCharacters -= recentTexts.shift()?.text.length ?? 0;
+  }
+  return set;
+}
+
+type Source = readonly [key: string, intervals: readonly Interval[]];
+
+/** The last text that was parsed for each server UUID. */
+const recentParts = new Map<string, { readonly text: string; readonly sources: Source[] }>();
+const recentPartsMax = 25_000;
+const uuidLength = 36;
+
+function parseNew(text: string): GtidSet {
+  const sources = new Map<string, readonly Interval[]>();
+  let [position, sorted, previous] = [0, true, ""];
   for (const part of text.split(",")) {
-    if (part.trim() !== "") parsePart(part, position, found);
+    for (const [key, intervals] of sourcesIn(part, position)) {
+      sorted &&= previous < key;
+      previous = key;
+      const others = sorted ? undefined : sources.get(key);
+      sources.set(key, others === undefined ? intervals : merge([...others, ...intervals]));
+    }
     position += part.length + 1;
   }
-  return fromLists(found);
+  return sorted ? { sources } : sortedSet(sources);
+}
+
+function sourcesIn(part: string, position: number): readonly Source[] {
+  const trimmed = part.trim();
+  if (trimmed === "") return [];
+  const recent = recentParts.get(trimmed.slice(0, uuidLength));
+  if (recent?.text === trimmed) return recent.sources;
+  // A substring would keep the text of the whole set in memory.
+  const copy: string = JSON.parse(JSON.stringify(part));
+  const found = new Map<string, Interval[]>();
+  parsePart(copy, position, found);
+  const sources = [...found].map(([key, intervals]): Source => [key, merge(intervals)]);
+  if (recentParts.size >= recentPartsMax) recentParts.clear();
+  recentParts.set(copy.trim().slice(0, uuidLength), { text: copy.trim(), sources });
+  return sources;
 }
 
 function parsePart(part: string, start: number, found: Map<string, Interval[]>): void {
@@ -89,24 +140,39 @@ function bad(wanted: string, word: string, position: number): SyntaxError {
   );
 }
 
-/** Prints a set as MySQL does in `@@gtid_executed`: sorted, one line a server UUID. */
+/** Prints a set as MySQL does in `@@gtid_executed`: sorted, with one line for each server UUID. */
 export function format(set: GtidSet): string {
   return formatParts(set).join(",\n");
 }
 
 /** Prints a set on one line, for messages between agents and for logs. */
 export function formatLine(set: GtidSet): string {
-  return formatParts(set).join(",");
+  let line = lines.get(set);
+  if (line === undefined) {
+    line = formatParts(set).join(",");
+    lines.set(set, line);
+    remember(line, set);
+  }
+  return line;
 }
+
+const lines = new WeakMap<GtidSet, string>();
+const intervalTexts = new WeakMap<readonly Interval[], string>();
 
 function formatParts(set: GtidSet): string[] {
   const parts: string[] = [];
   let uuidBefore = "";
   for (const [key, intervals] of set.sources) {
-    const [uuid = "", tag] = key.split(":");
-    const numbers = intervals.map(formatInterval).join(":");
-    if (tag !== undefined && uuid === uuidBefore) parts.push(`${parts.pop()}:${tag}:${numbers}`);
-    else parts.push(`${key}:${numbers}`);
+    const tagged = key.length > uuidLength;
+    const uuid = tagged ? key.slice(0, uuidLength) : key;
+    let numbers = intervalTexts.get(intervals);
+    if (numbers === undefined) {
+      numbers = intervals.map(formatInterval).join(":");
+      intervalTexts.set(intervals, numbers);
+    }
+    if (tagged && uuid === uuidBefore) {
+      parts.push(`${parts.pop()}${key.slice(uuidLength)}:${numbers}`);
+    } else parts.push(`${key}:${numbers}`);
     uuidBefore = uuid;
   }
   return parts;
@@ -140,25 +206,44 @@ export function count(set: GtidSet): bigint {
   return total;
 }
 
-/** Everything in either set. */
-export function union(a: GtidSet, b: GtidSet): GtidSet {
-  const found = new Map<string, readonly Interval[]>(a.sources);
-  for (const [key, intervals] of b.sources) {
-    const others = found.get(key);
-    found.set(key, others === undefined ? intervals : [...others, ...intervals]);
-  }
-  return fromLists(found);
+/** Caches the results for large sets, for as long as both operands are in use. */
+function cached<Result>(operation: (a: GtidSet, b: GtidSet) => Result) {
+  const largeSources = 32;
+  const results = new WeakMap<GtidSet, WeakMap<GtidSet, Result>>();
+  return (a: GtidSet, b: GtidSet): Result => {
+    if (a.sources.size + b.sources.size < largeSources) return operation(a, b);
+    const known = results.get(a) ?? new WeakMap<GtidSet, Result>();
+    const result = known.get(b) ?? operation(a, b);
+    results.set(a, known.set(b, result));
+    return result;
+  };
 }
 
-/** Everything in `a` that is not in `b`, as `GTID_SUBTRACT(a, b)`. */
-export function subtract(a: GtidSet, b: GtidSet): GtidSet {
+/** Everything in either set. */
+export const union: (a: GtidSet, b: GtidSet) => GtidSet = cached((a, b) => {
+  if (contains(a, b)) return a;
+  if (contains(b, a)) return b;
+  const sources = new Map(a.sources);
+  b.sources.forEach((intervals, key) => {
+    const others = sources.get(key);
+    if (others === intervals) return;
+    sources.set(key, others === undefined ? intervals : merge([...others, ...intervals]));
+  });
+  return sources.size === a.sources.size ? { sources } : sortedSet(sources);
+});
+
+/** Everything in `a` that is not in `b`, like `GTID_SUBTRACT(a, b)`. */
+export const subtract: (a: GtidSet, b: GtidSet) => GtidSet = cached((a, b) => {
+  if (isEmpty(b)) return a;
   const sources = new Map<string, readonly Interval[]>();
-  for (const [key, intervals] of a.sources) {
-    const rest = subtractIntervals(intervals, b.sources.get(key) ?? []);
+  a.sources.forEach((intervals, key) => {
+    const holes = b.sources.get(key);
+    if (holes === intervals) return;
+    const rest = holes === undefined ? intervals : subtractIntervals(intervals, holes);
     if (rest.length > 0) sources.set(key, rest);
-  }
+  });
   return { sources };
-}
+});
 
 function subtractIntervals(from: readonly Interval[], holes: readonly Interval[]): Interval[] {
   const rest: Interval[] = [];
@@ -182,13 +267,16 @@ export function intersect(a: GtidSet, b: GtidSet): GtidSet {
   return subtract(a, subtract(a, b));
 }
 
-/** Whether `a` holds all of `b`, as `GTID_SUBSET(b, a)`. */
-export function contains(a: GtidSet, b: GtidSet): boolean {
+/** Whether `a` includes all of `b`, like `GTID_SUBSET(b, a)`. */
+export const contains: (a: GtidSet, b: GtidSet) => boolean = cached((a, b) => {
+  if (a === b) return true;
+  if (a.sources.size < b.sources.size) return false;
   for (const [key, intervals] of b.sources) {
-    if (!containsIntervals(a.sources.get(key) ?? [], intervals)) return false;
+    const outer = a.sources.get(key);
+    if (outer !== intervals && !containsIntervals(outer ?? [], intervals)) return false;
   }
   return true;
-}
+});
 
 function containsIntervals(outer: readonly Interval[], inner: readonly Interval[]): boolean {
   let index = 0;
@@ -201,7 +289,7 @@ function containsIntervals(outer: readonly Interval[], inner: readonly Interval[
   return true;
 }
 
-/** How `a` stands to `b`: "behind" means that `b` holds all of `a` and more. */
+/** Compares `a` with `b`: "behind" means that `b` includes all of `a` and more. */
 export function compare(a: GtidSet, b: GtidSet): GtidOrder {
   const hasAll = contains(a, b);
   const isWithin = contains(b, a);
@@ -210,12 +298,15 @@ export function compare(a: GtidSet, b: GtidSet): GtidOrder {
   return isWithin ? "behind" : "diverged";
 }
 
-/** The part of a set that one server UUID brought about, with all its tags. */
+/** The transactions of one server UUID, with all its tags. */
 export function ofSource(set: GtidSet, uuid: string): GtidSet {
   const wanted = uuid.toLowerCase();
-  return {
-    sources: new Map([...set.sources].filter(([key]) => key.split(":")[0] === wanted)),
-  };
+  const sources = new Map<string, readonly Interval[]>();
+  if (wanted.length !== uuidLength) return { sources };
+  set.sources.forEach((intervals, key) => {
+    if (key.startsWith(wanted)) sources.set(key, intervals);
+  });
+  return { sources };
 }
 
 /** The highest transaction number of one source (`uuid` or `uuid:tag`), 0 when there is none. */
@@ -223,13 +314,13 @@ export function lastOf(set: GtidSet, source: string): bigint {
   return set.sources.get(source.toLowerCase())?.at(-1)?.last ?? 0n;
 }
 
-/** Sorts sources and intervals and joins intervals that touch: the one place that builds sets. */
-function fromLists(found: ReadonlyMap<string, readonly Interval[]>): GtidSet {
+function sortedSet(found: ReadonlyMap<string, readonly Interval[]>): GtidSet {
   const sources = new Map<string, readonly Interval[]>();
-  for (const key of [...found.keys()].sort()) sources.set(key, merge(found.get(key) ?? []));
+  for (const key of [...found.keys()].sort()) sources.set(key, found.get(key) ?? []);
   return { sources };
 }
 
+/** Sorts intervals and joins those that touch or overlap. */
 function merge(intervals: readonly Interval[]): readonly Interval[] {
   const sorted = intervals.toSorted((a, b) => a.first < b.first ? -1 : a.first > b.first ? 1 : 0);
   const merged: Interval[] = [];

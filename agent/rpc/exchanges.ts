@@ -1,4 +1,4 @@
-/** Messages of other agents and wishes of operators: each becomes an event, and waits for its answer. */
+/** Turns Raft messages and operator commands into events, and waits for Raft's answer to each. */
 import { verdict } from "../../raft/common.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
@@ -15,6 +15,7 @@ import { AutoEnable } from "../operations/auto_enable.ts";
 import { type OperatorAnswer, Requests } from "./requests.ts";
 import type { Store } from "../state/store.ts";
 import { disabledMessages } from "../status/disabled.ts";
+import { abbreviate, BaselineCache, restore } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "./wire_raft.ts";
 import { RpcError, type RpcMethods } from "./wire_rpc.ts";
 import type { Params, Report } from "./methods.ts";
@@ -34,22 +35,22 @@ export interface ExchangesOptions extends LeaderChecksOptions {
   readonly health: Pick<Health, "tooEarly">;
 }
 
-/** An operator's request may take as long as a hand-over, and a little. */
+/** Added to the switchover timeout for an operator's command. */
 const operatorExtraMs = 5_000;
 
-/** More than a check of the operator may take. */
+/** Longer than the operator's check command may take. */
 const mayLeadMs = 6_000;
 
-const enabled = "Enabled: this node votes and acknowledges again where it is a voter";
+const enabled = "Enabled: if this node is a voter, it votes and acknowledges commits again";
 
-/** The ways into the protocol of one node. */
 export class Exchanges {
-  /** Answers to messages, and to operators, that somebody waits for. */
+  /** Messages and commands that are waiting for an answer. */
   readonly replies: Requests<Message>;
   readonly answers: Requests<OperatorAnswer>;
   readonly checks: LeaderChecks;
   readonly #options: ExchangesOptions;
-  readonly #back: AutoEnable;
+  readonly #autoEnable: AutoEnable;
+  readonly #baselines = new BaselineCache();
 
   constructor(options: ExchangesOptions) {
     this.#options = options;
@@ -57,13 +58,13 @@ export class Exchanges {
     this.answers = new Requests(options.clock);
     this.checks = new LeaderChecks(options);
     const enable = () => this.operator((request, at) => ({ kind: "enable", at, request }));
-    this.#back = new AutoEnable({ ...options, enable });
+    this.#autoEnable = new AutoEnable({ ...options, enable });
   }
 
   methods(): RpcMethods {
     return serve({
       "raft.message": (params) => this.#message(params),
-      "raft.tryToLeader": () => this.#stand(),
+      "raft.tryToLeader": () => this.#campaign(),
       "raft.mayLead": async () => {
         refuseFor(await this.checks.beforeAsked());
         return {};
@@ -74,7 +75,7 @@ export class Exchanges {
     });
   }
 
-  /** A message of a peer, or of this node to itself, and the protocol's answer to it. */
+  /** Delivers a message from a peer or from this node, and returns Raft's reply. */
   async ask(envelope: Envelope): Promise<Message> {
     const { clock, config, post } = this.#options;
     const limitMs = envelope.message.kind === "takeover"
@@ -89,15 +90,16 @@ export class Exchanges {
     }
   }
 
-  /** What an operator wants of the protocol. */
-  operator(wish: (request: number, at: number) => Event): Promise<OperatorAnswer> {
+  /** Posts an operator's command and waits for the result. */
+  operator(event: (request: number, at: number) => Event): Promise<OperatorAnswer> {
     const { clock, config, post } = this.#options;
     const limitMs = 2 * config.handoverMs + operatorExtraMs;
-    return this.answers.wait(limitMs, (request) => post(wish(request, clock.now())));
+    return this.answers.wait(limitMs, (request) => post(event(request, clock.now())));
   }
 
   async #message(params: unknown): Promise<unknown> {
-    const decoded = decodeEnvelope(params);
+    const baseline = this.#baselines.of(params);
+    const decoded = decodeEnvelope(restore(params, baseline));
     if (decoded.kind === "refused") throw new RpcError("invalidParams", decoded.because);
     const { envelope } = decoded;
     const { counters, state } = this.#options;
@@ -108,7 +110,8 @@ export class Exchanges {
         return encodeEnvelope(this.#envelope(envelope.from, verdict(state(), refused)));
       }
     }
-    return encodeEnvelope(this.#envelope(envelope.from, await this.ask(envelope)));
+    const reply = encodeEnvelope(this.#envelope(envelope.from, await this.ask(envelope)));
+    return baseline === null ? reply : abbreviate(reply, baseline);
   }
 
   #envelope(to: NodeId, message: Message): Envelope {
@@ -117,49 +120,49 @@ export class Exchanges {
     return { cluster: membership?.cluster ?? null, from: config.id, member, to, message };
   }
 
-  async #wish(wish: (request: number, at: number) => Event, done: string): Promise<Report> {
-    const { refused } = await this.operator(wish);
+  async #command(event: (request: number, at: number) => Event, done: string): Promise<Report> {
+    const { refused } = await this.operator(event);
     if (refused !== null) throw new RpcError("refused", refused);
     return { sentences: [done] };
   }
 
-  #pause({ forMs: leftMs, ...said }: Params<"raft.pause">): Promise<Report> {
-    const word = { ...said, leftMs };
+  #pause({ forMs: leftMs, ...rest }: Params<"raft.pause">): Promise<Report> {
+    const word = { ...rest, leftMs };
     const sentence = leftMs === 0 ? "The pause is over" : "Failovers are paused";
-    return this.#wish((request, at) => ({ kind: "pause", at, request, word }), sentence);
+    return this.#command((request, at) => ({ kind: "pause", at, request, word }), sentence);
   }
 
-  async #stand(): Promise<Report> {
+  async #campaign(): Promise<Report> {
     const now = this.#options.state();
     const because = now.role === "follower" && now.leader !== null
       ? this.#options.health.tooEarly
       : null;
     if (because !== null) throw new RpcError("refused", because);
-    const stand = () =>
-      this.#wish((request, at) => ({ kind: "stand", at, request }), "This node leads now");
-    if (now.role !== "follower" || now.leader === null) return await stand();
-    // Nothing has stopped yet.
+    const campaign = () =>
+      this.#command((request, at) => ({ kind: "stand", at, request }), "This node leads now");
+    if (now.role !== "follower" || now.leader === null) return await campaign();
+    // Checked first, while writes and replication still run.
     refuseFor(await this.checks.beforeStanding());
-    return await stand().finally(() => this.checks.stood());
+    return await campaign().finally(() => this.checks.stood());
   }
 
   async #enable(): Promise<Report> {
-    const done = await this.#wish((request, at) => ({ kind: "enable", at, request }), enabled);
-    await this.#back.plan(null);
+    const done = await this.#command((request, at) => ({ kind: "enable", at, request }), enabled);
+    await this.#autoEnable.plan(null);
     return done;
   }
 
   async #disable({ forMs }: Params<"raft.disable">): Promise<Report> {
-    await this.#handsOver();
-    // Before the node is off, so that no crash leaves it off for ever; switching on what is on changes nothing.
-    await this.#back.plan(forMs);
-    await this.#wish((request, at) => ({ kind: "disable", at, request }), "");
+    await this.#checkSwitchover();
+    // Scheduled first, so that a crash cannot leave the node disabled permanently. Enabling twice is harmless.
+    await this.#autoEnable.plan(forMs);
+    await this.#command((request, at) => ({ kind: "disable", at, request }), "");
     const state = this.#options.state();
     return { sentences: await disabledMessages({ ...this.#options, state, forMs }) };
   }
 
-  /** A leader that is switched off hands over first. Rejected with the no of either's command. */
-  async #handsOver(): Promise<void> {
+  /** Disabling the leader starts a switchover, so the check commands of both nodes must allow it. */
+  async #checkSwitchover(): Promise<void> {
     const { clock, config, state, peers } = this.#options;
     const now = state();
     if (now.role !== "leader") return;
@@ -171,7 +174,7 @@ export class Exchanges {
       params: {},
       deadlineMs: mayLeadMs,
     });
-    // An earlier agent does not know the question, and one that is gone is the protocol's matter.
+    // An older agent lacks this method, and Raft itself handles an unreachable candidate.
     if ("ok" in answer || answer.failed.name !== "refused") return;
     throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.because}`);
   }

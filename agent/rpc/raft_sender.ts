@@ -1,9 +1,10 @@
-/** Says the protocol's messages to other nodes and hands their answers back as events. */
+/** Sends Raft messages to other nodes and posts their replies as events. */
 import type { Event } from "../../raft/event.ts";
-import type { Envelope, Message } from "../../raft/message.ts";
+import type { Message } from "../../raft/message.ts";
 import type { Config, Millis, NodeId } from "../../raft/types.ts";
 import type { Clock, Log, PeerAnswer, Peers } from "../ports.ts";
 import type { Store } from "../state/store.ts";
+import { abbreviate, BaselineCache, digestIn, offer, restore } from "./heartbeat_delta.ts";
 import { decodeEnvelope, encodeEnvelope } from "./wire_raft.ts";
 
 export interface RaftSenderOptions {
@@ -12,83 +13,97 @@ export interface RaftSenderOptions {
   readonly store: Store;
   readonly peers: Peers;
   readonly log: Log;
-  /** Longest wait for one answer of a peer to a heartbeat. */
+  /** Timeout for the reply to a heartbeat. */
   readonly requestMs: () => Millis;
   readonly post: (event: Event) => void;
 }
 
-/** Heartbeats to one peer that may be on their way at once; a dead host must not pile them up. */
+/** Unanswered heartbeats for each peer, so that they do not pile up for a dead host. */
 const heartbeatsMax = 4;
-/** A peer with a trouble for each kind of message is far below; more are forgotten all together. */
-const troublesMax = 1_000;
-/** Nobody answers there just now: the protocol lives with that, and its sentences say so. */
-const silences = new Set(["refused", "timeout", "unreachable", "canceled"]);
-/** The peer has too much to do, or something else to decide. */
-const passing = new Set(["refused", "timeout", "busy"]);
+const reportedMax = 1_000;
+/** Raft handles an unreachable peer and reports it in the status, so these are not logged. */
+const unreachable = new Set(["refused", "timeout", "unreachable", "canceled"]);
+/** RPC errors of a peer that is temporarily busy. */
+const transient = new Set(["refused", "timeout", "busy"]);
 
 type Failure = Extract<PeerAnswer, { readonly failed: unknown }>["failed"];
 
-/** One for each node. */
 export class RaftSender {
   readonly #options: RaftSenderOptions;
-  readonly #beating = new Map<NodeId, number>();
-  /** What was said about a peer and a kind of message that do not work. */
-  readonly #troubles = new Map<string, string>();
+  readonly #unanswered = new Map<NodeId, number>();
+  /** The failure that was last logged for each peer and kind of message. */
+  readonly #reported = new Map<string, string>();
+  readonly #baselines = new BaselineCache();
+  /** The digest of the baseline that each follower has confirmed. */
+  readonly #confirmed = new Map<NodeId, unknown>();
 
   constructor(options: RaftSenderOptions) {
     this.#options = options;
   }
 
   async send(to: NodeId, message: Message): Promise<void> {
-    const { peers, post, clock, config, store } = this.#options;
-    const beat = message.kind === "heartbeat";
-    const underWay = this.#beating.get(to) ?? 0;
-    if (beat && underWay >= heartbeatsMax) return;
-    if (beat) this.#beating.set(to, underWay + 1);
-    const { durable } = store.current;
-    const envelope: Envelope = {
-      cluster: durable.membership?.cluster ?? null,
-      from: config.id,
-      member: durable.member,
-      to,
-      message,
-    };
-    const question = { method: "raft.message", params: encodeEnvelope(envelope) };
-    const answer = await peers.call(to, question, { deadlineMs: this.#patience(message) });
-    if (beat) this.#beating.set(to, (this.#beating.get(to) ?? 1) - 1);
-    const place = { to, kind: message.kind };
+    const { post, clock } = this.#options;
+    const isHeartbeat = message.kind === "heartbeat";
+    const unanswered = this.#unanswered.get(to) ?? 0;
+    if (isHeartbeat && unanswered >= heartbeatsMax) return;
+    if (isHeartbeat) this.#unanswered.set(to, unanswered + 1);
+    const answer = await this.#exchange(to, message);
+    if (isHeartbeat) this.#unanswered.set(to, (this.#unanswered.get(to) ?? 1) - 1);
     if ("failed" in answer) {
       if (answer.failed.kind === "refused") post({ kind: "peerGone", at: clock.now(), peer: to });
-      if (!isSilence(answer.failed)) this.#complain(place, answer.failed);
+      if (!isExpected(answer.failed)) this.#report(to, message, answer.failed);
       return;
     }
     const decoded = decodeEnvelope(answer.ok);
     if (decoded.kind === "refused") {
-      return this.#complain(place, { kind: "answer", because: decoded.because });
+      return this.#report(to, message, { kind: "answer", because: decoded.because });
     }
-    this.#troubles.delete(`${to} ${message.kind}`);
+    this.#reported.delete(`${to} ${message.kind}`);
     post({ kind: "received", at: clock.now(), envelope: decoded.envelope, request: null });
   }
 
-  /** Once for each peer and kind of trouble, until the same message gets through again. */
-  #complain({ to, kind }: { readonly to: NodeId; readonly kind: string }, failure: Failure): void {
-    const key = `${to} ${kind}`;
-    const trouble = "name" in failure ? `${failure.kind} ${String(failure.name)}` : failure.kind;
-    if (this.#troubles.get(key) === trouble) return;
-    if (this.#troubles.size >= troublesMax) this.#troubles.clear();
-    this.#troubles.set(key, trouble);
-    const sentence = `Cannot say "${kind}" to ${to}: ${failure.because}`;
-    this.#options.log.write("warning", sentence, {});
+  async #exchange(to: NodeId, message: Message): Promise<PeerAnswer> {
+    const { peers, config, store } = this.#options;
+    const { membership, member } = store.current.durable;
+    const cluster = membership?.cluster ?? null;
+    const envelope = encodeEnvelope({ cluster, from: config.id, member, to, message });
+    const call = (params: unknown) =>
+      peers.call(to, { method: "raft.message", params }, { deadlineMs: this.#timeoutMs(message) });
+    const baseline = message.kind === "heartbeat"
+      ? this.#baselines.use(message.base.position)
+      : null;
+    if (baseline === null) return await call(envelope);
+    let answer = this.#confirmed.get(to) === baseline.digest
+      ? await call(abbreviate(envelope, baseline))
+      : null;
+    // A follower that has restarted no longer has the baseline.
+    if (answer === null || ("failed" in answer && answer.failed.name === "invalidParams")) {
+      this.#confirmed.delete(to);
+      answer = await call(offer(envelope, baseline));
+    }
+    if ("failed" in answer) return answer;
+    this.#confirmed.set(to, digestIn(answer.ok));
+    return { ok: restore(answer.ok, baseline) };
   }
 
-  #patience(message: Message): Millis {
+  /** Logs each kind of failure once, until the same kind of message gets through again. */
+  #report(to: NodeId, { kind }: Message, failure: Failure): void {
+    const key = `${to} ${kind}`;
+    const failed = "name" in failure ? `${failure.kind} ${String(failure.name)}` : failure.kind;
+    if (this.#reported.get(key) === failed) return;
+    if (this.#reported.size >= reportedMax) this.#reported.clear();
+    this.#reported.set(key, failed);
+    this.#options.log.write("warning", `Cannot send "${kind}" to ${to}: ${failure.because}`, {});
+  }
+
+  #timeoutMs(message: Message): Millis {
     const { config, requestMs } = this.#options;
     if (message.kind === "heartbeat" || message.kind === "preVote") return requestMs();
     return message.kind === "takeover" ? config.handoverMs + requestMs() : config.electionMs;
   }
 }
 
-function isSilence(failure: Failure): boolean {
-  if (silences.has(failure.kind)) return true;
-  return failure.kind === "rpc" && "name" in failure && passing.has(String(failure.name));
+function isExpected(failure: Failure): boolean {
+  if (unreachable.has(failure.kind)) return true;
+  return failure.kind === "rpc" && "name" in failure && transient.has(String(failure.name));
 }

@@ -1,16 +1,15 @@
-/** Exchanges that wait for the protocol's answer, each with a limit of its own. */
+/** Requests that are waiting for Raft's answer, each with its own timeout. */
 import type { Clock } from "../ports.ts";
 
-/** More waiting exchanges than this are refused: somebody repeats himself. */
 const waitingMax = 256;
 
-/** What the protocol said to an operator's wish. */
+/** Raft's answer to an operator's command. */
 export interface OperatorAnswer {
-  /** Why not, as a sentence; null when it is done. */
+  /** The reason for a refusal; null on success. */
   readonly refused: string | null;
   /** The stable name of that refusal. */
   readonly name?: string;
-  /** The refusal is about something under way: asking again a moment later may help. */
+  /** True if the cause is temporary, so a retry may succeed. */
   readonly passing: boolean;
 }
 
@@ -24,7 +23,7 @@ export class Requests<Answer> {
     this.#clock = clock;
   }
 
-  /** Hands a fresh number to `ask`; rejects with a sentence when no answer comes in time. */
+  /** Passes a new request number to `ask`. Rejects on timeout. */
   async wait(limitMs: number, ask: (request: number) => void): Promise<Answer> {
     if (this.#waiting.size >= waitingMax) {
       throw new Error(`Cannot take another request: ${waitingMax} are waiting already`);
@@ -34,7 +33,7 @@ export class Requests<Answer> {
     const { promise, resolve, reject } = Promise.withResolvers<Answer>();
     const cancel = this.#clock.after(limitMs, () => {
       this.#waiting.delete(request);
-      reject(new Error(`No answer within ${limitMs} ms: the node had something else to decide`));
+      reject(new Error(`No answer within ${limitMs} ms: the node is busy with another change`));
     });
     this.#waiting.set(request, (answer) => {
       cancel();
@@ -44,7 +43,7 @@ export class Requests<Answer> {
     return await promise;
   }
 
-  /** Answers a request; one that is not waiting any more is ignored. */
+  /** Ignores a request that has timed out. */
   answer(request: number, answer: Answer): void {
     const resolve = this.#waiting.get(request);
     this.#waiting.delete(request);
