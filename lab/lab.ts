@@ -24,6 +24,8 @@ export interface LabOptions {
   readonly edit?: (config: string) => string;
   /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
+  /** Runs for each node after its server has started and before its agent starts. */
+  readonly prepare?: (node: LabNode) => Promise<void>;
   /** Receives a progress message for each step. */
   readonly say: (sentence: string) => void;
 }
@@ -167,6 +169,7 @@ export class Lab implements AsyncDisposable {
       await node.createServer();
     }
     await this.#each((node) => node.startServer());
+    for (const node of this.nodes) await this.#options.prepare?.(node);
     say(`Starting ${this.nodes.length} agents`);
     await this.#each((node) => node.startAgent());
     await this.#each((node) => this.#waitForAgent(node));

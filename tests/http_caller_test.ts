@@ -1,4 +1,4 @@
-/** What callers of an agent may do with HTTP that agents themselves never do: programs of others, and curl. */
+/** HTTP features that other clients, such as curl and load balancers, use and agents do not. */
 import assert from "node:assert/strict";
 import { serveHttp } from "../agent/http/server.ts";
 import type { Handler } from "../agent/http/route.ts";
@@ -37,7 +37,7 @@ Deno.test("requests that are sent without waiting are answered in their order", 
   assert.equal(answers.at(-1)?.body, "");
 });
 
-Deno.test("a caller that asks before it sends its body is told to go on", async () => {
+Deno.test("Expect: 100-continue is answered", async () => {
   const head =
     "POST /a HTTP/1.1\r\nexpect: 100-continue\r\ncontent-length: 2\r\nconnection: close\r\n\r\n";
   await withConnection(async (connection) => {
@@ -52,12 +52,12 @@ Deno.test("a caller that asks before it sends its body is told to go on", async 
   });
 });
 
-Deno.test("HTTP/1.0, as load balancers speak it, gets one answer and the end", async () => {
+Deno.test("an HTTP/1.0 request gets one reply, and the connection is closed", async () => {
   const said = await talk(["GET /health HTTP/1.0\r\n\r\n"]);
   assert.match(said, /^HTTP\/1\.1 200 OK\r\n[^]*\r\nconnection: close\r\n[^]*GET \/health - $/i);
 });
 
-Deno.test("the answer to a body that nobody reads arrives", async () => {
+Deno.test("the reply arrives although the request body is not read", async () => {
   const length = 3_000_000;
   const said = await talk([
     `POST /unread HTTP/1.1\r\ncontent-length: ${length}\r\n\r\n`,
@@ -66,7 +66,7 @@ Deno.test("the answer to a body that nobody reads arrives", async () => {
   assert.match(said, /^HTTP\/1\.1 403 Forbidden\r\n[^]*connection: close\r\n[^]*\nno$/i);
 });
 
-Deno.test("what is no request, or could be read in two ways, is refused", async () => {
+Deno.test("malformed and ambiguous requests are refused", async () => {
   const heads = [
     "\x16\x03\x01\x02\x00",
     "GET / HTTP/9.9\r\n\r\n",
@@ -94,7 +94,7 @@ async function answersOf(...parts: readonly string[]): Promise<readonly Said[]> 
   });
 }
 
-/** Everything that a server says to these parts, until it closes. */
+/** Sends the parts and returns everything that the server sends until it closes. */
 async function talk(parts: readonly string[]): Promise<string> {
   return await withConnection(async (connection) => {
     const reading = new Response(connection.readable).text();

@@ -1,4 +1,4 @@
-/** Server and client over real loopback sockets: what only a socket can show. */
+/** Client and server of /rpc over real loopback sockets. */
 import assert from "node:assert/strict";
 import { type Listener, serveHttp } from "../agent/http/server.ts";
 import { createPeers, type Peers } from "../agent/rpc/peers.ts";
@@ -21,8 +21,7 @@ Deno.test("a thousand signed calls over one kept connection", async () => {
       assert.deepEqual(result, { ok: { n } });
     }
     const warm = timesMs.slice(100).sort((a, b) => a - b);
-    // What a call costs, not what the machine does beside it: a connection that waits for delayed
-    // acknowledgements, 40 ms each, has not even one call in twenty below this.
+    // A low percentile is robust on a busy machine. With Nagle's algorithm, every call takes 40 ms.
     const quickMs = warm[50] ?? Infinity;
     assert.ok(quickMs < 35, `one call in twenty takes up to ${quickMs} ms`);
   });
@@ -78,7 +77,7 @@ Deno.test("a process that is gone refuses, and is found again when it is back", 
   });
 });
 
-Deno.test("a kept connection that died unseen does not fail the next call", async () => {
+Deno.test("a dead keep-alive connection does not fail the next call", async () => {
   await withNode(async ({ at, peers, server, restart }) => {
     const options = { deadlineMs: 20_000 };
     for (let round = 0; round < 5; round++) {
@@ -142,7 +141,7 @@ Deno.test("a peer that sends headers and no body, or nonsense, fails in time", a
   }
 });
 
-Deno.test("a second agent on the same port is told so, a foreign address too", async () => {
+Deno.test("a port in use and a foreign address are reported", async () => {
   await withNode(async ({ at }) => {
     const port = Number(at.split(":").at(-1));
     await assert.rejects(
@@ -168,7 +167,7 @@ Deno.test("headers that are too large or too slow do not hold a connection", asy
   });
 });
 
-Deno.test("callers that break off or talk nonsense leave the server as it was", async () => {
+Deno.test("aborted and malformed requests do not affect the server", async () => {
   await withNode(async ({ at, peers }) => {
     const port = Number(at.split(":").at(-1));
     const head = "POST /rpc HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n";
@@ -192,7 +191,7 @@ Deno.test("callers that break off or talk nonsense leave the server as it was", 
   });
 });
 
-Deno.test("open pages are served over the socket, and a refused body does not spoil the next call", async () => {
+Deno.test("open endpoints are served, also after a refused body", async () => {
   await withNode(async ({ at }) => {
     const page = await fetch(`http://${at}/leader`);
     assert.deepEqual(await page.json(), { leader: at, mysql: "127.0.0.1:3306", term: 7 });
@@ -269,14 +268,14 @@ async function talk(port: number, text: string): Promise<string> {
     await connection.write(new TextEncoder().encode(text));
     return await new Response(connection.readable).text();
   } catch (error) {
-    // A way to say no: what was sent before it may be lost.
+    // A reset may discard the reply.
     const { ConnectionReset, BrokenPipe } = Deno.errors;
     if (error instanceof ConnectionReset || error instanceof BrokenPipe) return "reset";
     throw error;
   }
 }
 
-/** Calls a server that answers every connection with `text` and stays silent then. */
+/** Calls a server that sends `text` on every connection and nothing more. */
 async function callRaw(text: string, deadlineMs: number) {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const connections: Deno.Conn[] = [];

@@ -1,4 +1,4 @@
-/** Server and client meet in memory: no socket, a clock that the test moves. */
+/** Client and server of /rpc, connected in memory and with a clock that the test controls. */
 import assert from "node:assert/strict";
 import { createPeers, type Peers, type PeersOptions } from "../agent/rpc/peers.ts";
 import type { Transport, TransportInit } from "../agent/http/transport.ts";
@@ -24,7 +24,7 @@ Deno.test("a signed call reaches its method, after one challenge for the first c
   assert.deepEqual(world.statuses, [401, 200, 200, 200, 200]);
 });
 
-Deno.test("confidential params are read by their method and by nobody on the wire", async () => {
+Deno.test("confidential params reach their method and are unreadable on the network", async () => {
   const world = createWorld();
   const question = { method: "echo", params: { password: "geheim" }, confidential: true };
   const result = await world.peers.call(endpoint, question, options);
@@ -49,7 +49,7 @@ Deno.test("a call costs one more challenge after the receiver restarted or our h
   assert.deepEqual(world.statuses.slice(4), [401, 200]);
 });
 
-Deno.test("no jump of either wall clock decides whether a call is served", async () => {
+Deno.test("a jump of the wall clock does not affect calls", async () => {
   const realNow = Date.now;
   try {
     const world = createWorld();
@@ -87,14 +87,14 @@ Deno.test("a call that was changed on its way is refused", async () => {
   assert.equal(world.counted(), 1);
 });
 
-Deno.test("an answer that was changed on its way is not believed", async () => {
+Deno.test("an answer that was modified in transit is rejected", async () => {
   const world = createWorld();
   world.forge = async (response) => {
     const text = (await response.text()).replace('"a":1', '"a":2');
     return new Response(text, { status: response.status, headers: without(response.headers) });
   };
   const result = await world.peers.call(endpoint, { method: "echo", params: { a: 1 } }, options);
-  assert.match(failureOf(result, "denied"), /did not prove that it knows our secret/);
+  assert.match(failureOf(result, "denied"), /did not prove that it knows the cluster secret/);
 });
 
 Deno.test("an old answer does not pass for the answer to a new call", async () => {
@@ -110,12 +110,12 @@ Deno.test("an old answer does not pass for the answer to a new call", async () =
   assert.match(failureOf(second, "denied"), /did not prove/);
 });
 
-Deno.test("another secret is denied with a sentence of its own, on both sides", async () => {
+Deno.test("a wrong secret and a missing secret each get their own message", async () => {
   const world = createWorld();
   const strangers: readonly (readonly [PeersOptions["secret"], RegExp])[] = [
     [
       new Secret("another one"),
-      /did not prove that it knows our secret: its rpc.secret-file differs/,
+      /did not prove that it knows the cluster secret: its rpc.secret-file differs/,
     ],
     [null, /serves signed calls only: set rpc.secret-file/],
   ];
@@ -127,7 +127,7 @@ Deno.test("another secret is denied with a sentence of its own, on both sides", 
   assert.equal(world.counted(), 0);
 });
 
-Deno.test("a stranger who learned the time still needs the secret", async () => {
+Deno.test("a client that knows the receiver's time still needs the secret", async () => {
   const world = createWorld();
   await world.peers.call(endpoint, { method: "count", params: 1 }, options);
   const last = world.sent.at(-1);
@@ -172,7 +172,7 @@ Deno.test("a node with a secret does not talk to one without", async () => {
   assert.match(failureOf(result, "denied"), /did not prove/);
 });
 
-Deno.test("a method's refusal, an unknown method, and a fault are told apart", async () => {
+Deno.test("a refusal, an unknown method and an internal error are distinguished", async () => {
   const faults: unknown[] = [];
   const world = createWorld({ onFault: (error) => faults.push(error) });
   const cases = [
@@ -207,7 +207,7 @@ Deno.test("a body that is too large is refused at either end", async () => {
   const world = createWorld();
   const large = "x".repeat(RPC_CALL_BYTES_MAX);
   const result = await world.peers.call(endpoint, { method: "echo", params: large }, options);
-  assert.match(failureOf(result, "decode"), /the most is/);
+  assert.match(failureOf(result, "decode"), /the limit is/);
   await world.peers.call(endpoint, { method: "echo", params: 1 }, options);
   const last = world.sent.at(-1);
   assert.ok(last !== undefined);
@@ -275,7 +275,7 @@ Deno.test("refused logins and finished calls are reported with their caller", as
   ]);
 });
 
-Deno.test("a method that never ends is given up with an error", async () => {
+Deno.test("a method that never ends times out", async () => {
   const world = createWorld();
   await world.peers.call(endpoint, { method: "echo", params: 1 }, options);
   const call = world.peers.call(endpoint, { method: "hang", params: 1 }, options);
@@ -288,7 +288,6 @@ Deno.test("a method that never ends is given up with an error", async () => {
 
 Deno.test("a call ends by its deadline or its signal, whatever the transport does", async () => {
   const stuck: Transport = () => new Promise(() => {});
-  // Without a secret nothing is signed, so that nothing of these calls is under way when they end.
   const peers = createPeers({ self: null, secret: null, transport: stuck });
   const late = await peers.call(endpoint, { method: "echo", params: 1 }, { deadlineMs: 30 });
   assert.match(failureOf(late, "timeout"), /did not answer within 30 ms/);
@@ -330,7 +329,7 @@ interface World {
   tamper: (init: TransportInit) => TransportInit;
   forge: (response: Response) => Promise<Response>;
   counted(): number;
-  /** Every timer of the server goes off. */
+  /** Fires every timer of the server. */
   passTime(): void;
   restart(bootId: string): void;
   deliver(init: TransportInit): Promise<Response>;

@@ -38,7 +38,6 @@ export const impureFiles: readonly string[] = [
   "agent/rewind/offline_binlog.ts",
   "agent/rpc/client.ts",
   "agent/rpc/peers.ts",
-  "agent/rpc/web_hashes.ts",
   "agent/state/lock.ts",
   "agent/vip/announcer.ts",
   "agent/vip/client_reset.ts",

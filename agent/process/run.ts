@@ -32,7 +32,6 @@ import { copyCallMethods, createCopyCalls } from "../jobs/copy_calls.ts";
 import { jobMethods } from "../jobs/job_calls.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { createHandler } from "../rpc/handler.ts";
-import { nodeHashes } from "../rpc/hashes.ts";
 import { type Endpoints, endpointsOf } from "../status/endpoints.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { shownSettings } from "../config/config_effective.ts";
@@ -184,8 +183,6 @@ async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Bui
   const peers = createPeers({
     self: config.server.id,
     secret: secrets.rpcSecret,
-    hashes: nodeHashes,
-    after: clock.after,
     clusterId: () => store.current.durable.membership?.cluster ?? null,
     nowMs: clock.now,
   });

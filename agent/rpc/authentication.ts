@@ -7,7 +7,6 @@ import type { Secret } from "../config/secret.ts";
 import type { OnLimit } from "../http/limits.ts";
 import { BODY_BYTES_MAX, HttpError, type HttpRequest } from "../http/route.ts";
 import type { CallerHooks } from "./callers.ts";
-import { nodeHashes } from "./hashes.ts";
 import {
   createReplayGuard,
   type Freshness,
@@ -103,10 +102,10 @@ export class Authenticator {
     // A caller with the wrong secret gives up after the challenge, so its signature is checked now.
     const isChallenge = freshness === "stale" && lengthOf(request) <= BODY_BYTES_MAX;
     if (!isChallenge) this.#requireFresh(request, freshness);
-    const body = await this.#readBody(request, await hasSignedLength(request, stamp, secrets));
+    const body = await this.#readBody(request, hasSignedLength(request, stamp, secrets));
     const signed = { ...stamp, method: request.method, path: request.url.pathname, body };
     for (const secret of secrets) {
-      if (!sameMac(mac, await signRequest({ secret, hashes: nodeHashes }, signed))) continue;
+      if (!sameMac(mac, signRequest(secret, signed))) continue;
       this.#requireFresh(request, this.#guard.admit(stamp, nowMs()));
       return { body, secret };
     }
@@ -148,16 +147,12 @@ function lengthOf({ headers }: HttpRequest): number {
 }
 
 /** Lets a member send a large call while anonymous clients occupy all slots for large bodies. */
-async function hasSignedLength(
+function hasSignedLength(
   request: HttpRequest,
   stamp: Stamp,
   secrets: readonly Secret[],
-): Promise<boolean> {
+): boolean {
   const mac = request.headers.get(HEADER_LENGTH_MAC);
-  if (mac === null) return false;
-  for (const secret of secrets) {
-    const expected = await signLength({ secret, hashes: nodeHashes }, stamp, lengthOf(request));
-    if (sameMac(mac, expected)) return true;
-  }
-  return false;
+  return mac !== null &&
+    secrets.some((secret) => sameMac(mac, signLength(secret, stamp, lengthOf(request))));
 }

@@ -5,7 +5,6 @@ import type { Secret } from "../config/secret.ts";
 import { exceededJsonLimit } from "../http/limits.ts";
 import { HttpError, type HttpReply, type HttpRequest } from "../http/route.ts";
 import { type AuthenticationOptions, Authenticator } from "./authentication.ts";
-import { nodeHashes } from "./hashes.ts";
 import { parseJson } from "./json.ts";
 import { unseal } from "./sealing.ts";
 import { HEADER_BOOT, HEADER_MAC, HEADER_TIME, readStamp, signAnswer } from "./signing.ts";
@@ -85,7 +84,7 @@ export function createCallHandler(
       const answer = { nonce: stamp.nonce, status, boot: options.bootId, timeMs, body };
       headers[HEADER_BOOT] = options.bootId;
       headers[HEADER_TIME] = String(timeMs);
-      headers[HEADER_MAC] = await signAnswer({ secret, hashes: nodeHashes }, answer);
+      headers[HEADER_MAC] = signAnswer(secret, answer);
     }
     return { status, headers, body };
   };

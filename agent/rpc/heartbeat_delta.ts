@@ -6,7 +6,7 @@
  * it. Versions up to 0.2.0 ignore the digest and never confirm it, so they get complete sets.
  */
 import { contains, formatLine, parse, subtract, union } from "../../mysql/gtid.ts";
-import { nodeHashes } from "./hashes.ts";
+import { sha256 } from "./hashes.ts";
 import { isRecord } from "./json.ts";
 
 export interface Baseline {
@@ -28,7 +28,7 @@ export class BaselineCache {
   use(set: string): Baseline | null {
     if (set.length < charactersMin) return null;
     if (this.#last?.set !== set) {
-      this.#last = { set, digest: nodeHashes.digest(new TextEncoder().encode(set)) };
+      this.#last = { set, digest: sha256(set) };
     }
     return this.#last;
   }

@@ -1,4 +1,4 @@
-/** The value of a JSON text; undefined for any other text, as the parser's message would quote it. */
+/** Returns undefined for invalid JSON, because the parser's error message would quote the text. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -7,7 +7,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** True for an object with named values: none of null, a list, or a plain value. */
+/** True for an object that is not an array. */
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

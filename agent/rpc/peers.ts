@@ -1,6 +1,6 @@
 /**
- * Calls other agents. Every call ends by its deadline, whatever the other end does, and ends as a
- * value: a peer that does not answer is an ordinary event, not an exception.
+ * Calls agents. Every call ends by its deadline and returns a value, because an unreachable peer is
+ * a normal event and not an exception.
  */
 import { readBody } from "../http/body.ts";
 import { BODY_BYTES_MAX } from "../http/route.ts";
@@ -8,7 +8,6 @@ import { isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Secret } from "../config/secret.ts";
 import {
   createPeerClocks,
-  type Hashes,
   HEADER_BOOT,
   HEADER_LENGTH_MAC,
   HEADER_MAC,
@@ -36,18 +35,19 @@ import {
   NotHttpError,
   type Transport,
 } from "../http/transport.ts";
-import { webHashes } from "./web_hashes.ts";
+import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
+import { after } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
 export type CallFailure =
-  /** Nothing listens there: the host answered, the process is gone. */
+  /** The host refused the connection, so the agent is not running. */
   | { readonly kind: "refused"; readonly because: string }
   | { readonly kind: "timeout"; readonly because: string }
-  /** No way there, or the connection broke. */
+  /** There is no route, or the connection broke. */
   | { readonly kind: "unreachable"; readonly because: string }
-  /** One of the two does not accept the other: secrets differ, or an address is not served. */
+  /** Authentication failed: the secrets differ, or a certificate or address is not accepted. */
   | { readonly kind: "denied"; readonly because: string }
-  /** The method answered with an error; `name` says which kind. */
+  /** The method returned an error. */
   | {
     readonly kind: "rpc";
     readonly name: RpcErrorName;
@@ -62,7 +62,7 @@ export type CallResult = { readonly ok: unknown } | { readonly failed: CallFailu
 export interface RpcQuestion {
   readonly method: string;
   readonly params: unknown;
-  /** The params hold a password: they are sealed where there is a secret. */
+  /** The params contain a password, and are encrypted if there is a secret. */
   readonly confidential?: boolean;
 }
 
@@ -78,7 +78,7 @@ export interface Peers {
 }
 
 export interface PeersOptions {
-  /** Our node id; null for the command line. */
+  /** The caller's node id; null for the command line. */
   readonly self: string | null;
   /** Read at each use. */
   readonly secret: Secret | null;
@@ -87,26 +87,18 @@ export interface PeersOptions {
   readonly tls?: ClientTls;
   /** The operator's name, for the audit log of the receiver. */
   readonly user?: string;
-  /** The cluster we are in; every call carries it. */
+  /** The caller's cluster, sent with every call. */
   readonly clusterId?: () => string | null;
   readonly nowMs?: () => number;
-  /** An agent has both at hand. What is used otherwise starts faster, and costs more each time. */
-  readonly hashes?: Hashes;
-  readonly after?: After;
-  /** In place of real connections. */
+  /** Replaces real connections in tests. */
   readonly transport?: Transport;
 }
-
-/** Calls back once after so long; the result cancels it. */
-type After = (ms: number, call: () => void) => () => void;
 
 interface Caller {
   readonly options: PeersOptions;
   readonly send: Transport;
   readonly nowMs: () => number;
   readonly clocks: PeerClocks;
-  readonly hashes: Hashes;
-  readonly after: After;
   nextId: number;
 }
 
@@ -120,14 +112,13 @@ interface Attempt {
   readonly signal: AbortSignal;
 }
 
-/** What came back, with a proof of its origin where we have a secret. */
+/** `proven` is true if the signature is valid, or if no secret is configured. */
 interface Received {
   readonly status: number;
   readonly text: string;
   readonly proven: boolean;
 }
 
-/** Calls of other agents, signed where there is a secret; a call never rejects. */
 export function createPeers(options: PeersOptions): Peers {
   const http = options.transport === undefined ? createHttpTransport(options) : null;
   const caller: Caller = {
@@ -135,8 +126,6 @@ export function createPeers(options: PeersOptions): Peers {
     send: options.transport ?? http?.send ?? fail,
     nowMs: options.nowMs ?? (() => performance.now()),
     clocks: createPeerClocks(),
-    hashes: options.hashes ?? webHashes,
-    after: options.after ?? afterOnce,
     nextId: 1,
   };
   return {
@@ -146,18 +135,11 @@ export function createPeers(options: PeersOptions): Peers {
   };
 }
 
-/** The ordinary timers are a part of Node, which a command would have to load. */
-function afterOnce(ms: number, call: () => void): () => void {
-  const signal = AbortSignal.timeout(ms);
-  signal.addEventListener("abort", call, { once: true });
-  return () => signal.removeEventListener("abort", call);
-}
-
 function fail(): never {
   throw new TypeError("Cannot call peers without a transport");
 }
 
-/** Races the call with its deadline: even a transport that ignores its signal cannot hold us. */
+/** The deadline holds even if the transport ignores its signal. */
 async function callWithin(
   caller: Caller,
   question: RpcQuestion & { readonly endpoint: string },
@@ -167,15 +149,15 @@ async function callWithin(
   if (signal?.aborted === true) return canceled(endpoint);
   const end = Promise.withResolvers<CallResult>();
   const stop = new AbortController();
-  function give(result: CallResult): void {
+  function abandon(result: CallResult): void {
     end.resolve(result);
-    // Only an unfinished call is aborted: its connection is of no more use.
+    // Closes the connection, on which the answer could still arrive.
     stop.abort();
   }
-  const cancel = () => give(canceled(endpoint));
+  const cancel = () => abandon(canceled(endpoint));
   signal?.addEventListener("abort", cancel, { once: true });
   const because = `Node ${endpoint} did not answer within ${Math.round(deadlineMs)} ms`;
-  const cancelTimer = caller.after(deadlineMs, () => give(failed("timeout", because)));
+  const cancelTimer = after(deadlineMs, () => abandon(failed("timeout", because)));
   try {
     const result = await Promise.race([ask(caller, question, stop.signal), end.promise]);
     // Closes the connection of an answer that was not read to its end.
@@ -195,85 +177,84 @@ async function ask(
   const { endpoint, method } = question;
   const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
   if (url === null) {
-    return failed("unreachable", `Node ${JSON.stringify(endpoint)} is no host:port`);
+    return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
   const { self, clusterId, secret, user } = caller.options;
-  if (question.confidential === true && secret === null && leaves(endpoint, self)) {
+  if (question.confidential === true && secret === null && leavesHost(endpoint, self)) {
     const because = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", because);
   }
   const id = caller.nextId++;
-  const sent = await sendable(question, secret);
+  const sent = sendable(question, secret);
   const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null };
   const body = new TextEncoder().encode(
     encodeCall({ ...call, ...user === undefined ? {} : { user } }),
   );
   if (body.length > RPC_CALL_BYTES_MAX) {
-    const because = `Call of ${method} has ${body.length} bytes, the most is ${RPC_CALL_BYTES_MAX}`;
+    const because =
+      `The call of ${method} has ${body.length} bytes; the limit is ${RPC_CALL_BYTES_MAX}`;
     return failed("decode", because);
   }
   try {
-    return await converse(caller, { endpoint, url, id, body, secret, signal });
+    return await callWithChallenge(caller, { endpoint, url, id, body, secret, signal });
   } catch (error) {
     return connectionFailure(endpoint, error);
   }
 }
 
-/** Does a call to this endpoint leave the host? The command line calls only the agent of its own. */
-function leaves(endpoint: string, self: string | null): boolean {
+/** True if the call leaves this host. A command sends passwords only to the local agent. */
+function leavesHost(endpoint: string, self: string | null): boolean {
   const host = parseEndpoint(endpoint)?.host ?? "";
   return self !== null && host !== parseEndpoint(self)?.host && !isLoopback(host);
 }
 
-/** Without a secret nothing is sealed: such a call stays on this host. */
-async function sendable(
+/** Without a secret nothing is encrypted; such a call stays on this host. */
+function sendable(
   { method, params, confidential }: RpcQuestion,
   secret: Secret | null,
-): Promise<{ readonly params: unknown; readonly sealed: boolean }> {
+): { readonly params: unknown; readonly sealed: boolean } {
   if (confidential !== true || secret === null) return { params, sealed: false };
-  const { seal, SEAL_NONCE_BYTES } = await import("./sealing.ts");
   const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
   return { params: seal(JSON.stringify(params), { secret, method }, nonce), sealed: true };
 }
 
-/** One call, repeated once when the receiver asks for a stamp with its own time. */
-async function converse(caller: Caller, attempt: Attempt): Promise<CallResult> {
+/** Repeats the call once if the receiver answers with a challenge. */
+async function callWithChallenge(caller: Caller, attempt: Attempt): Promise<CallResult> {
   const first = await exchange(caller, attempt);
   const signed = attempt.secret !== null;
   const challenged = signed && first !== null && first.status === 401 && first.proven;
   const last = challenged ? await exchange(caller, attempt) : first;
   return last === null
     ? failed("decode", `Node ${attempt.endpoint} sent an answer that is too large or broke off`)
-    : judge(attempt, last);
+    : resultOf(attempt, last);
 }
 
 async function exchange(caller: Caller, attempt: Attempt): Promise<Received | null> {
   const { endpoint, url, body, secret, signal } = attempt;
-  const stamp: Stamp = { nonce: drawNonce(), ...caller.clocks.stampFor(endpoint, caller.nowMs()) };
+  const stamp: Stamp = { nonce: newNonce(), ...caller.clocks.stampFor(endpoint, caller.nowMs()) };
   const headers: Record<string, string> = { "content-type": "application/json" };
   if (secret !== null) {
     headers[HEADER_NONCE] = stamp.nonce;
     headers[HEADER_BOOT] = stamp.boot;
     headers[HEADER_TIME] = String(stamp.timeMs);
     const request = { ...stamp, method: "POST", path: "/rpc", body };
-    const signer = { secret, hashes: caller.hashes };
-    headers[HEADER_MAC] = await signRequest(signer, request);
+    headers[HEADER_MAC] = signRequest(secret, request);
     if (body.length > BODY_BYTES_MAX) {
-      headers[HEADER_LENGTH_MAC] = await signLength(signer, stamp, body.length);
+      headers[HEADER_LENGTH_MAC] = signLength(secret, stamp, body.length);
     }
   }
   const response = await caller.send(url, { method: "POST", headers, body, signal });
   const read = await readBody(response, { bytesMax: RPC_ANSWER_BYTES_MAX, signal });
   if (read.kind !== "read") return null;
-  const proven = secret === null || await proves(caller, { endpoint, secret, stamp }, {
+  const proven = secret === null || verifyAnswer(caller, { endpoint, secret, stamp }, {
     response,
     body: read.bytes,
   });
   return { status: response.status, text: new TextDecoder().decode(read.bytes), proven };
 }
 
-/** Checks the signature of an answer and, only then, believes its clock. */
-async function proves(
+/** Verifies an answer's signature, and only then records the receiver's time. */
+function verifyAnswer(
   caller: Caller,
   { endpoint, secret, stamp }: {
     readonly endpoint: string;
@@ -281,14 +262,14 @@ async function proves(
     readonly stamp: Stamp;
   },
   { response, body }: { readonly response: Answer; readonly body: Uint8Array },
-): Promise<boolean> {
+): boolean {
   const boot = response.headers.get(HEADER_BOOT) ?? "";
   const timeMs = Number(response.headers.get(HEADER_TIME) ?? "NaN");
   const answer = { nonce: stamp.nonce, status: response.status, boot, timeMs, body };
   const mac = response.headers.get(HEADER_MAC) ?? "";
   if (!Number.isSafeInteger(timeMs)) return false;
   for (const accepted of [secret, ...caller.options.otherSecrets?.() ?? []]) {
-    const expected = await signAnswer({ secret: accepted, hashes: caller.hashes }, answer);
+    const expected = signAnswer(accepted, answer);
     if (!sameMac(mac, expected)) continue;
     caller.clocks.learn(endpoint, { boot, timeMs }, caller.nowMs());
     return true;
@@ -296,10 +277,10 @@ async function proves(
   return false;
 }
 
-function judge({ endpoint, id }: Attempt, received: Received): CallResult {
+function resultOf({ endpoint, id }: Attempt, received: Received): CallResult {
   const { status, text, proven } = received;
   if (!proven) {
-    const because = `Node ${endpoint} did not prove that it knows our secret: its ` +
+    const because = `Node ${endpoint} did not prove that it knows the cluster secret: its ` +
       `rpc.secret-file differs or is not set, or another program uses the port`;
     return failed("denied", because);
   }
@@ -311,14 +292,14 @@ function judge({ endpoint, id }: Attempt, received: Received): CallResult {
   return failed("decode", `Cannot read the answer of node ${endpoint}: ${because}`);
 }
 
-/** The sentence in a refusal; anything else there is not for the operator's screen. */
+/** Extracts the message of a refusal. Any other content is not shown to the operator. */
 function reasonIn(text: string, endpoint: string, status: number): string {
   const reasonCharactersMax = 500;
   try {
     const { because } = JSON.parse(text) as { readonly because?: unknown };
     if (typeof because === "string") return because.slice(0, reasonCharactersMax);
   } catch {
-    // No JSON: another program answered.
+    // Another program answered.
   }
   return `${endpoint} answered with HTTP status ${status}`;
 }
@@ -334,9 +315,7 @@ function connectionFailure(endpoint: string, error: unknown): CallResult {
     return failed("denied", because);
   }
   if (error instanceof NotHttpError) {
-    const because =
-      `Node ${endpoint} does not speak HTTP: another program uses the port, no agent ` +
-      "of xenon answers there";
+    const because = `Node ${endpoint} does not speak HTTP: another program uses the port`;
     return failed("unreachable", because);
   }
   const because = messageOf(error);
@@ -351,7 +330,7 @@ function failed(kind: Exclude<CallFailure["kind"], "rpc">, because: string): Cal
   return { failed: { kind, because } };
 }
 
-/** 32 hexadecimal digits; wall clock and counters would repeat after a restart. */
-function drawNonce(): string {
+/** Random, because a clock or a counter could repeat after a restart. */
+function newNonce(): string {
   return crypto.randomUUID().replaceAll("-", "");
 }

@@ -1,15 +1,15 @@
 /**
- * Params of a call that others on the wire must not read, such as a new password.
+ * Encrypts params that must not be readable on the network, such as a new password.
  *
- * Calls are signed and not encrypted; those few are sealed with AES-256-GCM under a key derived from the
- * secret that all agents and operators of a cluster share. The method's name is sealed in, so that sealed
- * params of one method cannot be passed to another. Against replay the signature of the call helps.
+ * Without TLS, calls are only signed. These params are sealed with AES-256-GCM under a key derived from
+ * the cluster secret. The method name is authenticated too, so sealed params cannot be passed to another
+ * method. The signature of the call prevents replay.
  */
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 import type { Secret } from "../config/secret.ts";
 
-/** Bytes that must be drawn anew for every sealing under the same secret. */
+/** A nonce must never be reused with the same secret. */
 export const SEAL_NONCE_BYTES = 12;
 
 const algorithm = "aes-256-gcm";
@@ -22,7 +22,6 @@ export interface Sealing {
   readonly method: string;
 }
 
-/** Seals a text. */
 export function seal(text: string, { secret, method }: Sealing, nonce: Uint8Array): string {
   const cipher = createCipheriv(algorithm, keyOf(secret), nonce, { authTagLength: tagBytes });
   cipher.setAAD(Buffer.from(method));
@@ -30,7 +29,7 @@ export function seal(text: string, { secret, method }: Sealing, nonce: Uint8Arra
   return Buffer.concat(parts).toString("base64");
 }
 
-/** Opens what `seal` made; null when it was made with another secret, for another method, or changed. */
+/** Null if the text was sealed with another secret or for another method, or was modified. */
 export function unseal(sealed: string, { secret, method }: Sealing): string | null {
   const bytes = Buffer.from(sealed, "base64");
   if (bytes.length < SEAL_NONCE_BYTES + tagBytes) return null;
@@ -42,12 +41,12 @@ export function unseal(sealed: string, { secret, method }: Sealing): string | nu
     const text = decipher.update(bytes.subarray(SEAL_NONCE_BYTES, -tagBytes));
     return Buffer.concat([text, decipher.final()]).toString("utf8");
   } catch {
-    // The tag does not fit, and nothing more is to be known about it.
+    // The authentication tag does not match.
     return null;
   }
 }
 
-/** Another purpose than signing, so another key. */
+/** Encryption must not use the signing key. */
 function keyOf(secret: Secret): Uint8Array {
   const key = hkdfSync("sha256", secret.reveal(), "", "xenon sealed params 1", keyBytes);
   return new Uint8Array(key);

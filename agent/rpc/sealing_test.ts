@@ -7,7 +7,7 @@ const secret = new Secret("the same on every node");
 const sealing = { secret, method: "user.change" } as const;
 const nonce = new Uint8Array(SEAL_NONCE_BYTES).fill(7);
 
-Deno.test("what is sealed can be read only with the secret, and only for its method", () => {
+Deno.test("sealed params open only with the same secret and method", () => {
   const sealed = seal('{"password":"geheim"}', sealing, nonce);
   assert.equal(unseal(sealed, sealing), '{"password":"geheim"}');
   assert.equal(unseal(sealed, { ...sealing, method: "mysql.kill" }), null);
@@ -15,7 +15,7 @@ Deno.test("what is sealed can be read only with the secret, and only for its met
   assert.ok(!sealed.includes("geheim") && !atob(sealed).includes("geheim"));
 });
 
-Deno.test("what was changed on its way is not opened, and neither is anything else", () => {
+Deno.test("modified and malformed texts do not open", () => {
   const sealed = Uint8Array.fromBase64(seal("text", sealing, nonce));
   for (let index = 0; index < sealed.length; index++) {
     const changed = sealed.with(index, (sealed[index] ?? 0) ^ 1);

@@ -1,26 +1,27 @@
 /**
- * How two agents prove to each other that they know the cluster's secret, without a wall clock.
+ * Signatures with which callers and agents prove that they know the cluster secret. No wall clock is used.
  *
- * A request carries a fresh nonce, the boot id of its receiver and the receiver's own monotonic
- * time, as learned from the receiver's last answer, all under an HMAC-SHA256 with method, path and
- * body. The receiver accepts a nonce once, and only near its own time, so it needs to remember
- * nonces only for a short while. A caller that does not know the receiver's time gets a challenge
- * with it and calls again. Answers are signed over the nonce, so nobody else can answer.
+ * A request carries a new nonce, the receiver's boot id, and the receiver's monotonic time as learned
+ * from its last answer. An HMAC-SHA-256 covers them with the method, path and body. The receiver accepts
+ * each nonce once, and only close to its own time, so it can soon forget nonces. A caller that does not
+ * know the receiver's time gets it in a challenge and repeats the call. The signature of an answer
+ * covers the nonce, so an answer cannot be forged or reused.
  */
 import type { Secret } from "../config/secret.ts";
+import { hmacSha256, sha256 } from "./hashes.ts";
 
 /** A request may be this old when it arrives, on the receiver's clock. */
 export const REPLAY_WINDOW_MS = 30_000;
 
-/** Time learned from an answer lags behind by the way back, so it is hardly ever ahead. */
+/** A time learned from an answer is behind by the network delay, so it is rarely ahead. */
 const AHEAD_MS_MAX = 5_000;
 
-/** Only requests with a valid signature are remembered, so a stranger cannot fill this up. */
+/** Only requests with a valid signature are remembered, so anonymous clients cannot reach this limit. */
 const NONCES_MAX = 65_536;
 
-/** What a request claims about itself. */
+/** The replay protection of a request. */
 export interface Stamp {
-  /** 32 hexadecimal digits, drawn for this request. */
+  /** 32 hexadecimal random digits. */
   readonly nonce: string;
   /** Boot id of the receiver, or "" when the caller does not know it yet. */
   readonly boot: string;
@@ -35,7 +36,7 @@ export interface SignedRequest extends Stamp {
 }
 
 export interface SignedAnswer {
-  /** Of the request that is answered. */
+  /** The nonce of the request. */
   readonly nonce: string;
   readonly status: number;
   /** Boot id and time of the node that answers. */
@@ -50,37 +51,20 @@ export const HEADER_TIME = "xenon-time";
 export const HEADER_MAC = "xenon-mac";
 export const HEADER_LENGTH_MAC = "xenon-length-mac";
 
-/** Both in hexadecimal digits. An agent computes them at once, a command has no time to load what can. */
-export interface Hashes {
-  /** SHA-256. */
-  digest(body: Uint8Array): string | Promise<string>;
-  /** HMAC-SHA256. */
-  mac(key: string, text: string): string | Promise<string>;
-}
-
-/** Who signs, and with what. */
-export interface Signer {
-  readonly secret: Secret;
-  readonly hashes: Hashes;
-}
-
-/** The proof that a request, as it is, comes from somebody who knows the secret. */
-export async function signRequest(signer: Signer, request: SignedRequest): Promise<string> {
+export function signRequest(secret: Secret, request: SignedRequest): string {
   const { method, path, nonce, boot, timeMs, body } = request;
-  const digest = await signer.hashes.digest(body);
-  return await mac(signer, ["xenon request 1", method, path, nonce, boot, timeMs, digest]);
+  return mac(secret, ["xenon request 1", method, path, nonce, boot, timeMs, sha256(body)]);
 }
 
 /** Proves the secret before a large body is read. Versions up to 0.2.0 neither send nor check it. */
-export function signLength(signer: Signer, stamp: Stamp, bytes: number): Promise<string> {
-  return mac(signer, ["xenon length 1", stamp.nonce, stamp.boot, stamp.timeMs, bytes]);
+export function signLength(secret: Secret, { nonce, boot, timeMs }: Stamp, bytes: number): string {
+  return mac(secret, ["xenon length 1", nonce, boot, timeMs, bytes]);
 }
 
-/** The first word differs from a request's, so that an answer never passes for a request. */
-export async function signAnswer(signer: Signer, answer: SignedAnswer): Promise<string> {
+/** The prefix differs from a request's, so an answer is never valid as a request. */
+export function signAnswer(secret: Secret, answer: SignedAnswer): string {
   const { nonce, status, boot, timeMs, body } = answer;
-  const digest = await signer.hashes.digest(body);
-  return await mac(signer, ["xenon answer 1", nonce, status, boot, timeMs, digest]);
+  return mac(secret, ["xenon answer 1", nonce, status, boot, timeMs, sha256(body)]);
 }
 
 /** Compares in constant time. */
@@ -93,7 +77,7 @@ export function sameMac(left: string, right: string): boolean {
   return differences === 0;
 }
 
-/** The stamp in the headers of a request; null when it has none or one of a strange shape. */
+/** Null if the headers have no stamp, or a malformed one. */
 export function readStamp(headers: Pick<Headers, "get">): Stamp | null {
   const nonce = headers.get(HEADER_NONCE) ?? "";
   const boot = headers.get(HEADER_BOOT) ?? "";
@@ -103,19 +87,19 @@ export function readStamp(headers: Pick<Headers, "get">): Stamp | null {
   return wellFormed ? { nonce, boot, timeMs } : null;
 }
 
-/** `stale`: ask again with the time of the challenge. `replayed`, `full`: refuse. */
+/** A stale request gets a challenge; "replayed" and "full" are refused. */
 export type Freshness = "fresh" | "stale" | "replayed" | "full";
 
 export interface ReplayGuard {
-  /** Looks at a stamp before the body is read and the signature checked; remembers nothing. */
+  /** Checks a stamp before the signature is verified, and records nothing. */
   judge(stamp: Stamp, nowMs: number): Freshness;
-  /** The same for a request whose signature is valid, and takes its nonce out of use. */
+  /** Checks the stamp of a correctly signed request, and records its nonce as used. */
   admit(stamp: Stamp, nowMs: number): Freshness;
 }
 
-/** Remembers the nonces of one process, whose boot id is `bootId`, as long as they could be used. */
+/** Remembers each nonce for as long as its request could be replayed. */
 export function createReplayGuard(bootId: string, noncesMax: number = NONCES_MAX): ReplayGuard {
-  // Two generations: the older one is dropped whole when it can no longer matter.
+  // Two generations: the older one is dropped once all its nonces have expired.
   const generationMs = REPLAY_WINDOW_MS + AHEAD_MS_MAX;
   let young = new Set<string>();
   let old = new Set<string>();
@@ -146,9 +130,9 @@ export function createReplayGuard(bootId: string, noncesMax: number = NONCES_MAX
 }
 
 export interface PeerClocks {
-  /** What to write on a request to `endpoint`: its boot id and its time by our clock. */
+  /** The boot id and the estimated current time of `endpoint`. */
   stampFor(endpoint: string, nowMs: number): { readonly boot: string; readonly timeMs: number };
-  /** Takes note of a signed answer that arrived at `nowMs`. */
+  /** Records the time in a signed answer that arrived at `nowMs`. */
   learn(
     endpoint: string,
     answer: { readonly boot: string; readonly timeMs: number },
@@ -156,10 +140,10 @@ export interface PeerClocks {
   ): void;
 }
 
-/** More endpoints than any cluster has; the one learned first is forgotten first. */
+/** More than any cluster has. Above this, the oldest entry is dropped. */
 const PEERS_MAX = 256;
 
-/** What a caller knows of its receivers' clocks. Only differences matter, never a wall clock. */
+/** Tracks the offset between the local monotonic clock and each receiver's. */
 export function createPeerClocks(): PeerClocks {
   const known = new Map<string, { readonly boot: string; readonly aheadMs: number }>();
   return {
@@ -178,10 +162,7 @@ export function createPeerClocks(): PeerClocks {
   };
 }
 
-/** No part can hold an end of line, so no two lists of parts read the same. */
-async function mac(
-  { secret, hashes }: Signer,
-  parts: readonly (string | number)[],
-): Promise<string> {
-  return await hashes.mac(secret.reveal(), parts.join("\n"));
+/** No part can contain a newline, so different lists never give the same text. */
+function mac(secret: Secret, parts: readonly (string | number)[]): string {
+  return hmacSha256(secret.reveal(), parts.join("\n"));
 }

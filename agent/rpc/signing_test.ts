@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Secret } from "../config/secret.ts";
-import { nodeHashes } from "./hashes.ts";
 import {
   createPeerClocks,
   createReplayGuard,
@@ -16,7 +15,7 @@ import {
   signRequest,
 } from "./signing.ts";
 
-const signerOf = (secret: string) => ({ secret: new Secret(secret), hashes: nodeHashes });
+const signerOf = (secret: string) => new Secret(secret);
 const signer = signerOf("correct horse battery staple");
 const bytes = (text: string) => new TextEncoder().encode(text);
 const request: SignedRequest = {
@@ -28,7 +27,7 @@ const request: SignedRequest = {
   timeMs: 1000,
 };
 
-Deno.test("signRequest() changes with every part and with the secret", async () => {
+Deno.test("signRequest() changes with every part and with the secret", () => {
   const variants: readonly SignedRequest[] = [
     request,
     { ...request, method: "PUT" },
@@ -38,16 +37,16 @@ Deno.test("signRequest() changes with every part and with the secret", async () 
     { ...request, boot: "boot-2" },
     { ...request, timeMs: 1001 },
   ];
-  const macs = await Promise.all(variants.map((variant) => signRequest(signer, variant)));
-  macs.push(await signRequest(signerOf("other"), request));
-  macs.push(await signAnswer(signer, { ...request, status: 200 }));
+  const macs = Array.from(variants.map((variant) => signRequest(signer, variant)));
+  macs.push(signRequest(signerOf("other"), request));
+  macs.push(signAnswer(signer, { ...request, status: 200 }));
   assert.equal(new Set(macs).size, macs.length);
 });
 
-Deno.test("sameMac() holds for equal signatures only and survives nonsense", async () => {
-  const mac = await signRequest(signer, request);
+Deno.test("sameMac() holds for equal signatures only and survives nonsense", () => {
+  const mac = signRequest(signer, request);
   assert.ok(sameMac(mac, mac));
-  assert.ok(!sameMac(mac, await signRequest(signerOf("other"), request)));
+  assert.ok(!sameMac(mac, signRequest(signerOf("other"), request)));
   for (const text of ["", "zz", mac.slice(1), mac.toUpperCase()]) assert.ok(!sameMac(mac, text));
 });
 

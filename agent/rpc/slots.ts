@@ -1,6 +1,6 @@
-/** Counts what runs at the same time, in all and by key. Full means no, never wait. */
+/** Limits concurrent work, in total and for each key. It refuses instead of waiting. */
 export interface Slots {
-  /** Takes a place and returns how to give it back, or null when there is none. */
+  /** Returns the function that releases the slot, or null if none is free. */
   take(key: string): (() => void) | null;
 }
 
@@ -9,7 +9,6 @@ export interface SlotLimits {
   readonly perKeyMax: number;
 }
 
-/** Places for `max` in all and `perKeyMax` of one key. */
 export function createSlots({ max, perKeyMax }: SlotLimits): Slots {
   const takenByKey = new Map<string, number>();
   let taken = 0;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createSlots } from "./slots.ts";
 
-Deno.test("createSlots() is full in all and by key, and gives places back once", () => {
+Deno.test("createSlots() limits the total and each key, and releases a slot only once", () => {
   const slots = createSlots({ max: 3, perKeyMax: 2 });
   const first = slots.take("a");
   const second = slots.take("a");

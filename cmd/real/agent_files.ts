@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { openEnvelope } from "../../agent/state/envelope.ts";
 import { partsIn } from "../../agent/history/history.ts";
 import type { Part } from "../../agent/history/part.ts";
-import { webHashes } from "../../agent/rpc/web_hashes.ts";
+import { sha256 } from "../../agent/rpc/hashes.ts";
 import { membershipSchema } from "../../agent/rpc/wire_membership.ts";
 import { canVote } from "../../raft/quorum.ts";
 import type { KnownMembers } from "../ports.ts";
@@ -22,7 +22,7 @@ export async function readMembers(metaFolder: string): Promise<KnownMembers | nu
   const opened = openEnvelope(await readOr(`${metaFolder}/state.json`));
   if (opened.kind !== "unchecked") return null;
   const { payload, checksum, summed } = opened;
-  if (checksum !== await webHashes.digest(new TextEncoder().encode(summed))) return null;
+  if (checksum !== sha256(summed)) return null;
   const read = v.safeParse(stateSchema, payload);
   if (!read.success) return null;
   const { members } = read.output.durable.membership;

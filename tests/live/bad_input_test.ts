@@ -123,7 +123,7 @@ Deno.test("cluster add refuses agents that do not take part", async (test) => {
 
   await test.step("another secret", async () => {
     await refused(asked, [stranger], [
-      new RegExp(`${stranger.id} did not prove that it knows our secret: its rpc\\.secret-file`),
+      new RegExp(`${stranger.id} did not prove that it knows the cluster secret: its rpc\\.secret-file`),
     ]);
   });
   await test.step("a name that is not the agent's own", async () => {

@@ -6,7 +6,6 @@ import assert from "node:assert/strict";
 import { readSecretFile } from "../../agent/credentials/secrets.ts";
 import { createHttpTransport } from "../../agent/http/transport.ts";
 import { createPeers } from "../../agent/rpc/peers.ts";
-import { nodeHashes } from "../../agent/rpc/hashes.ts";
 import { readStamp, signRequest } from "../../agent/rpc/signing.ts";
 import { getPage } from "../../lab/get_page.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -115,11 +114,11 @@ async function sendNestedCall(lab: Lab, leader: LabNode): Promise<string> {
   const peers = createPeers({
     self: null,
     secret,
-    async transport(url, init) {
+    transport(url, init) {
       const stamp = readStamp(new Headers(init.headers));
       assert.ok(stamp !== null);
       const request = { ...stamp, method: "POST", path: "/rpc", body };
-      const mac = await signRequest({ secret, hashes: nodeHashes }, request);
+      const mac = signRequest(secret, request);
       return http.send(url, { ...init, body, headers: { ...init.headers, "xenon-mac": mac } });
     },
   });

@@ -1,0 +1,109 @@
+/**
+ * Compares clusters that differ in one property: the number of server UUIDs in the GTID history, or
+ * TLS between the agents. Reports the idle CPU use of the agents and the write downtime after a mysqld
+ * crash, each also as a ratio to the first variant.
+ *
+ *     deno run -A bench/variants.ts [--variants 3,500,5000,tls] [--failovers 10] [--seconds 60]
+ */
+import { parseArgs } from "node:util";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { createWorld } from "../cmd/real/world.ts";
+import { failOver, watchReturn } from "../lab/failover.ts";
+import { Lab } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { Ledger, median } from "../lab/ledger.ts";
+import { Locator } from "../lab/locator.ts";
+import { Workload } from "../lab/workload.ts";
+import { pause } from "../lib/real_clock.ts";
+import { readMeter, useOf } from "./process_use.ts";
+
+const { values: options } = parseArgs({
+  args: Deno.args,
+  options: {
+    program: { type: "string", default: new URL("../dist/xenon", import.meta.url).pathname },
+    variants: { type: "string", default: "3,500,5000,tls" },
+    failovers: { type: "string", default: "10" },
+    seconds: { type: "string", default: "60" },
+    settle: { type: "string", default: "20" },
+  },
+});
+const healthyMs = 120_000;
+const say = () => {};
+
+print("variant  leader CPU %  follower CPU %  downtime ms (median)  all downtimes");
+let first: readonly number[] | undefined;
+for (const variant of options.variants.split(",")) {
+  await using lab = await createLab(variant);
+  await lab.open();
+  if (!await lab.waitWhole(healthyMs)) throw new Error("The cluster did not become healthy");
+  await pause(1_000 * Number(options.settle));
+  const cpu = await idleCpu(lab);
+  const downtimes = await failoverDowntimes(lab);
+  const figures = [...cpu, median(downtimes)];
+  const base = first ??= figures;
+  const cells = figures.map((value, at) =>
+    `${value.toFixed(at < 2 ? 2 : 0)} (${(value / (base[at] ?? NaN)).toFixed(2)}x)`.padEnd(15)
+  );
+  print(`${variant.padEnd(9)}${cells.join("")}       ${downtimes.map(Math.round).join(" ")}`);
+}
+
+async function createLab(variant: string): Promise<Lab> {
+  const world = createWorld("bench");
+  return new Lab({
+    mysqld: await findMysqld(undefined, world),
+    cacheFolder: templateFolder(world),
+    program: [Deno.realPathSync(options.program)],
+    timing: "default",
+    say,
+    prepare: (node) => addHistory(node, Number(variant)),
+  });
+}
+
+/** The history is both executed and purged, as on a server that has run for years. */
+async function addHistory(node: LabNode, uuids: number): Promise<void> {
+  const set = Array.from(
+    { length: uuids },
+    (_, n) => `${(n * 800_011).toString(16).padStart(8, "0")}-0000-4000-8000-000000000000:1-1234`,
+  );
+  await using connection = await node.root(healthyMs);
+  await connection.query(`SET GLOBAL gtid_purged = '${set.join()}'`, { deadlineMs: healthyMs });
+}
+
+/** Percent of a core, for the leader and for the average follower. */
+async function idleCpu(lab: Lab): Promise<readonly number[]> {
+  const leader = await lab.waitForLeader(healthyMs);
+  const meter = ({ agentPid }: LabNode) => readMeter(agentPid ?? 0);
+  const before = lab.nodes.map((node) => ({ node, start: meter(node) }));
+  await pause(1_000 * Number(options.seconds));
+  const uses = before.map(({ node, start }) => ({ node, ...useOf([start, meter(node)]) }));
+  if (await lab.leader() !== leader) throw new Error("The leader changed in an idle cluster");
+  return [true, false].map((leads) => {
+    const some = uses.filter(({ node }) => (node === leader) === leads);
+    return some.reduce((sum, use) => sum + use.processorPercent, 0) / some.length;
+  });
+}
+
+async function failoverDowntimes(lab: Lab): Promise<readonly number[]> {
+  const ledger = new Ledger();
+  await using locator = new Locator(lab.nodes.map(({ id }) => id));
+  locator.start();
+  const { account } = lab;
+  await using workload = new Workload({ locator, ledger, account, writers: 2, everyMs: 10 });
+  await lab.warm();
+  workload.start();
+  const downtimes: number[] = [];
+  while (downtimes.length < Number(options.failovers)) {
+    await pause(3_000);
+    const fault = (leader: LabNode) => leader.signalServer("SIGKILL");
+    const { former, leader, outageMs } = await failOver({ lab, ledger, say, fault, what: "kill" });
+    if (leader === null) throw new Error("No new primary was elected");
+    downtimes.push(outageMs);
+    if (await watchReturn(lab, former, say) !== "following") await former.replaceCopy();
+    if (!await lab.waitWhole(healthyMs)) throw new Error("The old primary did not rejoin");
+  }
+  return downtimes;
+}
+
+function print(line: string): void {
+  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
+}
