@@ -1,35 +1,33 @@
-/** The words of `xenon doctor`. */
+/** Defines the arguments of `xenon doctor`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { commonOf, examples, type Found, outputOption, type Tree } from "../arguments.ts";
 
 export interface DoctorCommand {
   readonly group: "doctor";
-  /** List what is good too. */
+  /** Also list the checks that passed. */
   readonly all: boolean;
-  /** Only this host, whether it is in a cluster or not. */
+  /** Skip the other members. */
   readonly here: boolean;
   readonly fix: boolean;
-  /** Nobody is asked before something is written. */
+  /** Do not ask for confirmation. */
   readonly yes: boolean;
   readonly form: FactsForm;
   readonly common: CommonOptions;
 }
 
-/** Adds `doctor`. */
 export function addDoctor(tree: Tree, found: Found<DoctorCommand>): void {
   tree.command("doctor")
     .description(
-      "Check this host, its MySQL and its configuration, and all members where it is in a cluster; " +
-        "say how to mend each thing",
+      "Check this host, its MySQL, its configuration and all cluster members, and suggest a fix for each problem",
     )
     .option("--here", "Check this host only", false)
     .option(
       "--fix",
-      "Write the settings of MySQL here that can be written safely, after a question",
+      "Apply the safe fixes to the local MySQL settings, after confirmation",
       false,
     )
-    .option("--yes", "Do not ask before writing", false)
-    .option("-v, --all-checks", "List what is good too", false)
+    .option("--yes", "Do not ask for confirmation", false)
+    .option("-v, --all-checks", "Also list the checks that passed", false)
     .addOption(outputOption())
     .addHelpText(
       "after",

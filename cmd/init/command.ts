@@ -1,10 +1,10 @@
-/** The words of `xenon init`. */
+/** Defines the arguments of `xenon init`. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, type Tree, wholeNumber } from "../arguments.ts";
 
-/** What the operator said; undefined for what is to be asked, or taken as it usually is. */
+/** Undefined values are prompted for, detected, or left at their defaults. */
 export interface InitRequest {
   readonly address: string | undefined;
   readonly port: number;
@@ -18,43 +18,41 @@ export interface InitRequest {
   readonly mysqlSocket: string | undefined;
   readonly mysqlAdmin: string;
   readonly mysqlPasswordFile: string | undefined;
-  /** How the server here is started; undefined for what the configuration takes by default. */
   readonly mysqld: string | undefined;
   readonly service: string | undefined;
   readonly defaultsFile: string | undefined;
   readonly secretFile: string;
-  /** Overwrite the configuration that is there. */
+  /** Overwrite an existing configuration. */
   readonly force: boolean;
 }
 
 export interface InitCommand {
   readonly group: "init";
-  readonly wish: InitRequest;
+  readonly request: InitRequest;
   readonly common: CommonOptions;
 }
 
 const portMax = 65_535;
 
-/** Adds `init`. */
 export function addInit(tree: Tree, found: Found<InitCommand>): void {
   tree.command("init")
-    .description("Write the configuration of this host; what no option says is asked for")
-    .option("--address <ip>", "Address of this host, where the other nodes reach it", parseAddress)
+    .description("Write the configuration of this host, prompting for missing values")
+    .option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
     .option("--port <port>", "Port of the agent", wholeNumber(1, portMax), 8801)
-    .option("--vip <ip>", "Virtual address of the leader, as IP or IP/PREFIX", parseVip)
-    .option("--interface <name>", "Interface for it; without it the one that has the address")
-    .option("--repluser <name>", "Account that replicas connect with", parseName)
-    .option("--replpwd <password>", 'Its password; "-" reads it from standard input')
-    .option("--replpwd-file <file>", "File of mode 0600 with its password")
-    .option("--mysql-port <port>", "Port of the MySQL here", wholeNumber(1, portMax), 3306)
-    .option("--mysql-socket <path>", "Its socket, used in place of the port")
-    .option("--mysql-admin <name>", "Account of the agent", "root")
-    .option("--mysql-passwd-file <file>", "File of mode 0600 with its password")
-    .option("--mysqld <file>", "Server program, where it is not below /usr")
-    .option("--service <name>", "systemd unit of the server; without it the one that runs it")
-    .option("--defaults-file <file>", "Option file of the server; without it the one that it reads")
-    .option("--secret-file <file>", "Secret that all nodes share", "/etc/xenon/secret")
-    .option("--force", "Overwrite the configuration that is there", false)
+    .option("--vip <ip>", "Virtual IP of the primary, as IP or IP/PREFIX", parseVip)
+    .option("--interface <name>", "Interface for the virtual IP; by default that of --address")
+    .option("--repluser <name>", "Replication account", parseName)
+    .option("--replpwd <password>", 'Replication password; "-" reads it from standard input')
+    .option("--replpwd-file <file>", "File with the replication password, mode 0600")
+    .option("--mysql-port <port>", "Port of the local MySQL", wholeNumber(1, portMax), 3306)
+    .option("--mysql-socket <path>", "MySQL socket, used instead of the port")
+    .option("--mysql-admin <name>", "The agent's MySQL account", "root")
+    .option("--mysql-passwd-file <file>", "File with that account's password, mode 0600")
+    .option("--mysqld <file>", "Path of mysqld, if it is not below /usr")
+    .option("--service <name>", "systemd unit of MySQL; detected by default")
+    .option("--defaults-file <file>", "MySQL option file; detected by default")
+    .option("--secret-file <file>", "File with the cluster secret", "/etc/xenon/secret")
+    .option("--force", "Overwrite an existing configuration", false)
     .addHelpText(
       "after",
       examples(
@@ -68,7 +66,7 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
     .action((options, self) =>
       found({
         group: "init",
-        wish: {
+        request: {
           address: options.address,
           port: options.port,
           vip: options.vip,
@@ -91,22 +89,21 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
     );
 }
 
-/** A name with something in it. */
 export function parseName(word: string): string {
   if (word.trim() !== "") return word;
   throw new InvalidArgumentError("it is empty.");
 }
 
-/** An address of version 4 or 6, without brackets. */
+/** An IPv4 or IPv6 address, without brackets. */
 export function parseAddress(word: string): string {
   if (isIpv4(word) || isIpv6(word)) return word;
-  throw new InvalidArgumentError(`"${word}" is no address.`);
+  throw new InvalidArgumentError(`"${word}" is not an IP address.`);
 }
 
-/** An address, with the length of its prefix behind a slash where it is known. */
+/** IP or IP/PREFIX. */
 export function parseVip(word: string): NonNullable<InitRequest["vip"]> {
   const [address = "", prefix, ...rest] = word.split("/");
-  if (rest.length > 0) throw new InvalidArgumentError(`"${word}" is no IP/PREFIX.`);
+  if (rest.length > 0) throw new InvalidArgumentError(`"${word}" is not IP/PREFIX.`);
   const most = address.includes(":") ? 128 : 32;
   return {
     address: parseAddress(address),

@@ -1,4 +1,4 @@
-/** Runs `xenon init`: a configuration for this host out of few words. */
+/** Runs `xenon init`: writes the configuration for this host. */
 import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
 import { formatEndpoint } from "../../agent/config/endpoint.ts";
 import { type ListedAddress, sameAddress } from "../../agent/vip/vip_commands.ts";
@@ -10,107 +10,108 @@ import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
-/** The least time in which the lease of an address ends before others elect. */
+/** The shortest election timeout that outlasts the lease of a virtual IP. */
 const electionMsWithVip = 1200;
 
-/** The runner of the command. */
 export async function runInit(command: InitCommand, around: Surroundings): Promise<Outcome> {
   const { world, programs } = around;
   const path = command.common.config ?? (world.env("XENON_CONFIG") || packagedConfig);
-  if (!command.wish.force && await world.readText(path) !== undefined) {
-    throw new CommandError(`Cannot write "${path}" as it exists already`, {
-      next: "look at it with xenon config show, or overwrite it with --force",
+  if (!command.request.force && await world.readText(path) !== undefined) {
+    throw new CommandError(`Cannot write "${path}": the file already exists`, {
+      next: "view it with xenon config show, or overwrite it with --force",
     });
   }
   const setup = await programs.openSetup();
   const addresses = await setup.addresses();
-  const wish = await complete(command.wish, { setup, world, addresses });
-  const place = placeOf(wish, addresses);
-  const replication = await replicationOf(wish, world);
-  const server = await describeServer(wish, { setup, world });
+  const request = await complete(command.request, { setup, world, addresses });
+  const place = networkSettings(request, addresses);
+  const replication = await replicationOf(request, world);
+  const server = await describeServer(request, { setup, world });
   const settings = { ...place, ...server.settings, ...replication };
   const toml = renderSettings(new Map(Object.entries(settings)), {
-    head: ["Written by xenon init. Every other setting has the default of config.example.toml."],
+    head: ["Written by xenon init. config.example.toml lists all settings and their defaults."],
   });
-  checkWhole(toml);
-  const secret = await world.readText(wish.secretFile);
+  validateAll(toml);
+  const secret = await world.readText(request.secretFile);
   if (secret === undefined) {
-    await programs.writePrivate(wish.secretFile, `${setup.newSecret()}\n`, { replace: false });
+    await programs.writePrivate(request.secretFile, `${setup.newSecret()}\n`, { replace: false });
   }
-  await programs.writePrivate(path, toml, { replace: wish.force });
-  return success(story(wish, { path, secretIsNew: secret === undefined, told: server.told }));
+  await programs.writePrivate(path, toml, { replace: request.force });
+  return success(summary(request, { path, secretIsNew: secret === undefined, messages: server.messages }));
 }
 
 type Complete = InitRequest & { readonly address: string; readonly replicationUser: string };
 
-interface Asking {
+interface Prompting {
   readonly setup: Setup;
   readonly world: World;
   readonly addresses: readonly ListedAddress[];
 }
 
-/** Asks for what is missing, where somebody can be asked. */
-async function complete(wish: InitRequest, asking: Asking): Promise<Complete> {
-  const { address, replicationUser } = wish;
-  const password = wish.replicationPassword ?? wish.replicationPasswordFile;
-  if (!asking.setup.interactive) {
+/** Prompts for missing values on a terminal, and fails otherwise. */
+async function complete(request: InitRequest, prompting: Prompting): Promise<Complete> {
+  const { address, replicationUser } = request;
+  const password = request.replicationPassword ?? request.replicationPasswordFile;
+  if (!prompting.setup.interactive) {
     const missing = [
       ...(address === undefined ? ["--address IP"] : []),
       ...(password === undefined ? ["--replpwd-file FILE"] : []),
     ];
     if (address === undefined || password === undefined) {
-      throw new CommandError(`Cannot ask for ${missing.join(" and ")} as this is no terminal`, {
+      throw new CommandError(`Cannot ask for ${missing.join(" and ")} without a terminal`, {
         code: exitCodes.usage,
         next: `give ${missing.join(" and ")}, see xenon help init`,
       });
     }
-    return { ...wish, address, replicationUser: replicationUser ?? "repl" };
+    return { ...request, address, replicationUser: replicationUser ?? "repl" };
   }
-  const only = onlyAddress(asking.addresses);
-  const own = address ?? await answered(asking, {
+  const only = onlyAddress(prompting.addresses);
+  const own = address ?? await prompt(prompting, {
     question: `Address of this host${only === null ? "" : ` (empty for ${only})`}`,
     parse: (answer) =>
-      ownAddress(parseAddress(answer === "" ? only ?? "" : answer), asking.addresses).address,
+      ownAddress(parseAddress(answer === "" ? only ?? "" : answer), prompting.addresses).address,
     next: "answer with an IP address of this host, or give it with --address",
   });
   return {
-    ...wish,
+    ...request,
     address: own,
-    vip: wish.vip ?? await answered(asking, {
-      question: "Virtual address of the leader (empty for none)",
+    vip: request.vip ?? await prompt(prompting, {
+      question: "Virtual IP of the primary (empty for none)",
       parse: (answer) => answer === "" ? undefined : virtualAddress(answer, own),
       next: "answer with IP or IP/PREFIX, or give it with --vip",
     }),
-    replicationUser: replicationUser ?? await answered(asking, {
-      question: "Account that replicas connect with (empty for repl)",
-      parse: (answer) => accepted("replication.user", answer || "repl"),
+    replicationUser: replicationUser ?? await prompt(prompting, {
+      question: "Replication account (empty for repl)",
+      parse: (answer) => validated("replication.user", answer || "repl"),
       next: "answer with another name, or give it with --repluser",
     }),
   };
 }
 
-interface Wanted<Value> {
+interface Question<Value> {
   readonly question: string;
-  /** Throws what is wrong with an answer. */
+  /** Throws if the answer is invalid. */
   readonly parse: (answer: string) => Value;
   readonly next: string;
 }
 
-/** A wrong answer costs this answer only; who is wrong so often needs another way. */
+/** How often a question is asked before init gives up. */
 const answersMax = 5;
 
-async function answered<Value>(
-  { setup, world }: Asking,
-  { question, parse, next }: Wanted<Value>,
+async function prompt<Value>(
+  { setup, world }: Prompting,
+  { question, parse, next }: Question<Value>,
 ): Promise<Value> {
   for (let tries = 1;; tries++) {
     try {
       return parse(await setup.ask(question));
     } catch (cause) {
-      // Nobody answers any more.
+      // Standard input was closed.
       if (cause instanceof CommandError) throw cause;
       const because = messageOf(cause).replace(/\.$/, "");
-      if (tries === answersMax) throw new CommandError(`Cannot go on: ${because}`, { next });
+      if (tries === answersMax) {
+        throw new CommandError(`Too many invalid answers: ${because}`, { next });
+      }
       world.say(`${because}: ${next}`);
     }
   }
@@ -124,8 +125,8 @@ function virtualAddress(answer: string, own: string): InitRequest["vip"] {
   return vip;
 }
 
-/** What the agent would refuse is refused when it is said. */
-function accepted(key: string, value: string): string {
+/** Validates one answer as the agent would. */
+function validated(key: string, value: string): string {
   const result = parseConfig(renderSettings(new Map([[key, value]]), { head: [] }));
   const problems = result.kind === "wrong" ? result.problems : [];
   const problem = problems.find((one) => one.key === key);
@@ -135,50 +136,49 @@ function accepted(key: string, value: string): string {
 
 type Settings = Readonly<Record<string, TomlValue>>;
 
-/** The address as this host has it. */
 function ownAddress(address: string, addresses: readonly ListedAddress[]): ListedAddress {
   const own = addresses.find((one) => sameAddress(one.address, address));
   if (own !== undefined) return own;
   const known = addresses.map((one) => `${one.address} (${one.interface})`).join(", ");
   throw new RangeError(
-    `Cannot use ${address} as no interface of this host carries it, they have ${known}`,
+    `Cannot use ${address}: it is not an address of this host, which has ${known}`,
   );
 }
 
-/** The one that others can use, where there is no choice. */
+/** The host's routable address, if it has exactly one. */
 function onlyAddress(addresses: readonly ListedAddress[]): string | null {
   const usable = addresses.filter(({ address }) => !/^(?:127\.|::1$|fe80:)/i.test(address));
   return usable.length === 1 ? usable[0]?.address ?? null : null;
 }
 
-/** Where this host is. */
-function placeOf(wish: Complete, addresses: readonly ListedAddress[]): Settings {
+/** The network settings of this host. */
+function networkSettings(request: Complete, addresses: readonly ListedAddress[]): Settings {
   let own: ListedAddress;
   try {
-    own = ownAddress(wish.address, addresses);
+    own = ownAddress(request.address, addresses);
   } catch (error) {
     throw new CommandError(messageOf(error), {
-      next: "name an address of this host with --address",
+      next: "give an address of this host with --address",
     });
   }
-  const { vip } = wish;
+  const { vip } = request;
   return {
-    "server.endpoint": formatEndpoint({ host: wish.address, port: wish.port }),
-    "replication.user": wish.replicationUser,
+    "server.endpoint": formatEndpoint({ host: request.address, port: request.port }),
+    "replication.user": request.replicationUser,
     ...(vip === undefined ? {} : {
       "raft.election-timeout": electionMsWithVip,
       "vip.address": vip.address,
-      // It belongs into the network of the host's own address.
+      // By default, the virtual IP is in the subnet of the host's address.
       "vip.prefix": vip.prefix ?? own.prefix,
-      "vip.interface": wish.interface ?? own.interface,
+      "vip.interface": request.interface ?? own.interface,
     }),
-    "rpc.secret-file": wish.secretFile,
+    "rpc.secret-file": request.secretFile,
   };
 }
 
-/** Passwords go where they came from: a file is named, everything else stands in the configuration. */
-async function replicationOf(wish: Complete, world: World): Promise<Settings> {
-  const { replicationPassword: word, replicationPasswordFile: path } = wish;
+/** A password file is referenced by path. Any other password is written into the configuration. */
+async function replicationOf(request: Complete, world: World): Promise<Settings> {
+  const { replicationPassword: word, replicationPasswordFile: path } = request;
   const key = "replication.passwd";
   if (path !== undefined) {
     await world.readSecret({ kind: "file", path }, "--replpwd-file");
@@ -186,13 +186,13 @@ async function replicationOf(wish: Complete, world: World): Promise<Settings> {
   }
   for (let tries = 1;; tries++) {
     if (word === undefined) {
-      world.say(`Password of "${wish.replicationUser}", on all nodes the same:`);
+      world.say(`Password of "${request.replicationUser}" (the same on all nodes):`);
     }
     const password = await world.readSecret(sourceOf(word), "--replpwd-file");
     try {
-      return { [key]: accepted(key, password) };
+      return { [key]: validated(key, password) };
     } catch (error) {
-      // The whole configuration is judged later, with all that is wrong.
+      // The check of the whole configuration reports this later, with any other errors.
       if (word !== undefined || tries === answersMax) return { [key]: password };
       world.say(messageOf(error));
     }
@@ -204,51 +204,51 @@ function sourceOf(word: string | undefined): SecretSource {
   return word === "-" ? { kind: "stdin" } : { kind: "given", text: word };
 }
 
-/** The agent would refuse it, so it is not even written. */
-function checkWhole(toml: string): void {
+/** A configuration that the agent would reject is not written. */
+function validateAll(toml: string): void {
   const result = parseConfig(toml);
   if (result.kind === "config") return;
   const sentences = result.problems.map((problem) =>
     describeConfigMessage("", { ...problem, line: 0 }).trim()
   );
-  throw new CommandError("Cannot make a configuration of this", {
-    next: "correct what is named above, see xenon help init",
+  throw new CommandError("Cannot write the configuration: it would be invalid", {
+    next: "correct the errors above, see xenon help init",
     details: sentences,
   });
 }
 
-/** What was done, and what is left to do. Never holds a password. */
-function story(
-  wish: Complete,
-  { path, secretIsNew, told }: {
+/** What was done and the next steps. Never contains a password. */
+function summary(
+  request: Complete,
+  { path, secretIsNew, messages }: {
     readonly path: string;
     readonly secretIsNew: boolean;
-    readonly told: readonly string[];
+    readonly messages: readonly string[];
   },
 ): string {
-  const { secretFile, port, vip } = wish;
+  const { secretFile, port, vip } = request;
   const lines = [
-    `Wrote ${path} for ${formatEndpoint({ host: wish.address, port })}`,
+    `Wrote ${path} for ${formatEndpoint({ host: request.address, port })}`,
     secretIsNew
-      ? `Made a new secret in ${secretFile}; if the cluster has one already, put that in its place`
-      : `Took the secret that is in ${secretFile}`,
+      ? `Created a new secret in ${secretFile}; if the cluster already has one, copy that over it`
+      : `Using the existing secret in ${secretFile}`,
     ...(vip === undefined ? [] : [
-      `Set election-timeout to ${electionMsWithVip} ms for the virtual address ${vip.address}`,
+      `Set election-timeout to ${electionMsWithVip} ms for the virtual IP ${vip.address}`,
     ]),
-    ...told,
+    ...messages,
     "Next:",
-    ...nextSteps(wish, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
+    ...nextSteps(request, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
   ];
   return lines.map((line) => `${line}\n`).join("");
 }
 
-/** Whoever has the secret from another node is not the first one. */
+/** A node that already had the secret is not the first one. */
 function nextSteps({ secretFile, port }: Complete, first: boolean): readonly string[] {
-  const ready = "xenon doctor until it finds nothing to mend, then systemctl enable --now xenon";
+  const ready = "run xenon doctor and fix what it finds, then systemctl enable --now xenon";
   const form = `on one node: xenon cluster add HOST:${port},HOST:${port}`;
-  if (!first) return [`here, as on each node: ${ready}`, `when all are ready, ${form}`];
+  if (!first) return [`on every node: ${ready}`, `when all are ready, ${form}`];
   return [
-    `every other node needs this secret first, mode 0600: scp -p ${secretFile} HOST:${secretFile}`,
+    `copy the secret to every other node, with mode 0600: scp -p ${secretFile} HOST:${secretFile}`,
     "run xenon init on each of them, with the same --vip and replication password",
     `on each: ${ready}`,
     form,

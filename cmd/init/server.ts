@@ -1,125 +1,102 @@
-/** What `xenon init` finds out about the MySQL server of this host, by looking and by logging in. */
+/** Detects the local MySQL for `xenon init`, and tests the login that the agent will use. */
 import { CommandError } from "../exit.ts";
-import type { FoundServer, MysqlPlace, Setup, Welcome, World } from "../ports.ts";
+import type { MysqlPlace, Setup, Welcome, World } from "../ports.ts";
 import type { TomlValue } from "../config/toml_text.ts";
 import type { InitRequest } from "./command.ts";
 
-/** Settings of [mysql], and what to tell about them. */
-export interface ServerPart {
+/** Settings for [mysql], and messages for the operator. */
+interface Detected {
   readonly settings: Readonly<Record<string, TomlValue>>;
-  readonly told: readonly string[];
+  readonly messages: readonly string[];
 }
 
-/** A person who is wrong so often does not know the password. */
+interface Ports {
+  readonly setup: Setup;
+  readonly world: World;
+}
+
 const triesMax = 5;
 
-/** Finds the server, lets a person confirm its unit, and tries the login that the agent will use. */
-export async function describeServer(
-  wish: InitRequest,
-  { setup, world }: { readonly setup: Setup; readonly world: World },
-): Promise<ServerPart> {
-  const found = await setup.findServer({ socket: wish.mysqlSocket ?? null, port: wish.mysqlPort });
-  const service = wish.service ?? await unitOf(found, setup);
-  const place = { socket: wish.mysqlSocket ?? found?.socket ?? null, port: wish.mysqlPort };
-  const login = await tryLogin(wish, { setup, world, place });
-  const settings = {
-    "mysql.admin": wish.mysqlAdmin,
-    "mysql.port": wish.mysqlPort,
-    "mysql.socket": place.socket ?? undefined,
-    "mysql.mysqld": wish.mysqld ?? found?.mysqld ?? undefined,
-    "mysql.service": service ?? undefined,
-    "mysql.defaults-file": wish.defaultsFile ?? found?.defaultsFile ?? undefined,
+export async function describeServer(request: InitRequest, ports: Ports): Promise<Detected> {
+  const { setup } = ports;
+  const { mysqlSocket = null, mysqlPort: port } = request;
+  const found = await setup.findServer({ socket: mysqlSocket, port });
+  const service = request.service ?? await confirmUnit(found?.service ?? null, setup);
+  const socket = mysqlSocket ?? found?.socket ?? null;
+  const login = await tryLogin(request, { socket, port }, ports);
+  const settings = Object.entries({
+    "mysql.admin": request.mysqlAdmin,
+    "mysql.port": port,
+    "mysql.socket": socket,
+    "mysql.mysqld": request.mysqld ?? found?.mysqld ?? null,
+    "mysql.service": service,
+    "mysql.defaults-file": request.defaultsFile ?? found?.defaultsFile ?? null,
     ...login.settings,
-  };
-  return {
-    // What nobody said and nothing shows is left to the defaults.
-    settings: Object.fromEntries(
-      Object.entries(settings).flatMap(([key, value]) => value === undefined ? [] : [[key, value]]),
-    ),
-    told: [...found === null ? [] : [describeFound(found, service)], ...login.told],
-  };
+  }).flatMap(([key, value]) => value === null ? [] : [[key, value]]);
+  const unit = service === null ? "the agent starts it" : `systemd starts it as ${service}`;
+  const details = found?.socket ? `its socket is ${found.socket}, ${unit}` : unit;
+  const detected = found === null ? [] : [`Found MySQL (pid ${found.pid}): ${details}`];
+  return { settings: Object.fromEntries(settings), messages: [...detected, ...login.messages] };
 }
 
-async function unitOf(found: FoundServer | null, setup: Setup): Promise<string | null> {
-  const service = found?.service ?? null;
+async function confirmUnit(service: string | null, setup: Setup): Promise<string | null> {
   if (service === null || !setup.interactive) return service;
-  const question =
-    `systemd unit of MySQL (empty for ${service}, - if the agent shall start mysqld)`;
+  const question = `systemd unit of MySQL (empty for ${service}, - to let the agent start mysqld)`;
   const answer = await setup.ask(question);
   return answer === "-" ? null : answer || service;
 }
 
-function describeFound({ pid, socket }: FoundServer, service: string | null): string {
-  const unit = service === null ? "the agent starts it" : `systemd starts it as ${service}`;
-  return `Found MySQL (pid ${pid}): ${socket === null ? "" : `its socket is ${socket}, `}${unit}`;
-}
-
-/** Nobody is asked for the password of a server that can never be a member. */
-function refuseForeign(welcome: Welcome): void {
-  if (welcome.kind !== "foreign") return;
-  throw new CommandError(`Cannot use the server of this host: ${welcome.because}`, {
-    next: "install MySQL in its place, then run xenon init again",
-  });
-}
-
-interface Trying {
-  readonly setup: Setup;
-  readonly world: World;
-  readonly place: MysqlPlace;
-}
-
-/** Without a password first: root often needs none on the socket, and a person then none to type. */
-async function tryLogin(wish: InitRequest, { setup, world, place }: Trying): Promise<ServerPart> {
-  const { mysqlAdmin: user, mysqlPasswordFile: path } = wish;
-  const check = "--mysql-passwd-file";
+/** Tries an empty password first, because root often needs none on the socket. */
+async function tryLogin(
+  { mysqlAdmin: user, mysqlPasswordFile: path }: InitRequest,
+  place: MysqlPlace,
+  { setup, world }: Ports,
+): Promise<Detected> {
+  const option = "--mysql-passwd-file";
+  const logIn = async (password: string) => {
+    const login = await setup.visit(place, { user, password });
+    if (login.kind !== "foreign") return { kind: login.kind, messages: describe(login, place) };
+    throw new CommandError(`Cannot use the server of this host: ${login.because}`, {
+      next: "replace it with MySQL, then run xenon init again",
+    });
+  };
   if (path !== undefined) {
-    const password = await world.readSecret({ kind: "file", path }, check);
-    const welcome = await setup.visit(place, { user, password });
-    refuseForeign(welcome);
-    const told = welcome.kind === "in" ? toMend(welcome) : [refusal(welcome.because, place)];
-    return { settings: { "mysql.passwd-file": path }, told };
+    const { messages } = await logIn(await world.readSecret({ kind: "file", path }, option));
+    return { settings: { "mysql.passwd-file": path }, messages };
   }
-  const bare = await setup.visit(place, { user, password: "" });
-  refuseForeign(bare);
-  if (bare.kind === "in") {
-    const told = [`MySQL lets "${user}" in without a password`, ...toMend(bare)];
-    return { settings: {}, told };
+  const { kind, messages } = await logIn("");
+  if (kind === "in") {
+    return { settings: {}, messages: [`MySQL accepts "${user}" without a password`, ...messages] };
   }
   if (!setup.interactive) {
-    const next = bare.kind === "silent"
-      ? "Start MySQL: xenon doctor then says whether it lets the agent in"
-      : `Write the password of "${user}" as mysql.passwd or mysql.passwd-file`;
-    return { settings: {}, told: [refusal(bare.because, place), next] };
+    const next = kind === "silent"
+      ? "Start MySQL, then run xenon doctor to test the agent's login"
+      : `Set mysql.passwd or mysql.passwd-file to the password of "${user}"`;
+    return { settings: {}, messages: [...messages, next] };
   }
-  // Whoever types a password for a server that is down should know that.
-  if (bare.kind === "silent") world.say(refusal(bare.because, place));
+  // The operator should know that the password cannot be tested.
+  if (kind === "silent") world.say(messages.join());
   for (let tries = 1;; tries++) {
     world.say(`Password of "${user}", the agent's account on this MySQL:`);
-    const password = await world.readSecret({ kind: "prompt" }, check);
-    const settings = { "mysql.passwd": password };
-    const welcome = await setup.visit(place, { user, password });
-    refuseForeign(welcome);
-    if (welcome.kind === "in") return { settings, told: toMend(welcome) };
-    const because = refusal(welcome.because, place);
-    if (welcome.kind === "silent") return { settings, told: [because] };
-    if (tries === triesMax) {
-      throw new CommandError(because, { next: "find out the password first" });
-    }
-    world.say(because);
+    const password = await world.readSecret({ kind: "prompt" }, option);
+    const { kind, messages } = await logIn(password);
+    if (kind !== "refused") return { settings: { "mysql.passwd": password }, messages };
+    const next = "run xenon init again with the correct password";
+    if (tries === triesMax) throw new CommandError(messages.join(), { next });
+    world.say(messages.join());
   }
 }
 
-function toMend({ lacks }: Welcome & { readonly kind: "in" }): readonly string[] {
-  if (lacks.length === 0) return [];
-  return ["Before this MySQL can be a member:", ...lacks.map((reason) => `  - ${reason}`)];
-}
-
-/** The account that MySQL takes us for is not always the one that was meant. */
-function refusal(said: string, { socket }: MysqlPlace): string {
-  const seen = /user ('[^']*'@'[^']*')/.exec(said)?.[1];
-  if (seen === undefined) return `The login at MySQL could not be tried: ${said}`;
-  const account = `MySQL takes the agent for ${seen} and does not let that account in: ${said}`;
-  return socket === null && !seen.endsWith("'localhost'")
-    ? `${account}; an account of localhost is let in through the socket, see --mysql-socket`
-    : account;
+function describe(login: Welcome, { socket }: MysqlPlace): readonly string[] {
+  if (login.kind === "in") {
+    const required = login.lacks.map((reason) => `  - ${reason}`);
+    return required.length === 0 ? [] : ["Before this MySQL can be a member:", ...required];
+  }
+  // MySQL may match another account than the intended one.
+  const account = /user ('[^']*'@'[^']*')/.exec(login.because)?.[1];
+  if (account === undefined) return [`Cannot test the MySQL login: ${login.because}`];
+  const hint = socket === null && !account.endsWith("'localhost'")
+    ? "; a localhost account needs the socket, see --mysql-socket"
+    : "";
+  return [`MySQL rejects the agent's login as ${account}: ${login.because}${hint}`];
 }
