@@ -3,7 +3,7 @@
 import type { NodeReplication } from "../agent/adoption/wire_replication.ts";
 import type { FileFindings, FoundConfig } from "../agent/config/config.ts";
 import type { Config } from "../agent/config/config_shape.ts";
-import type { HostFacts } from "../agent/doctor/host_checks.ts";
+import type { HostFacts } from "../agent/checks/host_facts.ts";
 import type { ListedAddress } from "../agent/vip/vip_commands.ts";
 import type { Answer, Cluster, KnownMembers, Question } from "../agent/cluster/agents.ts";
 import type { Outcome } from "./exit.ts";

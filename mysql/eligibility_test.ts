@@ -64,7 +64,7 @@ const cases: readonly (readonly [Purpose, ServerFacts, readonly RegExp[]])[] = [
 ];
 
 for (const [purpose, facts, wanted] of cases) {
-  Deno.test(`unfit() for "${purpose}" answers ${wanted.join(" and ") || "nothing"}`, () => {
+  Deno.test(`whyIneligible() for "${purpose}" answers ${wanted.join(" and ") || "nothing"}`, () => {
     const reasons = whyIneligible(facts, purpose);
     assert.equal(reasons.length, wanted.length, reasons.join("; "));
     wanted.forEach((pattern, at) => assert.match(reasons[at] ?? "", pattern));

@@ -1,5 +1,6 @@
 /** Checks the manual: links, file names, the index, coverage of public names, and table widths. */
 import assert from "node:assert/strict";
+import { checks } from "../agent/checks/registry.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -47,12 +48,10 @@ Deno.test("every make target that the manual names exists", () => {
 
 Deno.test("every command, setting, check and alert is documented", () => {
   const help = files.filter((path) => path.startsWith("tests/golden/help_")).map(read).join("\n");
-  const names = /^ {2}\| "([a-z_]+)"/gm;
   const required: readonly (readonly [string, readonly string[]])[] = [
     ["docs/cli.md", captures(help, /^\$ xenon help (?:.* )?([a-z-]+)$/gm)],
     ["docs/configuration.md", captures(read("config.example.toml"), /^#?([a-z-]+) = /gm)],
-    ["docs/troubleshooting.md", captures(read("agent/troubles/trouble.ts"), names)],
-    ["docs/troubleshooting.md", captures(read("agent/doctor/finding.ts"), names)],
+    ["docs/troubleshooting.md", Object.keys(checks)],
     ["docs/monitoring.md", captures(read("packaging/prometheus/xenon.rules.yml"), /alert: (\w+)/g)],
   ];
   const missing = required.flatMap(([page, wanted]) => {

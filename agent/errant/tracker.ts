@@ -7,7 +7,7 @@ import type { State } from "../../raft/state.ts";
 import type { Config, ServerView } from "../../raft/types.ts";
 import type { Log } from "../ports.ts";
 import type { Store } from "../state/store.ts";
-import type { Trouble } from "../troubles/trouble.ts";
+import type { Finding } from "../checks/registry.ts";
 import * as record from "./record.ts";
 import { errantWarnings } from "./warnings.ts";
 
@@ -16,7 +16,7 @@ export interface TrackerOptions {
   readonly store: Store;
   readonly log: Log;
   readonly state: () => State;
-  readonly found: (finder: string, troubles: readonly Trouble[]) => void;
+  readonly found: (finder: string, troubles: readonly Finding[]) => void;
   /** The record changed: the server should be polled, so that the protocol hears of it. */
   readonly hurry: () => void;
 }

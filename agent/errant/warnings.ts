@@ -1,5 +1,5 @@
 /** The health warnings about errant transactions. Pure. */
-import type { Trouble } from "../troubles/trouble.ts";
+import type { Finding } from "../checks/registry.ts";
 import { both, diverged, emptied, type Known, minus, unclassified } from "./record.ts";
 
 const charactersMax = 120;
@@ -11,7 +11,7 @@ export interface Replica {
 }
 
 /** Nothing for transactions that are harmless, or not classified yet. */
-export function errantWarnings(replica: Replica, known: Known): readonly Trouble[] {
+export function errantWarnings(replica: Replica, known: Known): readonly Finding[] {
   const changed = minus(diverged(known), unclassified(known));
   if (changed !== "") {
     const what = both(changed, known.errant) === ""

@@ -5,7 +5,7 @@ import type { Envelope, Message } from "../../raft/message.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
 import type { Config, Durable, NodeId, ServerView } from "../../raft/types.ts";
-import { type ConfigTraits, serverTraits, type Traits } from "./compatibility.ts";
+import { type ConfigTraits, serverTraits, type Traits } from "./traits.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Clock, Peers } from "../ports.ts";
 import type { Joiner } from "../adoption/joining.ts";

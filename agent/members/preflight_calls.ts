@@ -5,7 +5,7 @@
 import type { ListenAddress } from "../../mysql/client/listen_address.ts";
 import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
 import type { Clock, Peers, TemporaryAccountsPort } from "../ports.ts";
-import type { ConnectivityFacts } from "./connectivity.ts";
+import type { Probe } from "../checks/logins.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { refusing, serve } from "../rpc/serve.ts";
 import { callPeer } from "../rpc/call_peer.ts";
@@ -78,9 +78,9 @@ export class PreflightCalls {
   /** Visits all of them at once. */
   async visit(
     nodes: readonly LoginProbeTarget[],
-  ): Promise<{ readonly sights: readonly ConnectivityFacts[] }> {
+  ): Promise<{ readonly sights: readonly Probe[] }> {
     const others = nodes.filter(({ id }) => id !== this.#options.self);
-    const sights = await Promise.all(others.map(async (node): Promise<ConnectivityFacts> => {
+    const sights = await Promise.all(others.map(async (node): Promise<Probe> => {
       const [agent, mysql] = await Promise.all([this.#call(node.id), this.#login(node)]);
       return { from: this.#options.self, to: node.id, agent, mysql };
     }));

@@ -1,8 +1,8 @@
-/** The proof as its leader sees it: agents answer in memory, their servers are a table of logins. */
+/** The preflight, with in-memory agents and a table of login results. */
 import assert from "node:assert/strict";
 import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
 import type { PeerAnswer } from "../ports.ts";
-import type { Traits } from "./compatibility.ts";
+import type { Traits } from "./traits.ts";
 import { examine, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls } from "./preflight_calls.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
@@ -11,18 +11,18 @@ const ids = ["10.0.0.1:8801", "10.0.0.2:8801", "10.0.0.3:8801"] as const;
 const [first, second, third] = ids;
 const unknownMethod = { failed: { kind: "rpc", name: "methodNotFound", because: "unknown" } };
 
-/** Hosts, and what is wrong on the way to a server. */
+/** Fake hosts with injectable faults. */
 class Hosts {
   /** Logins that fail, by "FROM TO". */
   readonly failing = new Map<string, LoginProbeResult>();
   /** Agents of an earlier version. */
   readonly old = new Set<string>();
-  /** Why a server makes no account. */
+  /** Why a server refuses to create an account. */
   readonly refusing = new Map<string, string>();
   bindAddress = "*";
   /** Accounts that are there now. */
   readonly accounts = new Set<string>();
-  /** Accounts with which somebody logged in. */
+  /** Accounts that were used. */
   readonly tried = new Set<string>();
   /** Nodes that belong to a cluster already. */
   readonly members = new Set<string>();
@@ -33,7 +33,7 @@ class Hosts {
     return runPreflight(parts, { ...company, leader: members[0] ?? "" });
   }
 
-  /** All of them work together already. */
+  /** Examines existing members. */
   examine(members: readonly string[]): Promise<PreflightResult> {
     const parts = { self: first, peers: { call: this.#call }, own: this.#calls(first) };
     const strangers = members.map(traitsOf);
@@ -47,7 +47,7 @@ class Hosts {
     try {
       return { ok: await serve?.(params, context) } as PeerAnswer;
     } catch (error) {
-      // All else is for the log there only.
+      // Other errors appear only in the remote log.
       const because = error instanceof RpcError ? error.message : `Node ${id} has a fault`;
       return { failed: { kind: "rpc", because } };
     }
@@ -112,7 +112,7 @@ function failed(errorNumber: number, because: string): LoginProbeResult {
   };
 }
 
-Deno.test("nodes that reach each other have nothing against them, and no account stays", async () => {
+Deno.test("nodes that reach each other pass, and the temporary accounts are dropped", async () => {
   const hosts = new Hosts();
   assert.deepEqual(await hosts.prove([], ids), []);
   assert.equal(hosts.accounts.size, 0);
@@ -124,32 +124,32 @@ Deno.test("members are examined with the accounts that they have", async () => {
   hosts.failing.set(`${first} ${second}`, failed(1045, "Access denied for user 'repl'@'db1'"));
   const { unlike, unreached } = await hosts.examine(ids);
   assert.deepEqual(unlike, []);
-  assert.match(unreached.join(), /^10\.0\.0\.1:8801 cannot log in at the MySQL of 10\.0\.0\.2/);
+  assert.match(unreached.join(), /^10\.0\.0\.1:8801 cannot log in to MySQL on 10\.0\.0\.2/);
   assert.doesNotMatch([...hosts.tried].join(), /trial/);
 });
 
-Deno.test("all who cannot log in are named once, with MySQL's words and the very line", async () => {
+Deno.test("nodes with the same failure share one message, with the line to change", async () => {
   const hosts = new Hosts();
   hosts.bindAddress = "127.0.0.1";
   const refused = failed(0, "connect ECONNREFUSED 10.0.0.2:3306");
   for (const from of [first, third]) hosts.failing.set(`${from} ${second}`, refused);
   assert.deepEqual(await hosts.prove([], ids), [
-    `${first} and ${third} cannot log in at the MySQL of ${second}: connect ECONNREFUSED ` +
-    '10.0.0.2:3306; its server listens on its own host only: change "bind-address = 127.0.0.1" ' +
-    `to "bind-address = *" in /etc/mysql/mysql.conf.d/mysqld.cnf on ${second} and restart its server`,
+    `${first} and ${third} cannot log in to MySQL on ${second}: connect ECONNREFUSED ` +
+    '10.0.0.2:3306; bind_address is 127.0.0.1, so no other host can connect: change "bind-address = 127.0.0.1" ' +
+    `to "bind-address = *" in /etc/mysql/mysql.conf.d/mysqld.cnf on ${second} and restart MySQL`,
   ]);
   assert.equal(hosts.accounts.size, 0);
 });
 
-Deno.test("where a name is unknown, the advice is to make it known", async () => {
+Deno.test("an unknown host name is reported with its fix", async () => {
   const hosts = new Hosts();
   const unknown = { ...failed(0, "getaddrinfo db2"), code: "ENOTFOUND" };
   hosts.failing.set(`${first} ${second}`, unknown);
   const [sentence = ""] = await hosts.prove([], ids);
-  assert.match(sentence, /getaddrinfo db2; make the name .* known on every node/);
+  assert.match(sentence, /getaddrinfo db2; add the host name .* to DNS/);
 });
 
-Deno.test("another password is one reason, from wherever it is tried", async () => {
+Deno.test("a wrong password is reported once for all clients", async () => {
   const hosts = new Hosts();
   for (const [from, host] of [[first, "10.0.0.1"], [third, "db3"]] as const) {
     const text = `Access denied for user 'trial'@'${host}' (using password: YES)`;
@@ -157,7 +157,7 @@ Deno.test("another password is one reason, from wherever it is tried", async () 
   }
   const [sentence = "", ...more] = await hosts.prove([], ids);
   assert.deepEqual(more, []);
-  assert.match(sentence, /Access denied for user 'trial' .*error 1045.*same replication\.passwd/);
+  assert.match(sentence, /1045: Access denied for user 'trial' .*same replication\.passwd/);
 });
 
 Deno.test("a password that the leader's server refuses keeps a new node out, naming the key", async () => {
@@ -168,7 +168,7 @@ Deno.test("a password that the leader's server refuses keeps a new node out, nam
   assert.deepEqual(await hosts.prove([second, first], [third]), [], "a follower makes none");
 });
 
-Deno.test("what is wrong between members is no reason against a new one", async () => {
+Deno.test("a problem between existing members does not block a new one", async () => {
   const hosts = new Hosts();
   const refused = failed(0, "connect ECONNREFUSED 10.0.0.2:3306");
   hosts.failing.set(`${first} ${second}`, refused);
@@ -178,7 +178,7 @@ Deno.test("what is wrong between members is no reason against a new one", async 
   assert.equal((await hosts.prove([first, second], [third])).length, 1);
 });
 
-Deno.test("agents of an earlier version cannot prove anything, and are no reason against it", async () => {
+Deno.test("older agents are skipped, and do not fail the preflight", async () => {
   const hosts = new Hosts();
   hosts.old.add(second);
   assert.deepEqual(await hosts.prove([], ids), []);

@@ -18,7 +18,7 @@ import { DowntimeEstimator } from "../status/downtime.ts";
 import { Counters } from "../status/counters.ts";
 import { Exchanges } from "../rpc/exchanges.ts";
 import { FailoverCalls } from "../members/failover_calls.ts";
-import { Health } from "../troubles/health.ts";
+import { Health } from "../checks/health.ts";
 import { localNodeInfo, type NodeInfo } from "../members/node_info.ts";
 import { Interpreter } from "./interpreter.ts";
 import {
@@ -35,7 +35,7 @@ import { RepeatFilter } from "../log/repeats.ts";
 import { leaderOf, roleOf, snapshot, sourceOf, statusMessage } from "../status/snapshot.ts";
 import { LeaderProbe } from "./leader_probe.ts";
 import { Rewind } from "../rewind/rewind.ts";
-import { TroubleRounds } from "../troubles/trouble_rounds.ts";
+import { TroubleRounds } from "../checks/probes.ts";
 import { Reconciler } from "./reconciler.ts";
 import { type LeaderEnd, withSettings } from "../watch/view.ts";
 import { confirmedAt } from "../vip/vip.ts";

@@ -2,7 +2,7 @@
 import type { Config } from "../../raft/types.ts";
 import type { AdoptingServer } from "../adoption/steps.ts";
 import type { Part } from "../history/part.ts";
-import type { ConfigTraits } from "../members/compatibility.ts";
+import type { ConfigTraits } from "../members/traits.ts";
 import type { PurgeSettings } from "../operations/operations.ts";
 import type {
   Administration,
@@ -21,7 +21,7 @@ import type {
 import type { RewindOptions } from "../rewind/rewind.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import type { Store } from "../state/store.ts";
-import type { Certificates } from "../troubles/certificate_troubles.ts";
+import type { Certificates } from "../checks/server.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { WatchOptions } from "../watch/watch_options.ts";
 

@@ -1,7 +1,7 @@
 /** Reads when the TLS certificates that this node depends on expire. */
 import type { Config } from "../config/config_shape.ts";
 import { caExpiry } from "../credentials/ca_file.ts";
-import type { Certificate, Certificates } from "../troubles/certificate_troubles.ts";
+import type { Certificate, Certificates } from "../checks/server.ts";
 
 export function openCertificates(
   { mysql, replication }: Config,

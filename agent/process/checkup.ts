@@ -1,6 +1,6 @@
 /** The methods that need only the configuration, and log in to the server for each call. */
 import type { Config } from "../config/config_shape.ts";
-import { type Checkup, checkupOf } from "../doctor/wire_checkup.ts";
+import { type Checkup, checkupOf } from "../checks/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { gtidModeMethods } from "./gtid_mode.ts";
 import { readHostFacts } from "./host_facts.ts";

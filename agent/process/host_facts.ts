@@ -1,4 +1,4 @@
-/** Looks this host over for the checks of `agent/doctor/`. Changes nothing. */
+/** Looks this host over for the checks of `agent/checks/`. Changes nothing. */
 import { toolVersionIn } from "../../backup/xtrabackup/sending.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { firstScarce } from "../../mysql/server/data_directory.ts";
@@ -6,8 +6,8 @@ import { takesConnections } from "../../mysql/server/reach.ts";
 import { writtenDirectories } from "../../mysql/server/server_variables.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Endpoint, formatEndpoint, isLoopback } from "../config/endpoint.ts";
-import type { HostFacts, LoginFacts, RebuildToolFacts, UnitFacts } from "../doctor/host_checks.ts";
-import { listensLocally } from "../members/connectivity.ts";
+import type { HostFacts, LoginFacts, RebuildToolFacts, UnitFacts } from "../checks/host_facts.ts";
+import { listensLocally } from "../checks/remedies.ts";
 import { hostAddresses } from "../host/addresses.ts";
 import { missingHelpers, whyFailed } from "../vip/announcer.ts";
 import { createHttpTransport } from "../http/transport.ts";

@@ -8,7 +8,7 @@ import { LoopDelay } from "../metrics/loop_delay.ts";
 import { nodeMetrics } from "../metrics/node_metrics.ts";
 import type { Node } from "../node/node.ts";
 import type { Clock } from "../ports.ts";
-import type { Certificates } from "../troubles/certificate_troubles.ts";
+import type { Certificates } from "../checks/server.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { OpenHistory } from "./history.ts";
 

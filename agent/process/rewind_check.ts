@@ -3,8 +3,8 @@ import { messageOf } from "../../lib/message_of.ts";
 import { directoriesOf, type ServerDirectories } from "../../mysql/server/server_variables.ts";
 import { has } from "../../mysql/capabilities.ts";
 import type { Config } from "../config/config_shape.ts";
-import type { RewindCheck } from "../doctor/rewind_findings.ts";
-import type { ServerSettingFacts } from "../doctor/server_settings.ts";
+import type { RewindCheck } from "../checks/host_facts.ts";
+import type { ServerSettingFacts } from "../checks/host_facts.ts";
 import { checkLogAccess } from "../rewind/offline_binlog.ts";
 import { openServer, rewindFiles, type ServerPlace, whyNoRewind } from "./server.ts";
 

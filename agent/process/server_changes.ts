@@ -10,7 +10,7 @@ import { has } from "../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
 import type { ChangeReport } from "../adoption/wire_release.ts";
 import type { Config } from "../config/config_shape.ts";
-import { ownFileText, readOwnLines } from "../doctor/setting_fixes.ts";
+import { ownFileText, readOwnLines } from "../checks/setting_fixes.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 import { chooseRunning, readServerPlace } from "./server.ts";
 import { connectAsAgent } from "./server_facts.ts";

@@ -1,9 +1,10 @@
 /** Looks at the MySQL of this host by one new login, as an agent does that starts. */
 import type { Config } from "../config/config_shape.ts";
 import { isLoopback } from "../config/endpoint.ts";
-import type { LoginFacts } from "../doctor/host_checks.ts";
-import { type OptionPlace, readOwnLines } from "../doctor/setting_fixes.ts";
-import { isSame } from "../doctor/server_settings.ts";
+import type { LoginFacts } from "../checks/host_facts.ts";
+import type { OptionPlace } from "../checks/host_facts.ts";
+import { readOwnLines } from "../checks/setting_fixes.ts";
+import { isSame } from "../checks/setting_fixes.ts";
 import { loadSource } from "../credentials/secrets.ts";
 import { Connection, type ConnectOptions } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";

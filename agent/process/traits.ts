@@ -1,5 +1,5 @@
 /** What an agent says of its configuration, for the other nodes to compare with theirs. */
-import type { ConfigTraits } from "../members/compatibility.ts";
+import type { ConfigTraits } from "../members/traits.ts";
 import type { FoundConfig } from "../config/config.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import type { RunningConfig } from "../config/running_config.ts";

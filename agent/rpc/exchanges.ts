@@ -8,7 +8,7 @@ import type { Reason } from "../../raft/reason.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { LeaderChecks, type LeaderChecksOptions } from "../node/leader_checks.ts";
-import type { Health } from "../troubles/health.ts";
+import type { Health } from "../checks/health.ts";
 import type { Counters } from "../status/counters.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
 import { AutoEnable } from "../operations/auto_enable.ts";

@@ -12,7 +12,7 @@ import * as gtid from "../adoption/wire_gtid.ts";
 import * as release from "../adoption/wire_release.ts";
 import { nodeReplicationSchema } from "../adoption/wire_replication.ts";
 import { stepResultSchema, stepSchema } from "../adoption/wire_steps.ts";
-import { checkupSchema, proofSchema } from "../doctor/wire_checkup.ts";
+import { checkupSchema, proofSchema } from "../checks/wire_checkup.ts";
 import * as errant from "../errant/wire_errant.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as cluster from "./wire_cluster.ts";

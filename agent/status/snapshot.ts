@@ -15,7 +15,7 @@ import { failureTolerance } from "./tolerance.ts";
 import type { JobView } from "../ports.ts";
 import { shownOrder } from "../operations/scheduled_switchover.ts";
 import type { NodeMemory } from "../state/store.ts";
-import type { Trouble } from "../troubles/trouble.ts";
+import type { Finding } from "../checks/registry.ts";
 import type { Cooldown } from "../watch/cooldown.ts";
 import type { NodeStatus, Role } from "./wire_status.ts";
 
@@ -34,7 +34,7 @@ export interface SnapshotContext {
   readonly monitor: boolean;
   /** Sentences that stand behind the protocol's own. */
   readonly notes: readonly string[];
-  readonly troubles: readonly Trouble[];
+  readonly troubles: readonly Finding[];
   readonly memory: Pick<NodeMemory, "errant" | "stopped" | "switchover" | "readers">;
   readonly jobs: JobView;
   readonly uptimeSeconds: number;

@@ -6,7 +6,7 @@ import { gapToOthers } from "../../raft/followable.ts";
 import { ackers, counted, quorum, toleratedFailures, voters } from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Member } from "../../raft/types.ts";
-import { lastChoices } from "../troubles/trouble.ts";
+import { lastChoices } from "../checks/registry.ts";
 import { looseSemiSync } from "./notes.ts";
 import type { NodeStatus } from "./wire_status.ts";
 

@@ -1,198 +1,145 @@
-/** What `xenon doctor` asks the agents of a cluster: how each host is, and whether they can work together. */
-import { compareMembers, type Member } from "../../agent/doctor/cluster_checks.ts";
-import { type Finding, good } from "../../agent/doctor/finding.ts";
-import type { Checkup } from "../../agent/doctor/wire_checkup.ts";
-import { lastChoices } from "../../agent/troubles/trouble.ts";
+/** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
+import { compareCheckups, isTiming, type Member } from "../../agent/checks/members.ts";
+import { type Finding, lastChoices, passed } from "../../agent/checks/registry.ts";
+import type { Checkup } from "../../agent/checks/wire_checkup.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 import { gatherAnywhere, type NodeAnswer } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
-import { CommandError } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
-import type { Answer, Cluster, World } from "../ports.ts";
+import type { Cluster, World } from "../ports.ts";
 import { adviceFor } from "../why/advice.ts";
-import type { Found } from "./show.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import type { NodeFinding } from "./show.ts";
 
-/** A new login may wait ten seconds for a name server, and there are several one after the other. */
-const usualCheckMs = 40_000;
-
-export interface OwnHost {
-  /** Null where it was not looked over. */
+interface LocalHost {
+  /** Null if the configuration is invalid. */
   readonly checkup: Checkup | null;
   readonly common: CommonOptions;
   readonly world: Pick<World, "date">;
 }
 
 export interface ClusterFindings {
-  readonly findings: readonly Found[];
-  /** That members did not answer: nobody knows how these are. */
-  readonly silence: readonly Found[];
-  /** Does this host lead? */
+  readonly findings: readonly NodeFinding[];
+  /** One finding for each member that did not respond. */
+  readonly unreachable: readonly NodeFinding[];
+  /** The local node is the leader. */
   readonly leads: boolean;
 }
 
-export const noCluster: ClusterFindings = { findings: [], silence: [], leads: false };
+export const noCluster: ClusterFindings = { findings: [], unreachable: [], leads: false };
 
-/** Nothing for a host that is in no cluster. */
-export async function checkCluster(cluster: Cluster, own: OwnHost): Promise<ClusterFindings> {
-  const seen = await gatherAnywhere(cluster, factsDeadlineMs(own.common)).catch(notInCluster);
-  if (seen === null || seen.view !== null && seen.view.cluster === null) {
-    return noCluster;
-  }
-  const answering = seen.nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
-  const others = answering.filter((id) => id !== cluster.local);
-  const asked = await Promise.all(others.map((id) => checkupOfMember(cluster, id, own)));
-  const members: readonly Member[] = [
-    ...own.checkup === null ? [] : [{ id: cluster.local, checkup: own.checkup, aheadMs: 0 }],
-    ...asked.flatMap((one) => "checkup" in one ? [one] : []),
-  ];
-  const [proof, ways] = await Promise.all([
-    prove(cluster, answering, own),
-    copyWays(cluster, members, own),
-  ]);
-  const looked = new Set(members.map(({ id }) => id));
-  const findings = [
-    ...seen.nodes.flatMap((node) =>
-      toldBy(node, { looked: looked.has(node.id), proven: proof.known })
-    ),
-    ...asked.flatMap((one) =>
-      "checkup" in one ? one.checkup.findings.map((found) => ({ ...found, node: one.id })) : [one]
-    ),
-    ...[...compareMembers(members), ...proof.findings, ...ways].map((one) => ({
-      node: "",
-      ...one,
-    })),
-  ];
-  const { view } = seen;
-  return {
-    findings,
-    silence: seen.nodes.flatMap(silenceOf),
-    leads: view !== null && view.role === "LEADER" && view.id === cluster.local,
-  };
-}
-
-/** A host whose agent does not run yet, and whose files name no cluster. */
-function notInCluster(error: unknown): null {
-  if (error instanceof CommandError) return null;
-  throw error;
-}
-
-function ask<M extends MethodName>(
-  cluster: Cluster,
-  endpoint: string,
-  { common, ...call }: MethodCall<M> & { readonly common: CommonOptions },
-): Promise<Answer<Result<M>>> {
-  return callAgent(cluster, endpoint, { ...call, deadlineMs: common.timeoutMs ?? usualCheckMs });
-}
-
-async function checkupOfMember(
-  cluster: Cluster,
-  id: string,
-  { common, world }: OwnHost,
-): Promise<Member | Found> {
-  const answer = await ask(cluster, id, { method: "node.checkup", params: {}, common });
-  if (answer.kind === "answered") {
-    return { id, checkup: answer.result, aheadMs: answer.result.date - world.date() };
-  }
-  const { because } = answer;
-  return {
-    node: id,
-    severity: "note",
-    name: "agent_older",
-    about: "",
-    sentence: `its agent does not check its own host: ${because}`,
-    fix: "update it, or run xenon doctor there",
-  };
-}
-
-/** What the same look at the host says better, and newer. */
-const ofHosts: ReadonlySet<string> = new Set([
+/** Health warnings that the host checks and the preflight report with more detail. */
+const coveredByHost = [
   ...["server_unfit", "disk_nearly_full", "privilege_missing", "semi_sync_missing"],
   "agent_login_failed",
-]);
-/** What new logins and a comparison of all members say. */
-const ofProof: ReadonlySet<string> = new Set([
+];
+const coveredByPreflight = [
   ...["server_id_twice", "server_uuid_twice", "settings_differ", "replica_login_failed"],
-]);
+];
 
-/** What a member's agent knows already. */
-function toldBy(
-  node: NodeAnswer,
-  { looked, proven }: { readonly looked: boolean; readonly proven: boolean },
-): readonly Found[] {
-  if (node.kind === "missing") return [];
-  const said = adviceFor(node).filter(({ name }) =>
-    !(looked && ofHosts.has(name)) && !(proven && ofProof.has(name))
+/** @throws {CommandError} if no agent responds and no member list is stored. */
+export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<ClusterFindings> {
+  const { view, nodes } = await gatherAnywhere(cluster, factsDeadlineMs(local.common));
+  if (view?.cluster === null) return noCluster;
+  // Several logins in a row may each wait ten seconds for DNS.
+  const deadlineMs = local.common.timeoutMs ?? 40_000;
+  const answering = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
+  const remote = await Promise.all(
+    answering.filter((id) => id !== cluster.local).map(async (id) => {
+      const answer = await callAgent(cluster, id, {
+        method: "node.checkup",
+        params: {},
+        deadlineMs,
+      });
+      if (answer.kind === "answered") {
+        const { result: checkup } = answer;
+        const member = { id, checkup, aheadMs: checkup.date - local.world.date() };
+        return { id, member, findings: checkup.findings };
+      }
+      const sentence = `its agent did not check its host: ${answer.because}`;
+      const fix = "upgrade the agent, or run xenon doctor there";
+      return { id, member: [], findings: [{ name: "agent_older", sentence, fix }] };
+    }),
   );
-  return said.map(({ name, sentence }): Found => {
-    const severity = lastChoices.has(name) ? "warning" : "error";
-    return { node: node.id, severity, name, about: "", sentence, fix: null };
+  const members: readonly Member[] = [
+    ...local.checkup === null ? [] : [{ id: cluster.local, checkup: local.checkup, aheadMs: 0 }],
+    ...remote.flatMap(({ member }) => member),
+  ];
+  const [preflight, ssh] = await Promise.all([
+    runPreflight(cluster, answering, deadlineMs),
+    checkSsh(cluster, members, deadlineMs),
+  ]);
+  const covered = (id: string) => [
+    ...members.some((one) => one.id === id) ? coveredByHost : [],
+    ...preflight.length > 0 ? coveredByPreflight : [],
+  ];
+  const on = (node: string, findings: Iterable<Finding<string>>) =>
+    [...findings].map((one) => ({ ...one, node }));
+  return {
+    findings: [
+      ...nodes.flatMap((node) => on(node.id, healthWarnings(node, covered(node.id)))),
+      ...remote.flatMap(({ id, findings }) => on(id, findings)),
+      ...on("", [...compareCheckups(members), ...preflight, ...ssh]),
+    ],
+    unreachable: nodes.flatMap((node) =>
+      node.kind === "answered" ? [] : adviceFor(node).map(({ name, sentence: fix }) => {
+        return { node: node.id, severity: "error", name, sentence: node.because, fix } as const;
+      })
+    ),
+    leads: view?.role === "LEADER" && view.id === cluster.local,
+  };
+}
+
+function healthWarnings(node: NodeAnswer, covered: readonly string[]): readonly Finding<string>[] {
+  if (node.kind === "missing") return [];
+  return adviceFor(node).filter(({ name }) => !covered.includes(name)).map(({ name, sentence }) => {
+    return { severity: lastChoices.has(name) ? "warning" : "error", name, sentence };
   });
 }
 
-function silenceOf(node: NodeAnswer): readonly Found[] {
-  if (node.kind === "answered") return [];
-  const { id, because } = node;
-  return adviceFor(node).map(({ name, sentence: fix }) => {
-    return { node: id, severity: "error", name, about: "", sentence: because, fix };
-  });
-}
-
-type Named = Omit<Finding, "name"> & { readonly name: string };
-
-/** New logins from every member at every other one, led by the first that answers. */
-async function prove(
+/** Empty if it could not run, for example on an older agent. */
+async function runPreflight(
   cluster: Cluster,
   answering: readonly string[],
-  { common }: OwnHost,
-): Promise<{ readonly known: boolean; readonly findings: readonly Named[] }> {
-  const leading = answering.includes(cluster.local) ? cluster.local : answering[0];
-  if (leading === undefined || answering.length < 2) return { known: false, findings: [] };
-  const answer = await ask(cluster, leading, { method: "cluster.examine", params: {}, common });
-  // An older agent knows what its own rounds found.
-  if (answer.kind !== "answered") return { known: false, findings: [] };
-  const { unlike, unreached } = answer.result;
+  deadlineMs: number,
+): Promise<readonly Finding<string>[]> {
+  const id = answering.includes(cluster.local) ? cluster.local : answering[0];
+  if (id === undefined || answering.length < 2) return [];
+  const answer = await callAgent(cluster, id, {
+    method: "cluster.examine",
+    params: {},
+    deadlineMs,
+  });
+  if (answer.kind !== "answered") return [];
+  const name = "member_unreached";
   const findings = [
-    ...unlike.map(({ name, setting: about, sentence }): Named => ({
-      // Unequal timing spoils no election.
-      severity: about.startsWith("raft.") ? "warning" : "error",
-      name,
-      about,
-      sentence,
-      fix: null,
-    })),
-    ...unreached.map((sentence): Named => {
-      return { severity: "error", name: "member_unreached", about: "", sentence, fix: null };
+    ...answer.result.unlike.map(({ setting: about, ...conflict }): Finding<string> => {
+      return { ...conflict, about, severity: isTiming({ about }) ? "warning" : "error" };
     }),
+    ...answer.result.unreached.map((sentence) => ({ name, sentence })),
   ];
-  const well = good("member_unreached", "every member gets in at every other one's MySQL");
-  return { known: true, findings: findings.length === 0 ? [well] : findings };
+  const reached = passed("every member can log in to the MySQL of every other");
+  return findings.length > 0 ? findings : [{ name, ...reached }];
 }
 
-/** Over ssh each way, where copies go so. */
-async function copyWays(
+/** Tests ssh from every member to every member that receives XtraBackup streams. */
+async function checkSsh(
   cluster: Cluster,
   members: readonly Member[],
-  { common }: OwnHost,
-): Promise<readonly Named[]> {
-  const ways = members.flatMap(({ id: to, checkup: { destination } }) =>
-    destination === null ? [] : members.filter(({ id }) => id !== to).map(({ id: from }) => {
-      return { from, to, destination };
+  deadlineMs: number,
+): Promise<readonly Finding[]> {
+  const checks = members.flatMap(({ id: to, checkup: { destination } }) =>
+    members.map(async ({ id: from }) => {
+      if (destination === null || from === to) return [];
+      const call = { method: "backup.check", params: { destination }, deadlineMs } as const;
+      const answer = await callAgent(cluster, from, call);
+      const problems = answer.kind === "answered" ? answer.result.problems : [answer.because];
+      const results = problems.length === 0
+        ? [passed(`${from} can send data to ${to} over ssh`)]
+        : problems.map((problem) => ({
+          sentence: `${from} cannot send data to ${to}: ${problem}`,
+        }));
+      return results.map((one): Finding => ({ ...one, name: "copy_way", about: `${from} ${to}` }));
     })
   );
-  const found = await Promise.all(ways.map(async ({ from, to, destination }) => {
-    const params = { destination };
-    const answer = await ask(cluster, from, { method: "backup.check", params, common });
-    const problems = answer.kind === "answered" ? answer.result.problems : [answer.because];
-    const about = `${from} ${to}`;
-    if (problems.length === 0) return [good("copy_way", `${from} can send copies to ${to}`, about)];
-    return problems.map((problem): Named => ({
-      severity: "warning",
-      name: "copy_way",
-      about,
-      sentence: `${from} could not send a copy to ${to}: ${problem}`,
-      fix: null,
-    }));
-  }));
-  return found.flat();
+  return (await Promise.all(checks)).flat();
 }

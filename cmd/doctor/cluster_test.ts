@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
-import type { HostFacts } from "../../agent/doctor/host_checks.ts";
-import { checkupOf } from "../../agent/doctor/wire_checkup.ts";
+import type { HostFacts } from "../../agent/checks/host_facts.ts";
+import { checkupOf } from "../../agent/checks/wire_checkup.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import {
   createFakeCluster,
@@ -38,7 +38,7 @@ function up(id: string, { sight = hostWith(), aheadMs = 0, status, answers }: An
   } as const satisfies FakeNode;
 }
 
-/** What the command says on the first host of a cluster that is well but for these nodes. */
+/** Runs doctor on the first host of a cluster that is healthy except for these nodes. */
 async function doctor(changes: Readonly<Record<string, FakeNode>> = {}, words = "-o json") {
   const well = Object.fromEntries(guideNodes.map((id) => [id, up(id)]));
   const cluster = createFakeCluster({ ...well, ...changes });
@@ -65,27 +65,27 @@ async function found(changes: Readonly<Record<string, FakeNode>>): Promise<reado
   );
 }
 
-Deno.test("xenon doctor asks all members, and is content with a good cluster", async () => {
+Deno.test("xenon doctor asks all members, and passes a healthy cluster", async () => {
   const { code, stdout } = await doctor({}, "-v");
   assert.equal(code, 0);
-  assert.match(stdout, /^Nothing to mend: /);
-  assert.match(stdout, /every member gets in at every other one's MySQL/);
+  assert.match(stdout, /^No problems found: /);
+  assert.match(stdout, /every member can log in to the MySQL of every other/);
   assert.match(stdout, /the clocks of all members agree/);
-  assert.match(stdout, /all 3 hosts: gtid_mode is as it should be/);
+  assert.match(stdout, /all 3 hosts: gtid_mode is set correctly/);
 });
 
-Deno.test("xenon doctor --here asks nobody else", async () => {
+Deno.test("xenon doctor --here calls no other member", async () => {
   assert.deepEqual((await doctor({}, "--here")).calls, []);
 });
 
-Deno.test("xenon doctor tells which host a finding is about", async () => {
+Deno.test("xenon doctor shows which host a finding is about", async () => {
   const sight = hostWith({ login: loginWith(serverWith({ gtidMode: "OFF" })) });
   assert.deepEqual(await found({ [second]: up(second, { sight }) }), [
     `${second} error setting gtid_mode`,
   ]);
 });
 
-Deno.test("xenon doctor compares clocks, and what clients meet after a failover", async () => {
+Deno.test("xenon doctor compares clocks, and variables that affect clients", async () => {
   const variables = new Map([...serverWith().variables, ["sql_mode", "ANSI"]]);
   const odd = hostWith({ login: loginWith(serverWith({}, { variables })) });
   const strict = new Map([...variables, ["sql_mode", "STRICT_ALL_TABLES"]]);
@@ -102,7 +102,7 @@ Deno.test("xenon doctor compares clocks, and what clients meet after a failover"
   assert.match(stdout, new RegExp(`clock of ${second} is 61 s ahead`));
 });
 
-Deno.test("xenon doctor says what agents know, and nothing twice", async () => {
+Deno.test("xenon doctor includes health warnings, without duplicates", async () => {
   const troubles = [
     { name: "applier_stopped", sentence: "the applier stopped (1146)" },
     { name: "server_unfit", sentence: "gtid_mode is OFF" },
@@ -113,7 +113,7 @@ Deno.test("xenon doctor says what agents know, and nothing twice", async () => {
   ]);
 });
 
-Deno.test("xenon doctor names who cannot reach whom, and what does not go together", async () => {
+Deno.test("xenon doctor reports connectivity problems and conflicting settings", async () => {
   const unreached = [`${first} cannot log in at the MySQL of ${second}: refused`];
   const answers = { "cluster.examine": { unlike: [], unreached } };
   assert.deepEqual(await found({ [first]: up(first, { answers }) }), ["error member_unreached"]);
@@ -124,7 +124,7 @@ Deno.test("xenon doctor names who cannot reach whom, and what does not go togeth
   ]);
 });
 
-Deno.test("xenon doctor tries ssh where xtrabackup makes the copies", async () => {
+Deno.test("xenon doctor tests ssh if rebuilds use XtraBackup", async () => {
   const copies = { clone: false, xtrabackup: "9.7.0-1", ssh: true, xbstream: true };
   const answers = { "backup.check": { problems: ["no key is known"], toolVersion: "9.7.0-1" } };
   const nodes = {
@@ -135,7 +135,7 @@ Deno.test("xenon doctor tries ssh where xtrabackup makes the copies", async () =
   assert.deepEqual(await found(nodes), [`warning copy_way ${first} ${second}`]);
 });
 
-Deno.test("silence is exit code 3 where nothing else is wrong", async () => {
+Deno.test("an unreachable member gives exit code 3 if nothing else is wrong", async () => {
   const silent = await doctor({ [second]: { kind: "hanging" } }, "-v");
   assert.equal(silent.code, 3);
   assert.match(silent.stdout, new RegExp(`Errors\n {2}${second}: no answer within`));
@@ -144,7 +144,7 @@ Deno.test("silence is exit code 3 where nothing else is wrong", async () => {
   assert.equal((await doctor(both)).code, 1);
 });
 
-Deno.test("an older agent is a note, and its own rounds are believed", async () => {
+Deno.test("an older agent is a note, and its health warnings are used instead", async () => {
   const troubles = [{ name: "server_id_twice", sentence: "two have one" }];
   const old = { kind: "up", status: statusOf(first, { troubles }) } as const;
   const nodes = { [first]: old, [second]: { kind: "up", status: statusOf(second) } } as const;

@@ -1,4 +1,4 @@
-/** What a host is checked by before it has a configuration: the one that `xenon init` would write. */
+/** Without a configuration file, doctor uses the one that `xenon init` would write. */
 import { parseConfig } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { agentPort, formatEndpoint, isLoopback } from "../../agent/config/endpoint.ts";
@@ -7,7 +7,7 @@ import type { Setup } from "../ports.ts";
 
 const mysqlPort = 3306;
 
-/** By the server that is found and the first address that others could know. */
+/** Uses the detected MySQL and the first routable address. */
 export async function firstConfig(setup: Setup): Promise<Config> {
   const [server, addresses] = await Promise.all([
     setup.findServer({ socket: null, port: mysqlPort }),
@@ -27,5 +27,5 @@ export async function firstConfig(setup: Setup): Promise<Config> {
   );
   const result = parseConfig(renderSettings(new Map(known), { head: [] }));
   if (result.kind === "config") return result.config;
-  throw new Error("Cannot check this host by what was found on it");
+  throw new Error("Cannot check this host: the detected settings are invalid");
 }

@@ -1,18 +1,17 @@
 /** `xenon doctor` on a host outside a cluster, whose server may be in production. */
 import { topologyOf } from "../../agent/adoption/topology.ts";
 import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
-import { good } from "../../agent/doctor/finding.ts";
-import type { HostFinding } from "../../agent/doctor/host_checks.ts";
+import type { Finding } from "../../agent/checks/registry.ts";
 import { askLocal } from "../calls/gather.ts";
 import { observedBlock } from "../cluster/observed.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 
-const observing = "This host is in no cluster: the agent only observes, and changes nothing";
+const observing = "This host is not in a cluster: the agent only observes, and changes nothing";
 const gtidSettings = ["gtid_mode", "enforce_gtid_consistency"];
 const setOnline = ["sync_binlog", "innodb_flush_log_at_trx_commit", "log_error_verbosity"];
 
-/** By the agent's answer, or by its files while it does not run. */
+/** Asks the agent, or reads its state file if it is not running. */
 export async function isOutsideCluster(
   open: () => Promise<Cluster | null>,
   deadlineMs: number,
@@ -29,15 +28,14 @@ export async function isOutsideCluster(
 
 /** An empty server keeps the usual advice: it can be set up and restarted without harm. */
 export function observedFindings(
-  findings: readonly HostFinding[],
+  findings: readonly Finding[],
   node: NodeReplication,
-): readonly HostFinding[] {
+): readonly Finding[] {
   const isEmpty = topologyOf([node]).servers[0]?.empty ?? true;
   return [
-    good("observing", observing),
+    { name: "observing", sentence: observing },
     ...isEmpty ? findings : findings.map(beforeAdoption),
-    ...node.managers.map(({ name, advice }): HostFinding => ({
-      severity: "warning",
+    ...node.managers.map(({ name, advice }): Finding => ({
       name: "other_manager",
       about: name,
       sentence: `${name} is running, and would compete with xenon after an adoption`,
@@ -50,8 +48,8 @@ export function observedSteps(node: NodeReplication): readonly string[] {
   return [observing, ...observedBlock(node)];
 }
 
-function beforeAdoption(finding: HostFinding): HostFinding {
-  const { name, about, severity, fix } = finding;
+function beforeAdoption(finding: Finding): Finding {
+  const { name, about = "", severity, fix } = finding;
   if (severity === "good") return finding;
   const note = { ...finding, severity: "note", restart: false, mend: null } as const;
   const isSetting = (names: readonly string[]) => name === "setting" && names.includes(about);
@@ -63,7 +61,7 @@ function beforeAdoption(finding: HostFinding): HostFinding {
     };
   }
   if (isSetting(setOnline)) {
-    return { ...note, fix: '"xenon cluster add" sets it online where the cluster needs it' };
+    return { ...note, fix: '"xenon cluster add" sets it online if the cluster needs it' };
   }
   // Without a cluster, nothing would start the server or make it writable again.
   if (name === "unit_starts" || isSetting(["super_read_only"])) {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { fakeReplication } from "../../tests/fakes/replication.ts";
-import type { HostFinding } from "../../agent/doctor/host_checks.ts";
+import { type Finding, toJson } from "../../agent/checks/registry.ts";
 import { observedFindings } from "./observed.ts";
 import { needsWork } from "./show.ts";
 
-function setting(about: string): HostFinding {
+function setting(about: string): Finding {
   const mend = { kind: "line", name: about, value: "ON" } as const;
   return { severity: "error", name: "setting", about, sentence: "", fix: "", restart: true, mend };
 }
@@ -24,6 +24,6 @@ Deno.test("a setting that needs a restart, and every setting of an empty server,
 
 Deno.test("another manager on the host is a warning", () => {
   const managers = [{ name: "MHA", pid: 7, advice: "stop it" }];
-  const last = observedFindings([], { ...fakeReplication(1), managers }).at(-1);
+  const last = observedFindings([], { ...fakeReplication(1), managers }).map(toJson).at(-1);
   assert.deepEqual([last?.severity, last?.about, last?.fix], ["warning", "MHA", "stop it"]);
 });

@@ -6,7 +6,7 @@ import {
   placeWith,
   serverWith,
 } from "../../tests/fakes/host_facts.ts";
-import type { HostFacts } from "../../agent/doctor/host_checks.ts";
+import type { HostFacts } from "../../agent/checks/host_facts.ts";
 import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
 import type { Doctor, Programs, Setup } from "../ports.ts";
@@ -17,13 +17,13 @@ const config = '[server]\nendpoint = "10.0.0.1:8801"\n[rpc]\nsecret-file = "/s"\
 
 interface Host {
   readonly sight?: HostFacts;
-  /** What the operator says to the question; without it nobody is there. */
+  /** The answer to the confirmation; without it there is no terminal. */
   readonly answer?: string;
-  /** Null: there is none. */
+  /** Null for a host without a configuration. */
   readonly config?: string | null;
 }
 
-/** One run on a host; what it wrote, said and asked. */
+/** Runs doctor on a fake host, and records its output and changes. */
 async function doctor(words: string, host: Host = {}) {
   const { sight = hostWith(), answer, config: text = config } = host;
   const written: Record<string, string> = {};
@@ -73,24 +73,24 @@ const loose = { syncBinlog: 1, flushLogAtTrxCommit: 2, relayLogRecovery: true, s
 const durability = { ...loose, skipReplicaStart: true };
 const wrong = hostWith({ login: loginWith(serverWith({ durability })) });
 
-Deno.test("xenon doctor says in one line that nothing is to be mended", async () => {
+Deno.test("xenon doctor prints one line if all checks pass", async () => {
   const { code, stdout, stderr } = await doctor("");
   assert.deepEqual([code, stderr], [0, ""]);
-  assert.match(stdout, /^Nothing to mend: \d+ checks passed\n$/);
-  assert.match((await doctor("-v")).stdout, /\nGood\n(?:.*\n)* {2}gtid_mode is as it should be\n/);
+  assert.match(stdout, /^No problems found: \d+ checks passed\n$/);
+  assert.match((await doctor("-v")).stdout, /\nGood\n(?:.*\n)* {2}gtid_mode is set correctly\n/);
 });
 
-Deno.test("xenon doctor ends with 1 where something is wrong, and with 0 for notes", async () => {
+Deno.test("xenon doctor exits with 1 for warnings, and with 0 for notes", async () => {
   const { code, stdout } = await doctor("", { sight: wrong });
   assert.equal(code, 1);
   assert.match(stdout, /^2 warnings; \d+ checks passed\n\nWarnings\n/);
-  assert.match(stdout, /\n {4}say to MySQL: SET PERSIST innodb_flush_log_at_trx_commit = 1\n/);
-  assert.match(stdout, /after the next start of MySQL: systemctl restart mysql\n$/);
+  assert.match(stdout, /\n {4}run in MySQL: SET PERSIST innodb_flush_log_at_trx_commit = 1\n/);
+  assert.match(stdout, /after a MySQL restart: systemctl restart mysql\n$/);
   const noted = await doctor("", { sight: hostWith({ clockKept: false }) });
   assert.deepEqual([noted.code, /^1 note; /.test(noted.stdout)], [0, true]);
 });
 
-Deno.test("xenon doctor -o json has names for programs", async () => {
+Deno.test("xenon doctor -o json has stable names", async () => {
   const { findings, good, checks } = JSON.parse(
     (await doctor("-o json", { sight: wrong })).stdout,
   );
@@ -105,34 +105,34 @@ Deno.test("xenon doctor -o json has names for programs", async () => {
   ]);
 });
 
-Deno.test("xenon doctor --fix shows what it writes, and writes it after a yes only", async () => {
+Deno.test("xenon doctor --fix lists its changes, and applies them only after confirmation", async () => {
   const no = await doctor("--fix", { sight: wrong, answer: "no" });
   assert.deepEqual([no.code, no.written, no.told], [1, {}, []]);
   assert.match(no.stderr, /Nothing was changed/);
   const nobody = await doctor("--fix", { sight: wrong });
   assert.deepEqual([nobody.code, nobody.written], [1, {}]);
-  assert.match(nobody.stderr, /no terminal; next: say --yes/);
+  assert.match(nobody.stderr, /without a terminal; next: pass --yes/);
   for (const [words, answer] of [["--fix", "yes"], ["--fix --yes", undefined]] as const) {
     const host = answer === undefined ? { sight: wrong } : { sight: wrong, answer };
     const { written, told, said } = await doctor(words, host);
     assert.match(written[ownFile] ?? "", /\[mysqld\]\nrelay_log_recovery = OFF\n$/);
     assert.deepEqual(told, ["SET PERSIST innodb_flush_log_at_trx_commit = 1"]);
     assert.deepEqual(said, [
-      `Into ${ownFile}, for the next start of MySQL:`,
+      `Write to ${ownFile}, for the next start of MySQL:`,
       "  relay_log_recovery = OFF",
-      "To MySQL, at once:",
+      "Run in MySQL now:",
       "  SET PERSIST innodb_flush_log_at_trx_commit = 1",
     ]);
   }
 });
 
-Deno.test("xenon doctor --fix writes nothing where only a restart is left", async () => {
+Deno.test("xenon doctor --fix writes nothing if only a restart is left", async () => {
   const written = new Map([["relay-log-recovery", "OFF"]]);
   const server = serverWith({ durability: { ...durability, flushLogAtTrxCommit: 1 } });
   const sight = hostWith({ login: loginWith(server, placeWith({ written })) });
   const again = await doctor("--fix --yes", { sight });
   assert.deepEqual([again.written, again.told, again.said], [{}, [], []]);
-  assert.match(again.stdout, /the line is written, and counts after the next start of MySQL/);
+  assert.match(again.stdout, /the option file is already correct: restart MySQL/);
 });
 
 Deno.test("xenon doctor checks a host that has no configuration yet", async () => {

@@ -1,103 +1,66 @@
-/** How findings are printed: the worst first, each with its fix. */
-import { bySeverity, type Finding, type Severity } from "../../agent/doctor/finding.ts";
+/** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
+import { type Finding, severities, toJson } from "../../agent/checks/registry.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Facts } from "../output/facts.ts";
 
-/** What a check found, and where. */
-export interface Found extends Omit<Finding, "name"> {
-  /** One of ours, or that of a trouble which an agent knows. */
-  readonly name: string;
-  /** Empty for the whole cluster. */
-  readonly node: string;
-}
+/** `node` is empty for a finding about the whole cluster. */
+export type NodeFinding = Finding<string> & { readonly node: string };
 
-export interface Shown {
-  readonly findings: readonly Found[];
-  /** List what is good too. */
+export interface Report {
+  readonly findings: readonly NodeFinding[];
+  /** Also list the checks that passed. */
   readonly all: boolean;
   readonly columns: number | null;
-  /** What is left to do, below everything. */
+  /** The next steps, printed last. */
   readonly next: readonly string[];
 }
 
-const titles: Readonly<Record<Severity, string>> = {
-  error: "Errors",
-  warning: "Warnings",
-  note: "Notes",
-  good: "Good",
-};
-const indent = "  ";
+const titles = { error: "Errors", warning: "Warnings", note: "Notes", good: "Good" };
 
-/** Everything that was found, in all forms. */
-export function shownFindings(shown: Shown): Facts {
-  const sorted = bySeverity(shown.findings);
-  const bad = sorted.filter(({ severity }) => severity !== "good");
-  const listed = shown.all ? sorted : bad;
+export function shownFindings(report: Report): Facts {
+  const rows = report.findings.map((one) => ({ node: one.node, ...toJson(one) }));
+  const of = (severity: string) => rows.filter((one) => one.severity === severity);
+  const failed = severities.filter((severity) => severity !== "good" && of(severity).length > 0);
+  const listed = report.all && of("good").length > 0 ? [...failed, "good" as const] : failed;
+  const passed = `${plural(of("good").length, "check")} passed`;
+  const counts = failed.map((severity) => plural(of(severity).length, severity)).join(", ");
+  const lines = [
+    counts === "" ? `No problems found: ${passed}` : `${counts}; ${passed}`,
+    ...listed.flatMap((severity) => ["", titles[severity], ...linesOf(of(severity), report)]),
+    ...report.next.length > 0 ? ["", ...report.next] : [],
+  ];
   return {
-    text: textOf(shown, listed),
+    text: lines.map((line) => `${line}\n`).join(""),
     table: {
       header: ["Severity", "Node", "Name", "About", "Sentence", "Fix"],
-      rows: listed.map((one) => [
-        one.severity,
-        one.node,
-        one.name,
-        one.about,
-        one.sentence,
-        one.fix ?? "",
-      ]),
+      rows: listed.flatMap(of).map(({ severity, node, name, about, sentence, fix }) => {
+        return [severity, node, name, about, sentence, fix ?? ""];
+      }),
     },
-    value: {
-      good: !needsWork(shown.findings),
-      findings: bad.map(valueOf),
-      checks: sorted.filter(({ severity }) => severity === "good").map(valueOf),
-    },
+    value: { good: !needsWork(rows), findings: failed.flatMap(of), checks: of("good") },
   };
 }
 
-/** Is anything wrong? Notes are none. */
-export function needsWork(findings: readonly Pick<Finding, "severity">[]): boolean {
-  return findings.some(({ severity }) => severity === "error" || severity === "warning");
+/** Whether there is an error or a warning. */
+export function needsWork(findings: readonly Finding<string>[]): boolean {
+  return findings.some((one) => ["error", "warning"].includes(toJson(one).severity));
 }
 
-function valueOf({ node, severity, name, about, sentence, fix, restart = false }: Found) {
-  return { node, severity, name, about, sentence, fix, restart };
-}
-
-function textOf({ findings, columns, next }: Shown, listed: readonly Found[]): string {
-  const lines = [verdictOf(findings)];
-  const nodes = new Set(findings.map(({ node }) => node).filter((node) => node !== ""));
-  for (const [severity, title] of Object.entries(titles)) {
-    const own = listed.filter((one) => one.severity === severity);
-    if (own.length === 0) continue;
-    lines.push("", title);
-    // What several hosts have in common is said once.
-    for (const alike of Map.groupBy(own, ({ sentence, fix }) => `${sentence}\n${fix}`).values()) {
-      const [first] = alike;
-      if (first === undefined) continue;
-      const whole = whereOf(alike, nodes.size) + first.sentence;
-      lines.push(...columns === null ? [indent + whole] : wrap(whole, columns, indent));
-      // Never wrapped, as it is copied.
-      if (first.fix !== null) lines.push(`${indent}${indent}${first.fix}`);
-    }
-  }
-  if (next.length > 0) lines.push("", ...next);
-  return lines.map((line) => `${line}\n`).join("");
-}
-
-/** One host needs no name. */
-function whereOf(alike: readonly Found[], hosts: number): string {
-  const own = alike.map(({ node }) => node).filter((node) => node !== "");
-  if (hosts < 2 || own.length === 0) return "";
-  const all = hosts === 2 ? "both hosts" : `all ${hosts} hosts`;
-  return `${own.length === hosts ? all : own.join(" and ")}: `;
-}
-
-function verdictOf(findings: readonly Found[]): string {
-  const count = (severity: Severity) => findings.filter((one) => one.severity === severity).length;
-  const bad = (["error", "warning", "note"] as const).map((severity) =>
-    [count(severity), severity] as const
-  ).filter(([number]) => number > 0).map(([number, severity]) => plural(number, severity));
-  const good = `${plural(count("good"), "check")} passed`;
-  return bad.length === 0 ? `Nothing to mend: ${good}` : `${bad.join(", ")}; ${good}`;
+/** A finding that several hosts share is printed once. */
+function linesOf(listed: readonly NodeFinding[], { findings, columns }: Report): readonly string[] {
+  const nodesOf = (list: readonly NodeFinding[]) => list.map(({ node }) => node).filter(Boolean);
+  const hosts = new Set(nodesOf(findings)).size;
+  const groups = Map.groupBy(listed, ({ sentence, fix }) => `${sentence}\n${fix}`);
+  return [...groups.values()].flatMap((group) => {
+    const [nodes, { sentence = "", fix = null } = {}] = [nodesOf(group), group[0]];
+    const all = hosts === 2 ? "both hosts" : `all ${hosts} hosts`;
+    const where = nodes.length === hosts ? all : nodes.join(" and ");
+    const text = hosts < 2 || where === "" ? sentence : `${where}: ${sentence}`;
+    // The fix is never wrapped, so that it can be copied.
+    return [
+      ...columns === null ? [`  ${text}`] : wrap(text, columns, "  "),
+      ...fix ? [`    ${fix}`] : [],
+    ];
+  });
 }

@@ -37,7 +37,9 @@ export async function runInit(command: InitCommand, around: Surroundings): Promi
     await programs.writePrivate(request.secretFile, `${setup.newSecret()}\n`, { replace: false });
   }
   await programs.writePrivate(path, toml, { replace: request.force });
-  return success(summary(request, { path, secretIsNew: secret === undefined, messages: server.messages }));
+  return success(
+    summary(request, { path, secretIsNew: secret === undefined, messages: server.messages }),
+  );
 }
 
 type Complete = InitRequest & { readonly address: string; readonly replicationUser: string };

@@ -15,10 +15,10 @@ const silent: Welcome = { kind: "silent", because: "connection refused" };
 
 interface Host {
   readonly files?: Readonly<Record<string, string>>;
-  /** Answers of the person at the terminal, question by question; without it nobody is there. */
+  /** The answers to the prompts, in order; without them there is no terminal. */
   readonly answers?: readonly string[];
   readonly server?: FoundServer;
-  /** What MySQL says to a login; without it nobody answers there. */
+  /** MySQL's response to a login; by default it is unreachable. */
   readonly welcome?: (place: MysqlPlace, login: MysqlLogin) => Welcome;
   /** Passwords that are typed, one after the other. */
   readonly typed?: readonly string[];
@@ -70,7 +70,7 @@ function configOf(written: Readonly<Record<string, string>>, path = "/etc/xenon/
 
 const flags = "--address 192.168.0.109 --vip 192.168.0.11 --repluser rep --replpwd -";
 
-Deno.test("init with the original's options writes a configuration that an agent takes", async () => {
+Deno.test("init with radondb/xenon's options writes a valid configuration", async () => {
   const { code, stdout, stderr, written } = await init(flags);
   assert.deepEqual([code, stderr], [exitCodes.ok, ""]);
   const { server, vip, replication, rpc, raft } = configOf(written);
@@ -81,7 +81,7 @@ Deno.test("init with the original's options writes a configuration that an agent
     interface: "bond0",
     leaseMs: 1000,
   });
-  assert.equal(raft.leaderStartCommand, null, "the address is no command any more");
+  assert.equal(raft.leaderStartCommand, null, "the virtual IP needs no hook");
   assert.equal(replication.user, "rep");
   assert.equal(rpc.secretFile, "/etc/xenon/secret");
   assert.equal(written["/etc/xenon/secret"], `${"f00d".repeat(16)}\n`);
@@ -89,7 +89,7 @@ Deno.test("init with the original's options writes a configuration that an agent
   assert.doesNotMatch(stdout + stderr, /s3cret|f00d/, "neither password nor secret is printed");
 });
 
-Deno.test("init takes a secret that is there, and a password file by its name", async () => {
+Deno.test("init keeps an existing secret, and refers to password files by path", async () => {
   const { written, stdout } = await init(
     "--config /x.toml --address fd00::9 --port 9 --replpwd-file /r --mysql-passwd-file /m",
     { files: { "/etc/xenon/secret": "the cluster's secret" } },
@@ -100,10 +100,10 @@ Deno.test("init takes a secret that is there, and a password file by its name", 
   assert.deepEqual(replication.password, { kind: "file", path: "/r" });
   assert.deepEqual(mysql.password, { kind: "file", path: "/m" });
   assert.equal(vip, null);
-  assert.match(stdout, /Took the secret that is in \/etc\/xenon\/secret/);
+  assert.match(stdout, /Using the existing secret in \/etc\/xenon\/secret/);
 });
 
-Deno.test("init writes how the server is started, and leaves what nobody said to the defaults", async () => {
+Deno.test("init writes how the server is started, and omits unset values", async () => {
   const own = "--mysqld /opt/bin/mysqld --service mysql@1 --defaults-file /opt/my.cnf";
   const { mysql } = configOf((await init(`${flags} ${own}`)).written);
   assert.deepEqual(
@@ -114,7 +114,7 @@ Deno.test("init writes how the server is started, and leaves what nobody said to
   assert.deepEqual([usual.service, usual.defaultsFile], [null, "/etc/mysql/my.cnf"]);
 });
 
-Deno.test("init asks a person for what no option says", async () => {
+Deno.test("init prompts for missing values", async () => {
   const answers = ["192.168.0.109", "192.168.0.11/28", ""];
   const { code, written, asked } = await init("", { answers });
   assert.equal(code, exitCodes.ok);
@@ -129,21 +129,21 @@ Deno.test("init asks a person for what no option says", async () => {
   assert.equal(mysql.password.kind === "inline" && mysql.password.secret.reveal(), "s3cret");
 });
 
-Deno.test("init names the options that are missing where nobody can be asked", async () => {
+Deno.test("init names the missing options if there is no terminal", async () => {
   const { code, stderr, written } = await init("");
   assert.equal(code, exitCodes.usage);
   assert.match(
     stderr,
-    /Cannot ask for --address IP and --replpwd-file FILE as this is no terminal/,
+    /Cannot ask for --address IP and --replpwd-file FILE without a terminal/,
   );
   assert.deepEqual(written, {});
 });
 
-Deno.test("init overwrites nothing unless it is told to", async () => {
+Deno.test("init overwrites nothing without --force", async () => {
   const files = { "/etc/xenon/xenon.toml": "[server]" };
   const refused = await init(flags, { files });
   assert.equal(refused.code, exitCodes.failed);
-  assert.match(refused.stderr, /xenon\.toml" as it exists already; next: .*--force/);
+  assert.match(refused.stderr, /xenon\.toml": the file already exists; next: .*--force/);
   assert.deepEqual(refused.written, {});
   const forced = await init(`${flags} --force`, { files });
   assert.deepEqual(forced.replaced, ["/etc/xenon/xenon.toml"], "the secret is never replaced");
@@ -151,7 +151,7 @@ Deno.test("init overwrites nothing unless it is told to", async () => {
 
 Deno.test("init refuses an address that this host does not have, and what an agent would refuse", async () => {
   const foreign = await init("--address 10.9.9.9 --replpwd -");
-  assert.match(foreign.stderr, /no interface of this host carries it, they have .*\(bond0\)/);
+  assert.match(foreign.stderr, /not an address of this host, which has .*\(bond0\)/);
   const same = await init("--address 192.168.0.109 --vip 192.168.0.109 --replpwd -");
   assert.match(same.stderr, /vip\.address: 192\.168\.0\.109 is this host's own address/);
   assert.deepEqual(same.written, {});
@@ -159,20 +159,20 @@ Deno.test("init refuses an address that this host does not have, and what an age
   assert.equal(wrong.code, exitCodes.usage);
 });
 
-Deno.test("init asks a question again after a wrong answer, and loses no other one", async () => {
+Deno.test("init repeats a prompt after an invalid answer, and keeps the other answers", async () => {
   const answers = ["here", "10.9.9.9", "192.168.0.109", "192.168.0.109", "192.168.0.11", "rep"];
   const { code, written, asked, said } = await init("", { answers });
   assert.equal(code, exitCodes.ok);
   assert.equal(asked.length, answers.length);
-  assert.match(said[0] ?? "", /^"here" is no address: answer with an IP address of this host/);
-  assert.match(said[1] ?? "", /no interface of this host carries it, they have .*\(bond0\)/);
+  assert.match(said[0] ?? "", /^"here" is not an IP address: answer with an IP address of this host/);
+  assert.match(said[1] ?? "", /not an address of this host, which has .*\(bond0\)/);
   assert.match(said[2] ?? "", /^192\.168\.0\.109 is this host's own address/);
   const { vip, replication } = configOf(written);
   assert.deepEqual([vip?.address, replication.user], ["192.168.0.11", "rep"]);
   const stubborn = await init("", { answers: [] });
   assert.match(
     stubborn.stderr,
-    /^xenon: Cannot go on: "" is no address; next: answer .* --address/,
+    /^xenon: Too many invalid answers: "" is not an IP address; next: answer .* --address/,
   );
   assert.deepEqual(stubborn.written, {});
 });
@@ -199,7 +199,7 @@ Deno.test("init finds the server that runs, and root needs no password on its so
   );
   assert.match(
     found.stdout,
-    /MySQL lets "root" in without a password\nBefore this MySQL can be a member:\n {2}- gtid_mode is OFF/,
+    /MySQL accepts "root" without a password\nBefore this MySQL can be a member:\n {2}- gtid_mode is OFF/,
   );
   const answers = ["192.168.0.109", "", "", "-"];
   const asked = await init("", { server: ubuntu, welcome, answers });
@@ -207,28 +207,28 @@ Deno.test("init finds the server that runs, and root needs no password on its so
   assert.equal(configOf(asked.written).mysql.service, null);
 });
 
-Deno.test("init tries the password, and says as whom MySQL sees the agent", async () => {
+Deno.test("init tries the password, and names the account that MySQL matched", async () => {
   const denied = "Access denied for user 'root'@'127.0.0.1' (using password: YES)";
   const welcome = (_place: MysqlPlace, { password }: MysqlLogin): Welcome =>
     password === "right" ? { kind: "in", lacks: [] } : { kind: "refused", because: denied };
   const typed = ["of the replicas", "wrong", "right"];
   const { said, written } = await init("", { answers: ["192.168.0.109"], typed, welcome });
-  const seen = /MySQL takes the agent for 'root'@'127\.0\.0\.1' and does not let .*--mysql-socket/;
+  const seen = /MySQL rejects the agent's login as 'root'@'127\.0\.0\.1': .*--mysql-socket/;
   assert.ok(said.some((sentence) => seen.test(sentence)), said.join("\n"));
   const { password } = configOf(written).mysql;
   assert.equal(password.kind === "inline" && password.secret.reveal(), "right");
   const unattended = await init(flags, { welcome });
   assert.equal(unattended.code, exitCodes.ok);
   assert.match(unattended.stdout, seen);
-  assert.match(unattended.stdout, /Write the password of "root" as mysql\.passwd/);
+  assert.match(unattended.stdout, /Set mysql\.passwd .* the password of "root"/);
 });
 
-Deno.test("init refuses MariaDB by name, and asks nobody for its password", async () => {
+Deno.test("init refuses MariaDB by name, and does not prompt for its password", async () => {
   const because = '"10.11.6-MariaDB" is MariaDB, whose GTIDs are of another kind';
   const welcome = (): Welcome => ({ kind: "foreign", because });
   const { code, stderr, said, written } = await init("", { answers: ["192.168.0.109"], welcome });
   assert.equal(code, exitCodes.failed);
-  assert.match(stderr, /is MariaDB, .*; next: install MySQL in its place/);
+  assert.match(stderr, /is MariaDB, .*; next: replace it with MySQL/);
   assert.ok(!said.some((sentence) => sentence.includes("the agent's account")));
   assert.deepEqual(written, {});
 });
@@ -236,21 +236,21 @@ Deno.test("init refuses MariaDB by name, and asks nobody for its password", asyn
 Deno.test("init says that MySQL does not answer before it asks for a password there", async () => {
   const { said } = await init("", { answers: ["192.168.0.109"] });
   const silence = said.findIndex((sentence) =>
-    /could not be tried: connection refused/.test(sentence)
+    /Cannot test the MySQL login: connection refused/.test(sentence)
   );
   const question = said.findIndex((sentence) => /^Password of "root", the agent's/.test(sentence));
   assert.ok(silence >= 0 && silence < question, said.join("\n"));
 });
 
-Deno.test("init refuses an account of replicas without a name", async () => {
+Deno.test("init refuses an empty replication account name", async () => {
   const { code, stderr, written } = await init("--address 192.168.0.109 --repluser= --replpwd -");
   assert.equal(code, exitCodes.usage);
   assert.match(stderr, /--repluser.*empty/);
   assert.deepEqual(written, {});
 });
 
-Deno.test("init without a terminal blames no password where MySQL does not answer", async () => {
+Deno.test("init without a terminal does not blame the password if MySQL does not answer", async () => {
   const { stdout } = await init(flags);
-  assert.match(stdout, /could not be tried: .*\nStart MySQL/);
-  assert.doesNotMatch(stdout, /Write the password/);
+  assert.match(stdout, /Cannot test the MySQL login: .*\nStart MySQL/);
+  assert.doesNotMatch(stdout, /Set mysql\.passwd/);
 });

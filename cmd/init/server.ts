@@ -92,11 +92,12 @@ function describe(login: Welcome, { socket }: MysqlPlace): readonly string[] {
     const required = login.lacks.map((reason) => `  - ${reason}`);
     return required.length === 0 ? [] : ["Before this MySQL can be a member:", ...required];
   }
-  // MySQL may match another account than the intended one.
-  const account = /user ('[^']*'@'[^']*')/.exec(login.because)?.[1];
-  if (account === undefined) return [`Cannot test the MySQL login: ${login.because}`];
+  // MySQL's error names the account that it matched, which may not be the intended one.
+  const { because: error } = login;
+  const account = /user ('[^']*'@'[^']*')/.exec(error)?.[1];
+  if (account === undefined) return [`Cannot test the MySQL login: ${error}`];
   const hint = socket === null && !account.endsWith("'localhost'")
     ? "; a localhost account needs the socket, see --mysql-socket"
     : "";
-  return [`MySQL rejects the agent's login as ${account}: ${login.because}${hint}`];
+  return [`MySQL rejects the agent's login as ${account}: ${error}${hint}`];
 }

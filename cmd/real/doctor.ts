@@ -3,7 +3,7 @@ import type { Config } from "../../agent/config/config_shape.ts";
 import { readHostFacts } from "../../agent/process/host_facts.ts";
 import { readNodeReplication } from "../../agent/process/replication.ts";
 import { connectAsAgent } from "../../agent/process/server_facts.ts";
-import { stopHookPath, stopHookText } from "../../agent/doctor/stop_hook.ts";
+import { stopHookPath, stopHookText } from "../../agent/checks/stop_hook.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";

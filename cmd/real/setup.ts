@@ -1,5 +1,6 @@
 /** What `xenon init` needs of this host: somebody to ask, its addresses, and chance. */
-import { changeOfLocal } from "../../agent/members/connectivity.ts";
+import { describe } from "../../agent/checks/registry.ts";
+import { loopbackOnly } from "../../agent/checks/remedies.ts";
 import { hostAddresses } from "../../agent/host/addresses.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
@@ -77,11 +78,9 @@ async function lacks(endpoint: Endpoint): Promise<readonly string[]> {
   try {
     await using connection = await Connection.connect({ ...endpoint, connectMs: visitMs });
     const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs: visitMs }));
-    const change = changeOfLocal(await readListenAddress(ask));
+    const local = loopbackOnly(await readListenAddress(ask));
     const reasons = whyIneligible(await firstPoll(connection, visitMs), "manage");
-    return change === null
-      ? reasons
-      : [...reasons, `no other host can connect to it: ${change} and restart it`];
+    return local === null ? reasons : [...reasons, describe(local)];
   } catch {
     return [];
   }

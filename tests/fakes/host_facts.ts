@@ -3,9 +3,9 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { followerWith } from "./mysql_server.ts";
 import { parseConfig } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
-import type { HostFacts, LoginFacts } from "../../agent/doctor/host_checks.ts";
-import type { OptionPlace } from "../../agent/doctor/setting_fixes.ts";
-import type { ServerSettingFacts } from "../../agent/doctor/server_settings.ts";
+import type { HostFacts, LoginFacts } from "../../agent/checks/host_facts.ts";
+import type { OptionPlace } from "../../agent/checks/host_facts.ts";
+import type { ServerSettingFacts } from "../../agent/checks/host_facts.ts";
 
 export function configOf(text = ""): Config {
   const result = parseConfig(`[server]\nendpoint = "10.0.0.1:8801"\n${text}`);

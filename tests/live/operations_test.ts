@@ -302,7 +302,7 @@ async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
     const [node] = await followersOf(lab);
     await node.replaceCopy();
     const because =
-      /the source has removed binary logs that this server needs \(13114: .*rebuildme/;
+      /the primary has purged binary logs that this server needs \(13114: .*rebuildme/;
     await settled(node, ({ sentence }) => because.test(sentence));
   });
 }

@@ -33,15 +33,15 @@ await testWithHosts(
 
     await test.step("one auto.cnf and one server_id on two hosts", async () => {
       const said = refusal(await add(ids));
-      assert.match(said, new RegExp(`${first.id} and ${copy.id} have one server_uuid, ${uuid}`));
+      assert.match(said, new RegExp(`${first.id} and ${copy.id} both have server_uuid ${uuid}`));
       const file = `${copy.dataFolder}/auto.cnf`;
       assert.ok(
-        said.includes(`stop the server of ${copy.id}, delete ${file} there and start it`),
+        said.includes(`stop MySQL on ${copy.id}, delete ${file} and start MySQL again`),
         said,
       );
       assert.match(
         said,
-        new RegExp(`${first.id} and ${copy.id} both have server_id 1: write another`),
+        new RegExp(`${first.id} and ${copy.id} both have server_id 1: set a unique`),
       );
       copy.configureServer("server_id=3");
       Deno.removeSync(file);
@@ -49,7 +49,7 @@ await testWithHosts(
     });
     await test.step("the line of the packages that lets only the own host in", async () => {
       const said = refusal(await add(ids));
-      const who = `${first.id} and ${copy.id} cannot log in at the MySQL of ${packaged.id}`;
+      const who = `${first.id} and ${copy.id} cannot log in to MySQL on ${packaged.id}`;
       assert.ok(said.includes(`${who}: connect ECONNREFUSED ${packaged.host.address}:3306`), said);
       const line = 'change "bind-address = 127.0.0.1" to "bind-address = *"';
       assert.ok(said.includes(`${line} in ${packaged.optionFile} on ${packaged.id}`), said);

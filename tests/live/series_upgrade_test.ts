@@ -65,7 +65,7 @@ async function upgrade(ward: RebuildLab, program: string): Promise<void> {
   await upgradeOne(ward, first, program);
   await says(ward, first, "newer_than_others");
   const early = await ward.lab.xenon(first, ["raft", "trytoleader"]);
-  assert.match(early.stderrTail, new RegExp(`older ones would follow.*upgrade ${second.id}`));
+  assert.match(early.stderrTail, new RegExp(`older servers would replicate.*upgrade ${second.id}`));
   await upgradeOne(ward, second, program);
   await says(ward, first, null);
   // Else nobody could write until they have caught up.

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { nodeConfigText } from "../../lab/node_config.ts";
-import { stopHookText } from "../../agent/doctor/stop_hook.ts";
+import { stopHookText } from "../../agent/checks/stop_hook.ts";
 import { succeeded } from "../../lib/process.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { sandboxOptionFile } from "../../lab/sandbox_options.ts";

@@ -31,13 +31,13 @@ Deno.test("what would spoil the next failover is named while the leader lives", 
 
   await test.step("one server_id on two servers, before any receiver connects anew", async () => {
     const sentence = await named(lab, one, "server_id_twice");
-    assert.match(sentence, /both have server_id 1: write another number/);
+    assert.match(sentence, /both have server_id 1: set a unique server_id/);
     assert.ok((await one.status())?.mysql.receiverRunning);
   });
 
   await test.step("a follower whose binary logs were reset", async () => {
     await run(one, "RESET BINARY LOGS AND GTIDS");
-    assert.match(await named(lab, one, "history_forgotten"), /its binary logs were reset/);
+    assert.match(await named(lab, one, "history_forgotten"), /a reset removed those GTIDs/);
   });
 
   await test.step("a table that was made past the binary log stops the appliers", async () => {

@@ -1,5 +1,5 @@
 /** What the program says to a server of one release, by the file that decides it. */
-import { remedyFor } from "../../agent/doctor/setting_fixes.ts";
+import { remedyFor } from "../../agent/checks/setting_fixes.ts";
 import { sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
 import { missingGrants } from "../../backup/xtrabackup/grants.ts";
@@ -36,7 +36,7 @@ export async function saidTo(
   const receiverError = "reading initial communication packet";
   const silent = followerWith({ ...facts, replication: { ...connecting, receiverError } });
   return {
-    "agent/doctor/setting_fixes.ts": persisted(version),
+    "agent/checks/setting_fixes.ts": persisted(version),
     ...saidInRelease(version),
     "backup/clone/offer.ts": [sizeQuery(version)],
     "backup/fixed_settings.ts": [fixedQuery],
@@ -111,7 +111,6 @@ function ownWords(dialect: Dialect): readonly string[] {
 /** What `xenon doctor --fix` says. */
 function persisted(version: Version): readonly string[] {
   const line = { name: "sync_binlog", value: "1" };
-  const wish = { ...line, severity: "note", fulfilled: false, because: "", first: null } as const;
   const place = {
     file: "f",
     ownFile: "o",
@@ -119,7 +118,7 @@ function persisted(version: Version): readonly string[] {
     written: new Map(),
     persisted: new Set(""),
   };
-  const { mend } = remedyFor({ ...wish, live: true }, version, place);
+  const { mend } = remedyFor({ ...line, live: true }, version, place);
   return mend?.kind === "statement" ? [mend.sql] : [];
 }
 

@@ -1,0 +1,125 @@
+/**
+ * The registry of checks, and the one result type that doctor, status, `cluster add` and init share.
+ * The other files of this directory evaluate the checks, by subject. Scripts depend on the names,
+ * so a name never changes its meaning.
+ */
+
+/**
+ * error: the host cannot be a member, or the next failover would fail. warning: a likely cause of
+ * future problems. note: a recommendation. good: the check passed.
+ */
+export const severities = ["error", "warning", "note", "good"] as const;
+export type Severity = typeof severities[number];
+
+/** Each check with its default severity and what a failure means. */
+export const checks = {
+  // The configuration and the host.
+  config_missing: ["warning", "There is no configuration file"],
+  config_wrong: ["error", "The agent would not start with this configuration"],
+  config_doubtful: ["warning", "A setting has no effect, or looks like a mistake"],
+  agent_port: ["error", "The agent cannot listen on its address"],
+  folder_closed: ["error", "The state or log directory is not writable"],
+  clock_free: ["note", "The clock is not synchronized"],
+  virtual_address: ["error", "The host could not acquire the virtual IP"],
+  unit_order: ["warning", "At shutdown, systemd could stop MySQL before the agent"],
+  unit_starts: ["warning", "systemd starts MySQL without the agent"],
+  unit_stop: ["warning", "Stopping MySQL's unit does not switch over first"],
+  disk_nearly_full: ["error", "A file system that MySQL writes to is nearly full"],
+  copy_tool: ["warning", "XtraBackup or ssh is missing or incompatible"],
+  rewind: ["warning", "A rewind could not run after a crash"],
+  observing: ["good", "The host is not in a cluster, so the agent changes nothing"],
+  other_manager: ["warning", "Another failover manager is running"],
+  // The MySQL server.
+  server_silent: ["error", "MySQL does not respond"],
+  server_unreachable: ["error", "Other hosts cannot connect to MySQL"],
+  server_unfit: ["error", "MySQL does not meet a requirement for membership"],
+  setting: ["warning", "A MySQL variable should be changed"],
+  privilege_missing: ["warning", "The agent lacks SYSTEM_USER, so fencing may kill mysqld"],
+  semi_sync_missing: ["error", "A semi-sync plugin is missing"],
+  replica_filtered: ["error", "Replication filters are set"],
+  keyless_tables: ["warning", "Tables without a key cause replication lag"],
+  unsafe_engines: ["warning", "Tables do not use InnoDB"],
+  certificate_expiry: ["error", "A TLS certificate expires within 30 days"],
+  // Logins.
+  agent_login_failed: ["error", "The agent cannot log in to its MySQL"],
+  replica_login_failed: ["error", "This node could not replicate from another member"],
+  login_slow: ["warning", "Logins are slow, usually because of DNS lookups"],
+  init_connect_unsafe: ["error", "init_connect fails for replication accounts"],
+  // Replication and data.
+  receiver_stopped: ["error", "The receiver thread is stopped, without an error"],
+  receiver_unconnected: ["error", "The receiver thread cannot reach the primary"],
+  receiver_refused: ["error", "The receiver thread's login or TLS handshake fails"],
+  receiver_failed: ["error", "The receiver thread stopped with another error"],
+  applier_stopped: ["error", "The applier thread stopped with an error"],
+  outsider_acknowledges: ["error", "An unmanaged replica acknowledges commits"],
+  transactions_out_of_reach: ["error", "A replica needs binary logs that were purged"],
+  history_forgotten: ["error", "The replica's GTID history was reset"],
+  only_copy: ["error", "A rebuild would delete data that only this node has"],
+  diverged: ["error", "Errant transactions may have changed data"],
+  memory_table_emptied: ["warning", "A restart emptied a MEMORY table on this replica"],
+  // Between members.
+  server_id_twice: ["error", "Two members have the same server_id"],
+  server_uuid_twice: ["error", "Two members have the same server_uuid"],
+  settings_differ: ["error", "A setting that must match on all members differs"],
+  setting_differs: ["warning", "A variable that affects clients differs between members"],
+  older_than_leader: ["warning", "MySQL is of an older series than on the primary"],
+  newer_than_others: ["warning", "MySQL is of a newer series than on other replicas"],
+  clocks_differ: ["warning", "The clocks of two members differ"],
+  member_unreached: ["error", "A member cannot reach another member's agent or MySQL"],
+  copy_way: ["warning", "A member cannot send data to another over ssh"],
+  agent_older: ["note", "A member's agent is too old to check its host"],
+} as const satisfies Record<string, readonly [Severity, string]>;
+
+export type CheckName = keyof typeof checks;
+
+/** A node with these findings still counts for failure tolerance, but is promoted last. */
+export const lastChoices: ReadonlySet<string> = new Set<CheckName>([
+  "older_than_leader",
+  "newer_than_others",
+  "memory_table_emptied",
+]);
+
+/** The result of a check. */
+export interface Finding<Name extends string = CheckName> {
+  readonly name: Name;
+  /** What was found, and its impact. */
+  readonly sentence: string;
+  /** What to change or run. */
+  readonly fix?: string | null;
+  /** Overrides the severity in the registry. */
+  readonly severity?: Severity;
+  /** The variable, key, file or program concerned. */
+  readonly about?: string;
+  /** The fix needs a MySQL restart. */
+  readonly restart?: boolean;
+  /** What `xenon doctor --fix` can apply. */
+  readonly mend?: SettingFix | null;
+  /**
+   * In status: the clock time from which the finding reduces failure tolerance. The default is at
+   * once. A delay allows for a change that an operator is making node by node.
+   */
+  readonly countsAt?: number;
+}
+
+export type SettingFix =
+  | { readonly kind: "statement"; readonly sql: string }
+  | { readonly kind: "line"; readonly name: string; readonly value: string };
+
+/** A finding whose name the caller adds. */
+export type Result = Omit<Finding, "name">;
+
+export function passed(sentence: string, about = ""): Result {
+  return { severity: "good", sentence, about };
+}
+
+/** The message and the fix on one line, for status, logs and refusals. */
+export function describe({ sentence, fix }: Result): string {
+  return fix ? `${sentence}: ${fix}` : sentence;
+}
+
+/** A finding as it appears in JSON. Its name may come from a newer agent. */
+export function toJson({ name, sentence, ...rest }: Finding<string>) {
+  const usual = Object.hasOwn(checks, name) ? checks[name as CheckName][0] : "error";
+  const { severity = usual, about = "", fix = null, restart = false } = rest;
+  return { severity, name, about, sentence, fix, restart };
+}

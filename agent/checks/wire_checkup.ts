@@ -1,0 +1,66 @@
+/** The results of `node.checkup` (the host checks) and `cluster.examine` (the preflight). */
+import * as v from "valibot";
+import { destinationSchema } from "../rpc/wire_sender.ts";
+import { checkHost, needsXtrabackup } from "./host.ts";
+import type { HostFacts } from "./host_facts.ts";
+import { severities, toJson } from "./registry.ts";
+
+const textMax = 4_000;
+const findingsMax = 256;
+const text = v.pipe(v.string(), v.maxLength(textMax));
+
+export const checkupSchema = v.object({
+  /** The host's clock, in milliseconds since 1970. */
+  date: v.number(),
+  findings: v.pipe(
+    v.array(v.object({
+      severity: v.picklist(severities),
+      /** A newer agent may report names that this one does not know. */
+      name: text,
+      about: text,
+      sentence: text,
+      fix: v.nullable(text),
+      restart: v.optional(v.boolean(), false),
+    })),
+    v.maxLength(findingsMax),
+  ),
+  /** The values of `clientVariables`. */
+  variables: v.record(v.string(), text),
+  /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
+  destination: v.nullable(destinationSchema),
+});
+
+export type Checkup = Readonly<v.InferOutput<typeof checkupSchema>>;
+
+export const proofSchema = v.object({
+  unlike: v.array(v.object({ name: text, setting: text, sentence: text })),
+  unreached: v.array(text),
+});
+
+/** Variables whose difference an application would notice after a failover. */
+const clientVariables = [
+  ...["sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server"],
+  ...["transaction_isolation", "max_allowed_packet", "max_connections"],
+];
+
+export function checkupOf(host: HostFacts, date: number): Checkup {
+  const { login, config: { backup } } = host;
+  const variables = login?.kind === "in" ? login.server.variables : new Map<string, string>();
+  const known = clientVariables.flatMap((name) => {
+    const value = variables.get(name);
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  return {
+    date,
+    findings: checkHost(host).map(toJson),
+    variables: Object.fromEntries(known),
+    destination: needsXtrabackup(host)
+      ? {
+        user: backup.sshUser,
+        host: backup.sshHost,
+        port: backup.sshPort,
+        toolFolder: backup.xtrabackupFolder,
+      }
+      : null,
+  };
+}
