@@ -164,7 +164,10 @@ Deno.test("init repeats a prompt after an invalid answer, and keeps the other an
   const { code, written, asked, said } = await init("", { answers });
   assert.equal(code, exitCodes.ok);
   assert.equal(asked.length, answers.length);
-  assert.match(said[0] ?? "", /^"here" is not an IP address: answer with an IP address of this host/);
+  assert.match(
+    said[0] ?? "",
+    /^"here" is not an IP address: answer with an IP address of this host/,
+  );
   assert.match(said[1] ?? "", /not an address of this host, which has .*\(bond0\)/);
   assert.match(said[2] ?? "", /^192\.168\.0\.109 is this host's own address/);
   const { vip, replication } = configOf(written);
