@@ -171,7 +171,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   takeover_refused: ({ because }) => reasonMessage(because),
   handover_pending: ({ node }) => `a switchover to ${node} is in progress`,
   handover_vetoed: ({ because }) =>
-    `the leader's handover-check-command rejected the switchover: ${reasonMessage(because)}`,
+    `the leader's switchover-check-command rejected the switchover: ${reasonMessage(because)}`,
   successors_refused: ({ causes }) => [...new Set(causes.map(reasonMessage))].join("; "),
   successor_awaited: ({ because, causes }) => {
     const cause = reasonMessage(because);

@@ -1,4 +1,4 @@
-/** What a node is built of: its ports, and the settings that it asks for. */
+/** The ports and settings from which a node is built. `parts.ts` gives each part the ones it needs. */
 import type { Config } from "../../raft/types.ts";
 import type { AdoptingServer } from "../adoption/steps.ts";
 import type { Part } from "../history/part.ts";
@@ -25,51 +25,63 @@ import type { Certificates } from "../checks/server.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { WatchOptions } from "../watch/watch_options.ts";
 
-export interface NodeOptions extends Pick<WatchOptions, "hungMs" | "stillMs"> {
+export interface NodeOptions {
   readonly config: Config;
+  readonly settings: NodeSettings;
+  readonly mysql: MysqlPorts;
   readonly clock: Clock;
-  /** The wall clock, by which a pause outlives the host's restart. */
+  /** Wall-clock time, for deadlines that must survive a reboot. */
   readonly date: () => number;
+  /** Seeds the election timers. */
+  readonly seed: number;
+  readonly newUuid: () => string;
   readonly store: Store;
   readonly peers: Peers;
-  readonly database: Database;
-  readonly server: Server;
   readonly hooks: Hooks;
   readonly vip: VirtualIp;
   readonly log: Log;
   readonly jobs: () => JobView;
-  readonly seed: number;
-  readonly newUuid: () => string;
-  readonly fenceMs: number;
-  readonly requestMs: () => number;
-  readonly mysqlEndpoint: string;
-  /** Start the server again when it dies, unless an operator decided otherwise? */
-  readonly monitored: () => boolean;
+  readonly history: {
+    readonly chronicle: HistoryRecorder;
+    /** The recorded leadership changes. */
+    readonly parts: () => readonly Part[];
+  };
+}
+
+/** Access to the local MySQL server, and connections from this host to the others. */
+export interface MysqlPorts {
+  readonly database: Database;
+  readonly server: Server;
   readonly administration: Administration;
   readonly logins: Logins;
-  readonly purge: () => PurgeSettings;
   readonly takesConnections: TakesConnections;
-  readonly trials: TemporaryAccountsPort;
+  readonly temporaryAccounts: TemporaryAccountsPort;
   readonly adopting: AdoptingServer;
-  /** What the others compare with their own configuration. */
-  readonly traits: () => ConfigTraits;
-  /** What restarts of a server cost that has the settings of a follower. */
-  readonly followerForgets: () => string | null;
+  readonly certificates: Certificates;
+  /** Opens the binary log of the stopped server for a rewind. */
+  readonly openOfflineBinlog: (killed: boolean) => ReturnType<RewindOptions["open"]>;
+}
+
+/** Settings outside the Raft core. Those that a reload can change are functions. */
+export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly agentVersion: string;
-  /** What `cluster xenon` shows of the configuration. */
-  readonly settings: () => NodeStatus["settings"];
-  /** Opens the binary log of the dead server, to take back what nobody acknowledged. */
-  readonly deadLog: (killed: boolean) => ReturnType<RewindOptions["open"]>;
-  /** Are harmless errant transactions committed as empty ones on the primary? */
-  readonly reconcilesErrant: () => boolean;
-  /** Is anything taken back? */
-  readonly rewinds: () => boolean;
-  /** Left out, nobody writes the history down. */
-  readonly chronicle?: HistoryRecorder;
-  /** What is known of earlier changes of leadership. */
-  readonly history: () => readonly Part[];
-  readonly certificates?: Certificates;
+  readonly mysqlEndpoint: string;
+  readonly fenceMs: number;
+  readonly requestMs: () => number;
   readonly cooldownMs: () => number;
-  /** Log every event and effect of the protocol, for developers. */
+  /** Whether a crashed server is restarted, unless an operator has overridden that. */
+  readonly monitored: () => boolean;
+  readonly purge: () => PurgeSettings;
+  /** The configuration fingerprint that other members compare with their own. */
+  readonly traits: () => ConfigTraits;
+  /** Why a restart with the replica settings would lose received transactions, or null. */
+  readonly followerForgets: () => string | null;
+  /** The settings that `xenon cluster xenon` shows. */
+  readonly shown: () => NodeStatus["settings"];
+  /** Whether harmless errant transactions are committed as empty transactions on the primary. */
+  readonly reconcilesErrant: () => boolean;
+  /** Whether a former primary is rewound automatically. */
+  readonly rewinds: () => boolean;
+  /** Whether every Raft event and effect is logged. */
   readonly trace: () => boolean;
 }

@@ -60,10 +60,12 @@ export class Release {
   get options(): NodeOptions {
     const { options, jobParts: { server } } = this.#parts;
     const start = () => server.start({ closed: this.#record() === null });
+    const { mysql, settings } = options;
+    const monitored = () => settings.monitored() && !(this.#detached && this.#record() !== null);
     return {
       ...options,
-      server: { ...options.server, start },
-      monitored: () => options.monitored() && !(this.#detached && this.#record() !== null),
+      mysql: { ...mysql, server: { ...mysql.server, start } },
+      settings: { ...settings, monitored },
     };
   }
 

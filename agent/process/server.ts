@@ -20,7 +20,7 @@ import {
 import { type AnswerParts, askServer } from "../../mysql/server/server_identity.ts";
 import { readPaths } from "../../mysql/server/server_location.ts";
 import { readJournal, readUnit, startsByItself } from "../../mysql/server/server_service.ts";
-import type { NodeOptions } from "../node/options.ts";
+import type { MysqlPorts } from "../node/options.ts";
 import { laterStart, listRewound, openOfflineBinlog } from "../rewind/offline_binlog.ts";
 import { checkForcedShutdown, loggedRecovery } from "../rewind/forced_shutdown.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
@@ -133,7 +133,7 @@ function exists(path: string): boolean {
 /** Reading the directories of a service runs systemctl, which is too costly for every disk check. */
 const foldersMs = 300_000;
 
-export function serverPort(server: MysqlServer): NodeOptions["server"] {
+export function serverPort(server: MysqlServer): MysqlPorts["server"] {
   const glance = new ProcessCheck();
   let known = { at: -Infinity, folders: [] as readonly string[] };
   const folderIf = async (is: (folder: string) => Promise<boolean>) => {
@@ -166,7 +166,7 @@ export function offlineBinlog(
   { raft }: Config,
   place: ServerPlace,
   server: MysqlServer,
-): NodeOptions["deadLog"] {
+): MysqlPorts["openOfflineBinlog"] {
   return async (killed) => {
     const files = await rewindFiles(server, place);
     const refusal = async (binaryLog: string) => {

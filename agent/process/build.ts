@@ -1,0 +1,212 @@
+/** Builds the real ports and settings of a node from the configuration. */
+import { formatEndpoint } from "../config/endpoint.ts";
+import type { Config as FileConfig } from "../config/config_shape.ts";
+import { Node } from "../node/node.ts";
+import type { NodeOptions, NodeSettings } from "../node/options.ts";
+import { gtidPositions } from "../positions.ts";
+import { VipLease } from "../vip/lease.ts";
+import { VipWatchdog } from "../vip/watchdog.ts";
+import { IpBatch } from "../vip/ip_batch.ts";
+import type { RealClock } from "../../lib/real_clock.ts";
+import { read, writeDurably } from "../host/files.ts";
+import { createHooks } from "../hooks/runner.ts";
+import type { Logger } from "../log/logger.ts";
+import { createPeers } from "../rpc/peers.ts";
+import type { LoadedSecrets } from "../credentials/secrets.ts";
+import { copyCallMethods, createCopyCalls } from "../jobs/copy_calls.ts";
+import type { Jobs } from "../jobs/jobs.ts";
+import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import { shownSettings } from "../config/config_effective.ts";
+import { Store } from "../state/store.ts";
+import { settingsForget } from "../watch/view.ts";
+import { noVirtualIp, type VirtualIp } from "../vip/vip.ts";
+import { createDatabase } from "../../mysql/database.ts";
+import { takesConnections } from "../../mysql/server/reach.ts";
+import { isManaged } from "../../raft/managed.ts";
+import { keepsLeading, mayResume } from "../../raft/resume.ts";
+import type { Config, NodeId } from "../../raft/types.ts";
+import { offlineBinlog, openServer, readServerPlace, serverPort } from "./server.ts";
+import { openCertificates } from "./certificates.ts";
+import { createSender } from "./backups.ts";
+import { databaseSettings, purgeSettings } from "./database.ts";
+import { type OpenHistory, openHistory } from "./history.ts";
+import { copyAccount, type JobParts, openJobs } from "./jobs.ts";
+
+/** A switchover that is not ready after this time is aborted. */
+const handoverMs = 5_000;
+
+export interface Parts {
+  readonly config: FileConfig;
+  readonly secrets: LoadedSecrets;
+  /** Reads the MySQL password again. Returns true if it has changed. */
+  readonly renewPassword: () => Promise<boolean>;
+  readonly clock: RealClock;
+  readonly logger: Logger;
+  readonly version: string;
+  readonly traits: NodeSettings["traits"];
+  /** The node, or null until it has been built. */
+  readonly node: () => Node | null;
+}
+
+interface Built {
+  readonly options: NodeOptions;
+  readonly jobs: Jobs;
+  readonly jobParts: JobParts;
+  readonly history: OpenHistory;
+  /** RPC methods in addition to the node's own. */
+  readonly methods: RpcMethods;
+}
+
+/** Opens the ports. Those that must be closed are added to `resources`. */
+export async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Built> {
+  const { config, secrets, clock, logger } = parts;
+  const store = await Store.open({ read, writeDurably }, `${config.raft.metaFolder}/state.json`, {
+    member: crypto.randomUUID(),
+  });
+  const peers = createPeers({
+    self: config.server.id,
+    secret: secrets.rpcSecret,
+    clusterId: () => store.current.durable.membership?.cluster ?? null,
+    nowMs: clock.now,
+  });
+  resources.defer(() => peers.close());
+  const settings = await databaseSettings({ ...parts, store });
+  const database = resources.use(createDatabase(settings));
+  const place = await readServerPlace(config);
+  const { endpoint: account } = settings;
+  const server = openServer(config, place, {
+    endpoint: account,
+    ask: (sql) => database.cloning.ask(sql),
+    warn: (sentence) => logger.write("warning", sentence, {}),
+  });
+  const jobParts = { ...parts, log: logger, peers, server, place, endpoint: account };
+  const jobs = await openJobs(jobParts);
+  const sender = resources.use(await createSender({ ...parts, log: logger, place }));
+  const history = await openHistory({ ...parts, log: logger, peers });
+  resources.defer(() => history.close());
+  const vip = createVip(parts);
+  const { durable } = store.current;
+  await vip.removeAtBoot(
+    !isManaged(durable) || mayResume(config.server.id as NodeId, durable, Date.now()),
+  );
+  resources.defer(() => {
+    if (!isManaged(store.current.durable)) return;
+    const state = parts.node()?.state;
+    return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
+  });
+  const methods = { ...copyMethods(parts, database, peers), ...history.methods };
+  const options: NodeOptions = {
+    config: protocolConfig(config),
+    settings: nodeSettings(parts),
+    mysql: {
+      database,
+      server: serverPort(server),
+      administration: database.administration,
+      logins: database.logins,
+      takesConnections,
+      temporaryAccounts: database.trials,
+      adopting: database.adopting,
+      certificates: openCertificates(config, database.administration),
+      openOfflineBinlog: offlineBinlog(config, place, server),
+    },
+    clock,
+    date: Date.now,
+    seed: crypto.getRandomValues(new Uint32Array(1))[0] ?? 1,
+    newUuid: () => crypto.randomUUID(),
+    store,
+    peers,
+    hooks: hooksOf(config),
+    vip,
+    log: logger,
+    jobs: () => ({ ...jobs.view, ...sender.busy ? { word: "BACKUPING" } : {} }),
+    history,
+  };
+  return { options, jobs, jobParts, history, methods: { ...methods, ...sender.methods() } };
+}
+
+function nodeSettings({ config, version, traits }: Parts): NodeSettings {
+  return {
+    agentVersion: version,
+    mysqlEndpoint: formatEndpoint({ ...config.server.endpoint, port: config.mysql.port }),
+    fenceMs: config.raft.fenceMs,
+    traits,
+    purge: () => purgeSettings(config),
+    hungMs: () => config.mysql.hungMs,
+    stillMs: () => config.mysql.stillMs,
+    cooldownMs: () => config.raft.cooldownMs,
+    followerForgets: () => settingsForget(config.mysql.followerSysvars.settings),
+    requestMs: () => config.rpc.requestMs,
+    monitored: () => config.mysql.monitored,
+    shown: () => shownSettings(config),
+    reconcilesErrant: () => config.raft.reconcileErrant,
+    rewinds: () => config.raft.rejoin !== "manual",
+    trace: () => config.log.level === "DEBUG",
+  };
+}
+
+function copyMethods(
+  { config, secrets, node }: Parts,
+  database: ReturnType<typeof createDatabase>,
+  peers: ReturnType<typeof createPeers>,
+): RpcMethods {
+  return copyCallMethods({
+    server: database.cloning,
+    account: copyAccount(secrets),
+    self: config.server.id,
+    // Outside a cluster the account is created here, if this server is writable.
+    leader: () => {
+      const status = node()?.status();
+      return status?.cluster === null ? status.id : status?.leader ?? "";
+    },
+    calls: createCopyCalls(peers),
+  });
+}
+
+function hooksOf(config: FileConfig): NodeOptions["hooks"] {
+  return createHooks(() => ({
+    start: config.raft.leaderStartCommand,
+    stop: config.raft.leaderStopCommand,
+    limitMs: config.raft.leaderCommandMs,
+    checks: { leader: config.raft.leaderCheckCommand, handover: config.raft.handoverCheckCommand },
+    checkMs: config.raft.checkCommandMs,
+  }));
+}
+
+function createVip({ config, clock, logger, node }: Parts): VirtualIp {
+  if (config.vip === null || config.raft.witness) return noVirtualIp;
+  return new VipLease({
+    vip: config.vip,
+    will: new VipWatchdog(config.vip),
+    standingIp: new IpBatch(config.vip),
+    clock,
+    log: logger,
+    leadershipMs: config.raft.leaseMs,
+    confirmedAt: () => node()?.confirmedAt() ?? -Infinity,
+    paused: () => {
+      const state = node()?.state;
+      return state?.role === "leader" && state.paused;
+    },
+  });
+}
+
+function protocolConfig(config: FileConfig): Config {
+  const id = config.server.id as NodeId;
+  const { heartbeatMs, electionMs, leaseMs, witness, priority, superIdle, zone } = config.raft;
+  return {
+    id,
+    source: { id, host: config.server.endpoint.host, port: config.mysql.port },
+    heartbeatMs,
+    electionMs,
+    leaseMs,
+    handoverMs,
+    get lagMsMax() {
+      return config.raft.lagMsMax;
+    },
+    witness,
+    priority,
+    superIdle,
+    knowsAddress: config.vip !== null,
+    zone,
+    positions: gtidPositions,
+  };
+}

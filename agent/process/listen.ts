@@ -1,0 +1,54 @@
+/** Serves RPC calls and HTTP endpoints on the agent's port. */
+import { logMethods, type LogRing } from "../log/log_ring.ts";
+import { Node } from "../node/node.ts";
+import { limitReporter } from "../http/limits.ts";
+import { type Listener, serveHttp } from "../http/server.ts";
+import type { Logger } from "../log/logger.ts";
+import { createHandler } from "../rpc/handler.ts";
+import type { Endpoints } from "../status/endpoints.ts";
+import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { InvariantError } from "../../raft/invariant.ts";
+
+import type { Parts } from "./build.ts";
+
+/** Time limit for writing the log before the process kills itself. */
+const flushMs = 500;
+
+interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPassword"> {
+  readonly node: Node;
+  readonly ring: LogRing;
+  readonly methods: RpcMethods;
+  readonly pages: Endpoints;
+}
+
+export async function listen(
+  parts: Listening,
+): Promise<Listener> {
+  const { node, methods, pages, config, secrets, clock, logger, ring } = parts;
+  const onFault = (error: unknown) => {
+    // After a violated invariant it is safer to exit: that costs only a failover.
+    if (error instanceof InvariantError) fatal(logger, error);
+    logger.write("error", messageOf(error), {});
+  };
+  const onLimit = limitReporter((message) => logger.write("warning", message, {}), clock.now);
+  const handler = createHandler({
+    self: config.server.id,
+    bootId: crypto.randomUUID(),
+    secret: secrets.rpcSecret,
+    nowMs: clock.now,
+    after: clock.after,
+    clusterId: () => node.state.durable.membership?.cluster ?? null,
+    methods: { ...methods, ...logMethods(ring, () => new Date().toISOString()) },
+    pages,
+    onFault,
+    onLimit,
+  });
+  const address = { host: config.rpc.bindHost, port: config.server.endpoint.port };
+  return await serveHttp({ ...address, handler, onFault, onLimit });
+}
+
+function fatal(logger: Logger, error: Error): void {
+  logger.write("error", error.message, {});
+  logger.flush(flushMs).finally(() => Deno.kill(Deno.pid, "SIGKILL"));
+}
