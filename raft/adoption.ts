@@ -1,7 +1,7 @@
 /**
- * The first term of an adopted cluster. Its primary is writable already, so its agent becomes the leader without
- * an election, which would stop the receivers. No other node can lead that term: the member list names the primary,
- * and the others do not campaign before they have heard from it.
+ * The first term of an adopted cluster. The primary is already writable, so its agent becomes the
+ * leader without an election, which would stop the receivers. No other node can lead that term: the
+ * member list names the primary, and the others do not campaign until they have heard from it.
  */
 import type { Heartbeat } from "./message.ts";
 import type { Follower, Leader } from "./state.ts";
@@ -12,10 +12,10 @@ import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { checkedBy } from "./diverged.ts";
 
-/** The term that an adopted primary leads, and the number of the marker that it commits beforehand. */
+/** The term that an adopted primary leads. The primary commits this term's marker beforehand. */
 export const ADOPTED_TERM = 1;
 
-/** Why the adopted primary cannot begin its term; null if it can. */
+/** Why the adopted primary cannot begin its term, or null. */
 export function adoptionRefusal(
   config: Config,
   { durable, server }: Follower,
@@ -61,7 +61,7 @@ export function leadAdopted(config: Config, state: Follower, at: Millis): Step {
   ]];
 }
 
-/** Is this a heartbeat of the term that began without an election? */
+/** Whether the heartbeat belongs to the term that began without an election. */
 export function isAdoptedTerm({ membership, term }: Heartbeat, from: NodeId): boolean {
   return term === ADOPTED_TERM && membership.adoptedPrimary === from;
 }

@@ -1,4 +1,4 @@
-/** Questions that wait for the frozen server, and their answers. */
+/** Answers the requests that had to wait until the replication receiver was stopped. */
 import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { Ballot, Follower } from "./state.ts";
@@ -13,7 +13,7 @@ import { ineligibleReason } from "./eligibility.ts";
 import { isFrozen } from "./restart.ts";
 import { decideVote } from "./voting.ts";
 
-/** The server is frozen (or could not be): the waiting question gets its answer. */
+/** Answers the waiting request after the receiver has stopped, or has failed to stop. */
 export function ballotFrozen(config: Config, state: Follower, event: OperationDone): Step {
   const ballot = state.ballot;
   if (ballot === null || ballot.op !== event.op) return [state, []];
@@ -32,16 +32,18 @@ export function ballotFrozen(config: Config, state: Follower, event: OperationDo
     const { heartbeat, from } = ballot.asked;
     return checkAgainstLeader(config, known, { heartbeat, from, request: null, at: event.at });
   }
-  return tellResigned(config, known, { ballot, at: event.at });
+  return answerResigned(config, known, { ballot, at: event.at });
 }
 
-/** Tells a resigned leader what is held here; a vote that came in meanwhile is decided after it. */
-function tellResigned(
+/**
+ * Reports the GTID set to a resigned leader, then decides any vote request that arrived meanwhile.
+ */
+function answerResigned(
   config: Config,
   known: Follower,
-  told: { readonly ballot: Ballot; readonly at: Millis },
+  waiting: { readonly ballot: Ballot; readonly at: Millis },
 ): Step {
-  const { ballot, at } = told;
+  const { ballot, at } = waiting;
   const reply = resignReply(known, ballot, {
     ...policyField(config),
     held: binding(config, known, known.frozen?.held ?? known.server.held),
@@ -55,21 +57,30 @@ function tellResigned(
 function resignReply(
   state: Follower,
   ballot: Ballot,
-  what: Policy & {
+  report: Policy & {
     readonly held: Position | undefined;
     readonly unfit: Reason | null;
   },
 ): readonly Effect[] {
   if (ballot.asked.kind !== "resign" || ballot.request === null) return [];
   const { term } = ballot.asked;
-  const { held = state.server.held, unfit, ...preference } = what;
+  const { held = state.server.held, unfit, ...preference } = report;
   const { unapplied, trouble } = state.server;
-  const told = { term, held, unapplied, ...preference, trouble, ...reportedIneligibility(unfit) };
-  const message = { kind: "resignReply", ...told } as const;
+  const waiting = {
+    term,
+    held,
+    unapplied,
+    ...preference,
+    trouble,
+    ...reportedIneligibility(unfit),
+  };
+  const message = { kind: "resignReply", ...waiting } as const;
   return [{ kind: "reply", request: ballot.request, message }];
 }
 
-/** The server could not be frozen: no vote, and nothing known. */
+/**
+ * The receiver could not be stopped, so votes are refused and the node reports itself ineligible.
+ */
 function answerUnfrozen(
   state: Follower,
   ballot: Ballot,
@@ -82,8 +93,8 @@ function answerUnfrozen(
   const first = asked.kind === "vote" && request !== null ? { vote: asked.vote, request } : null;
   for (const ask of [first, next]) {
     if (ask === null) continue;
-    const no = { request: ask.request, term: ask.vote.term, refused: because };
-    effects.push(refuseVote(state, no));
+    const refusal = { request: ask.request, term: ask.vote.term, refused: because };
+    effects.push(refuseVote(state, refusal));
   }
   return [withWhy(state, because), effects];
 }

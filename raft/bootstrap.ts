@@ -1,9 +1,10 @@
 /**
- * The founding of a cluster, seen from one node: promise (durably, to one founding only), store the list,
- * go. The asking side lives in the agent; asking again at any point is harmless.
+ * Cluster bootstrap as seen by one node, in three steps: reserve the node durably for one
+ * bootstrap, store the member list, start. The coordinator is part of the agent, and every step is
+ * idempotent.
  *
- * The founder promises itself first and stores the list first: what it has not stored itself nobody has
- * stored, so it knows after any interruption whether its founding can still be given up.
+ * The coordinator reserves itself first and stores the list first. If it has not stored the list,
+ * no node has, so after any interruption it knows whether the bootstrap can still be cancelled.
  */
 import type { Effect } from "./effect.ts";
 import type { BootstrapMessage, Message } from "./message.ts";
@@ -21,21 +22,24 @@ export interface BootstrapRequest {
   readonly at: Millis;
 }
 
-/** Takes one step of a founding, or refuses it with the reason. */
+/** Performs one bootstrap step, or refuses it. */
 export function onBootstrapMessage(config: Config, state: Follower, asked: BootstrapRequest): Step {
   switch (asked.message.kind) {
     case "foundingPromise":
-      return promise(state, asked, asked.message.founding);
+      return reserve(state, asked, asked.message.founding);
     case "foundingRelease":
       return release(state, asked, asked.message.cluster);
     case "foundingStore":
       return storeList(state, { ...asked, ...asked.message });
     case "foundingGo":
-      return go(config, state, { ...asked, ...asked.message });
+      return startCluster(config, state, { ...asked, ...asked.message });
   }
 }
 
-/** Of several that found the same cluster, a later one meets nodes that stand or lead in it already. */
+/**
+ * Whether the step is already done: a second coordinator may reach nodes that are campaigning or
+ * leading.
+ */
 export function isBootstrapped(durable: Durable, message: Message): boolean {
   const { membership, founding } = durable;
   if (membership === null || founding !== null) return false;
@@ -43,33 +47,33 @@ export function isBootstrapped(durable: Durable, message: Message): boolean {
   return message.kind === "foundingGo" && message.cluster === membership.cluster;
 }
 
-function promise(state: Follower, asked: BootstrapRequest, wanted: Bootstrap): Step {
+function reserve(state: Follower, asked: BootstrapRequest, bootstrap: Bootstrap): Step {
   const { durable } = state;
   if (durable.membership !== null) {
     return refuse(state, asked, { name: "cluster_joined", cluster: durable.membership.cluster });
   }
-  const mine = durable.founding;
-  // Also not to another founding of the same founder: its messages may overtake each other.
-  if (mine !== null && mine.cluster !== wanted.cluster) {
-    const { founder, members } = mine;
+  const reservation = durable.founding;
+  // This also rejects a second bootstrap by the same coordinator, whose messages may be reordered.
+  if (reservation !== null && reservation.cluster !== bootstrap.cluster) {
+    const { founder, members } = reservation;
     return refuse(state, asked, { name: "founding_promised", node: founder, nodes: members });
   }
-  return accept(state, asked, { ...durable, founding: wanted });
+  return accept(state, asked, { ...durable, founding: bootstrap });
 }
 
 /**
- * A founding is given up at its founder first: without that promise the founder stores no list, and so
- * nobody does. A node that stored the list keeps it.
+ * Cancels the reservation. The coordinator cancels its own first; it then stores no list, so no
+ * node does. A node that has stored the list keeps it.
  */
 function release(state: Follower, asked: BootstrapRequest, cluster: string): Step {
   const { durable } = state;
-  const mine = durable.membership === null && durable.founding?.cluster === cluster;
-  return accept(state, asked, mine ? { ...durable, founding: null } : durable);
+  const reservation = durable.membership === null && durable.founding?.cluster === cluster;
+  return accept(state, asked, reservation ? { ...durable, founding: null } : durable);
 }
 
 /**
- * Only the promised list is stored, so that two founders at once cannot store two of them. Once one is
- * stored somewhere, any node may see to it that the rest store it too.
+ * Stores only the list that the node is reserved for, so that concurrent coordinators cannot store
+ * different lists. Once any node has stored it, any node may complete the bootstrap.
  */
 function storeList(
   state: Follower,
@@ -86,17 +90,18 @@ function storeList(
   const promised = durable.founding;
   const ids = list.members.map((member) => member.id);
   const free = promised === null || sameList(promised.members, ids);
-  const bound = promised?.cluster === list.cluster && sameList(promised.members, ids);
-  if (!bound && !(asked.begun && free)) {
+  const reserved = promised?.cluster === list.cluster && sameList(promised.members, ids);
+  if (!reserved && !(asked.begun && free)) {
     return refuse(state, asked, { name: "founding_unknown" });
   }
-  // Kept until the founding is complete, so that the node does not stand before.
+  // The reservation is kept until the bootstrap is complete, so that the node does not campaign
+  // early.
   const founder = promised?.founder ?? asked.from;
   const founding = { cluster: list.cluster, founder, members: ids };
   return accept({ ...state, why: null }, asked, { ...durable, founding, membership: list });
 }
 
-function go(
+function startCluster(
   config: Config,
   state: Follower,
   asked: BootstrapRequest & { readonly cluster: string; readonly first: string },

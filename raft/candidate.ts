@@ -1,4 +1,7 @@
-/** Standing for election: ask, freeze, write the own vote down, collect the others'. */
+/**
+ * The candidate role: request pre-votes, stop the receiver, persist the node's own vote, collect
+ * votes.
+ */
 import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { PreVoteReply, VoteReply } from "./message.ts";
@@ -31,21 +34,25 @@ import { errantField, withErrant } from "./errant.ts";
 
 export interface Campaign {
   readonly at: Millis;
-  /** Ask for pre-votes first; false with a leader's consent, or when nothing can be disturbed. */
+  /**
+   * Whether to request pre-votes first. False after a transfer grant, or if no leader can be
+   * disrupted.
+   */
   readonly ask: boolean;
-  /** Stand only once this is received. */
+  /** Request votes only after these transactions have been received. */
   readonly until?: Position;
   readonly released?: boolean;
   /** The leader named this node as its successor. */
   readonly consented?: boolean;
-  /** Votes that came with a consent; they count once the candidate's own is on disk. */
+  /** Votes that came with a transfer grant. They count once the candidate's own vote is on disk. */
   readonly votes?: Candidate["votes"];
 }
 
-/** Stands for election, or says why not and waits for another timer. */
+/** Starts an election. If the node is ineligible, records the reason and restarts the timer. */
 export function campaign(config: Config, state: Follower, how: Campaign): Step {
-  const sent = how.consented === true || state.wish?.kind === "stand";
-  const refused = campaignRefusal(config, state) ?? (sent ? null : pauseRefusal(config, state));
+  const requested = how.consented === true || state.wish?.kind === "stand";
+  const refused = campaignRefusal(config, state) ??
+    (requested ? null : pauseRefusal(config, state));
   const membership = state.durable.membership;
   if (refused !== null || membership === null) {
     const why = { name: "not_standing", because: refused ?? { name: "no_cluster" } } as const;
@@ -87,7 +94,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
   return [candidate, toAll(otherVoters(membership, config.id), message)];
 }
 
-/** A pre-vote came back. A majority of willing voters: go on. */
+/** Handles a pre-vote reply, and continues the election once a majority is willing to vote. */
 export function preVoteAnswered(
   config: Config,
   state: Candidate,
@@ -95,22 +102,22 @@ export function preVoteAnswered(
 ): Step {
   const { from, reply, at } = heard;
   if (state.phase !== "asking" || reply.term !== state.term) return [state, []];
-  if (leavesOut(config, state, reply.membership)) {
-    return relisted(config, state, { from, membership: reply.membership, at });
+  if (excludesSelf(config, state, reply.membership)) {
+    return adoptNewerList(config, state, { from, membership: reply.membership, at });
   }
   if (reply.termOfVoter >= state.term) {
-    return outdated(config, state, { ...heard, term: reply.termOfVoter });
+    return adoptLaterTerm(config, state, { ...heard, term: reply.termOfVoter });
   }
   if (reply.membership !== null && newer(reply.membership, state.durable.membership)) {
-    return relisted(config, state, { from, membership: reply.membership, at });
+    return adoptNewerList(config, state, { from, membership: reply.membership, at });
   }
   const lacking = lacksRecord(config, state, heard);
   if (lacking !== null) return lacking;
-  const withIt = (ids: readonly NodeId[]) => [...ids.filter((id) => id !== from), from];
+  const withSender = (ids: readonly NodeId[]) => [...ids.filter((id) => id !== from), from];
   const asked: Candidate = {
     ...state,
-    willing: reply.refused === null ? withIt(state.willing) : state.willing,
-    answered: withIt(state.answered),
+    willing: reply.refused === null ? withSender(state.willing) : state.willing,
+    answered: withSender(state.answered),
     afterRestart: state.afterRestart || reply.restarted === true,
     why: voteRefused(from, reply) ?? state.why,
   };
@@ -121,12 +128,14 @@ export function preVoteAnswered(
   return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
 }
 
-/** While it still asks, such a candidate only waits for the records of silent voters. */
+/**
+ * A candidate with a pre-vote quorum stays in that phase only to wait for missing commit records.
+ */
 export function hasPreVoteQuorum({ willing, durable: { membership } }: Candidate): boolean {
   return membership !== null && willing.length + 1 >= votesNeeded(membership);
 }
 
-/** Ends the round if a voter's record has commits that this server lacks. */
+/** Ends the election if a voter's commit record has transactions that this server lacks. */
 function lacksRecord(
   config: Config,
   state: Candidate,
@@ -162,12 +171,12 @@ function freeze(
   const giveUpAt = how.at + config.electionMs;
   const freezing = { ...frozen, phase: "freezing", askOp: frozen.op, giveUpAt } as const;
   if (Object.keys(state.votes).length === 0) return [freezing, effects];
-  // Clients wait, and the old leader has voted: the own vote is written while the receiver stops.
+  // Writes are down and the old leader has voted, so persist the vote while the receiver stops.
   const durable: Durable = { ...state.durable, term: state.term, votedFor: config.id };
   return [{ ...freezing, durable }, [...effects, persisting(durable)]];
 }
 
-/** The own server is frozen: the vote for itself is written down, then the others are asked. */
+/** After the receiver has stopped, persists the node's own vote and requests the others. */
 export function candidateFrozen(config: Config, state: Candidate, event: OperationDone): Step {
   if (state.phase !== "freezing" || event.op !== state.askOp) return [state, []];
   if (!isFrozen(state, event)) {
@@ -190,9 +199,9 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
   const early = durable.term === state.term && durable.votedFor === config.id;
   const term = early ? durable.term : durable.term + 1;
   const voted = { ...durable, term, votedFor: config.id, promised: held };
-  // The lease of a winner runs from here: what is left of it must be enough for a first round.
+  // The winner's lease starts now, and enough of it must remain for the first heartbeat.
   const giveUpAt = at + Math.min(config.electionMs, config.leaseMs * 2 / 3);
-  const standing: Candidate = {
+  const voting: Candidate = {
     ...state,
     durable: voted,
     phase: "voting",
@@ -200,8 +209,8 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     giveUpAt,
     askedAt: at,
   };
-  const [after, effects] = tally(config, standing, at);
-  // What is promised with an early vote is written with the new leader's record.
+  const [after, effects] = tally(config, voting, at);
+  // If the vote was persisted early, `promised` is persisted with the new leader's state.
   if (after.role === "leader") return [after, early ? effects : [persisting(voted), ...effects]];
   const message = {
     kind: "vote",
@@ -218,7 +227,7 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
   return [after, [persisting(voted), ...toAll(otherVoters(membership, config.id), message)]];
 }
 
-/** A vote came back. */
+/** Handles a vote reply. */
 export function voteAnswered(
   config: Config,
   state: Candidate,
@@ -232,10 +241,10 @@ export function voteAnswered(
   const { from, member, reply, at } = heard;
   if (state.phase !== "voting" || reply.term !== state.term) return [state, []];
   if (reply.membership !== null && newer(reply.membership, state.durable.membership)) {
-    return relisted(config, state, { from, membership: reply.membership, at });
+    return adoptNewerList(config, state, { from, membership: reply.membership, at });
   }
   if (reply.termOfVoter > state.term) {
-    return outdated(config, state, { ...heard, term: reply.termOfVoter });
+    return adoptLaterTerm(config, state, { ...heard, term: reply.termOfVoter });
   }
   if (memberOf(state.durable.membership, from)?.member !== member) return [state, []];
   const votes = { ...state.votes, [from]: reply };
@@ -244,8 +253,8 @@ export function voteAnswered(
 }
 
 /**
- * Counts. A conditional grant (of a voter that may have lost received transactions, or every grant
- * when this node itself may have) counts only when all voters granted.
+ * Counts the votes. A vote from an uncertain voter, or any vote for an uncertain candidate, is
+ * conditional: it counts only if all voters have granted their votes.
  */
 function tally(config: Config, state: Candidate, at: Millis): Step {
   const membership = state.durable.membership;
@@ -261,17 +270,20 @@ function tally(config: Config, state: Candidate, at: Millis): Step {
   return becomeLeader(config, state, at);
 }
 
-/** The round took too long. */
+/** Handles the timeout of the current phase. */
 export function candidateTick(config: Config, state: Candidate, at: Millis): Step {
   if (at < state.giveUpAt) return [state, []];
-  // The records of silent voters were waited for long enough.
+  // Stop waiting for the commit records of unreachable voters.
   if (state.phase === "asking" && hasPreVoteQuorum(state)) {
     return freeze(config, state, { at, until: EMPTY_POSITION });
   }
-  return lose(config, state, { at, why: state.why ?? tooFew(config, state) });
+  return lose(config, state, { at, why: state.why ?? missingVotesReason(config, state) });
 }
 
-function tooFew(config: Config, { votes, willing, durable: { membership } }: Candidate): Reason {
+function missingVotesReason(
+  config: Config,
+  { votes, willing, durable: { membership } }: Candidate,
+): Reason {
   const others = otherVoters(membership, config.id);
   const conditional = others.filter((id) => votes[id]?.granted === "conditional");
   if (conditional.length > 0) return { name: "votes_conditional", nodes: conditional };
@@ -281,8 +293,8 @@ function tooFew(config: Config, { votes, willing, durable: { membership } }: Can
   return { name: "votes_missing", nodes: silent, needed, voters: quorum(membership).n };
 }
 
-/** Somebody is further: take over the term, and try again later. */
-function outdated(
+/** Another node has a later term: adopt it and retry later. */
+function adoptLaterTerm(
   config: Config,
   state: Candidate,
   heard: { readonly from: NodeId; readonly term: number; readonly at: Millis },
@@ -294,14 +306,14 @@ function outdated(
   return [after, [persisting(durable), ...effects]];
 }
 
-/** Somebody has a newer member list: it is taken over, and the next round is held under it. */
-function relisted(
+/** Another node has a newer member list: adopt it and hold the next election under it. */
+function adoptNewerList(
   config: Config,
   state: Candidate,
   heard: { readonly from: NodeId; readonly membership: Membership; readonly at: Millis },
 ): Step {
   const { from, membership, at } = heard;
-  // Whoever knows a list of a term knows that term: nobody takes it for a leader's that is over.
+  // Adopt the list's term too, so that the node does not follow a leader of an earlier term.
   const durable = { ...withTerm(state.durable, membership.term ?? 0), membership };
   const { epoch } = membership;
   const why = { name: "member_list_outdated", node: from, epoch } as const;
@@ -309,7 +321,7 @@ function relisted(
   return [after, [persisting(durable), ...effects]];
 }
 
-/** Back to following, with a short timer. */
+/** Returns to the follower role with a short election timer. */
 function lose(
   config: Config,
   state: Candidate,
@@ -323,8 +335,8 @@ function lose(
 }
 
 /**
- * A voter has what this candidate lacks. Where every vote is needed only that one can win, and rounds of
- * this node would keep it a term behind for ever.
+ * Whether a voter has transactions that this candidate lacks. If all votes are needed, only that
+ * voter can win, and repeated elections by this node would keep it one term behind forever.
  */
 function isOutdone(config: Config, state: Candidate): boolean {
   const cluster = state.durable.membership?.cluster ?? "";
@@ -334,7 +346,7 @@ function isOutdone(config: Config, state: Candidate): boolean {
   );
 }
 
-/** Leaves the campaign because somebody else is heard; the operator who asked for it is told. */
+/** Abandons the election, and answers the operator if one requested it. */
 export function yieldToRival(
   config: Config,
   state: Candidate,
@@ -343,8 +355,11 @@ export function yieldToRival(
   return finishRequest(toFollower(config, state, how), { kind: "stand", refused: how.why });
 }
 
-/** Its term alone would only make this node stand in a later one, among others that do not know the list. */
-function leavesOut(
+/**
+ * Whether a newer list excludes this node. Adopting only the term would make it campaign among
+ * nodes with the old list.
+ */
+function excludesSelf(
   { id }: Config,
   { durable }: Candidate,
   theirs: Membership | null,

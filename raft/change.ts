@@ -1,9 +1,11 @@
 /**
- * Membership, one vote at a time. The order keeps `q + k >= n` at every instant and for writes that
- * were acknowledged before: growing raises k, proves it with a commit, then gives the vote; shrinking
- * stops the acknowledgements, proves it with a commit of those who stay, takes the vote, lowers k last.
- * What comes next is read from the member list, so any later leader finishes what one began: also the shutting
- * out of those that were left behind with a lost majority (`forced_quorum.ts`).
+ * Membership changes, one vote at a time. The order of steps keeps `q + k >= n` at every instant,
+ * also for writes that were acknowledged earlier. To add a voter: raise k, verify it with a commit,
+ * then grant the vote. To remove one: stop its acknowledgements, verify with a commit that the
+ * remaining voters acknowledge, remove the vote, and lower k last.
+ *
+ * The next step is derived from the member list, so a later leader can finish the change. The same
+ * applies to revoking the access of nodes evicted by a forced failover (`forced_quorum.ts`).
  */
 import type { Effect } from "./effect.ts";
 import type { MemberChange, OperationDone } from "./event.ts";
@@ -32,7 +34,10 @@ import {
 import { reasonMessage } from "./reason_messages.ts";
 import { isWitnessToBe, replacedWitness } from "./witness.ts";
 
-/** An operator adds or removes a member; answered when enough voters stored the first new list. */
+/**
+ * Adds or removes a member. The request is answered when enough voters have stored the first new
+ * list.
+ */
 export function changeMember(
   config: Config,
   state: Leader,
@@ -54,14 +59,14 @@ export function changeMember(
     ? [...membership.members.filter(({ id }) => id !== change.id), added(membership, change)]
     : leavingOrGone(membership, change.id);
   const after = { ...membership, members };
-  const unheard = tooFewToStore(config, state, { before: membership, after, at });
-  if (unheard !== null) {
-    return [state, [{ kind: "answer", request, refused: unheard, passing: true }]];
+  const unreachable = tooFewToStore(config, state, { before: membership, after, at });
+  if (unreachable !== null) {
+    return [state, [{ kind: "answer", request, refused: unreachable, passing: true }]];
   }
   return store(config, state, { members, target: change.id, request, at });
 }
 
-/** An idle node that becomes a learner stays the member that it is. */
+/** An idle node that becomes a learner keeps its member entry. */
 function added(
   membership: Membership,
   change: MemberChange & { readonly kind: "add" },
@@ -74,7 +79,7 @@ function added(
     : { ...entry, kind };
 }
 
-/** A voter first loses its acknowledgements; a node without a vote can go at once. */
+/** A voter first stops acknowledging; a node without a vote is removed at once. */
 function leavingOrGone(membership: Membership, id: NodeId): readonly Member[] {
   return membership.members.flatMap((member) => {
     if (member.id !== id) return [member];
@@ -82,7 +87,7 @@ function leavingOrGone(membership: Membership, id: NodeId): readonly Member[] {
   });
 }
 
-/** Writes a new list down, spreads it with the heartbeats, and waits until enough voters stored it. */
+/** Persists a new list, sends it with heartbeats, and waits until enough voters have stored it. */
 function store(
   config: Config,
   state: Leader,
@@ -94,17 +99,17 @@ function store(
     readonly at: Millis;
   },
 ): Step {
-  const present = state.durable.membership;
-  if (present === null) return [state, []];
+  const current = state.durable.membership;
+  if (current === null) return [state, []];
   const members = [...wanted.members].sort((a, b) => (a.id < b.id ? -1 : 1));
   const { term } = state.durable;
   const { override } = wanted;
-  const kept = override === undefined ? present : { ...present, override };
-  const list: Membership = { ...kept, term, epoch: present.epoch + 1, members };
-  // Where nobody gets or loses a vote, an election under either list meets every one under the other.
-  const membership = sameVoters(present, list) ? list : unsettled(present, list);
-  // The change of a list that is not stored yet: the lists before that one may elect too.
-  const previous = [...state.previous, present];
+  const kept = override === undefined ? current : { ...current, override };
+  const list: Membership = { ...kept, term, epoch: current.epoch + 1, members };
+  // If the voters are unchanged, every quorum of one list intersects every quorum of the other.
+  const membership = sameVoters(current, list) ? list : unsettled(current, list);
+  // If the current list is not stored by enough voters yet, earlier lists can still elect too.
+  const previous = [...state.previous, current];
   const durable = { ...state.durable, membership };
   const change: LeaderChange = {
     target: wanted.target,
@@ -114,15 +119,18 @@ function store(
   };
   const next: Leader = { ...state, durable, change, previous };
   const [after, effects] = changeProgress(config, next, wanted.at);
-  // Who is taken out hears the list that leaves it out, once.
-  const hears = memberOf(membership, wanted.target) !== undefined ||
+  // A removed node is sent the new list once.
+  const getsHeartbeats = memberOf(membership, wanted.target) !== undefined ||
     wasEvicted(membership, wanted.target);
-  const removed = hears ? [] : toAll([wanted.target], heartbeat(config, next, wanted.at));
-  const spoken = [...heartbeats(config, next, wanted.at), ...removed];
-  return [after, [persisting(durable), ...spoken, ...effects]];
+  const removed = getsHeartbeats ? [] : toAll([wanted.target], heartbeat(config, next, wanted.at));
+  const sends = [...heartbeats(config, next, wanted.at), ...removed];
+  return [after, [persisting(durable), ...sends, ...effects]];
 }
 
-/** A vote moves by it. Who gets one acknowledges only when no list before can elect any more. */
+/**
+ * Marks a list that changes the voters. A new voter does not acknowledge while an earlier list can
+ * elect.
+ */
 function unsettled(before: Membership, { newVoter: _, ...list }: Membership): Membership {
   const newVoter = list.members.find((member) => {
     const former = memberOf(before, member.id);
@@ -133,10 +141,10 @@ function unsettled(before: Membership, { newVoter: _, ...list }: Membership): Me
     : { ...list, unsettled: true, newVoter: newVoter.id };
 }
 
-/** Called whenever members answered: is the list stored, and what does it still want? */
+/** After each heartbeat reply, checks whether the list is stored and starts the next step. */
 export function changeProgress(config: Config, state: Leader, at: Millis): Step {
   if (state.handover !== null || !stored(config, state)) return [state, []];
-  // Who got its vote by this list may be the one whose acknowledgement the promotion waits for.
+  // The promotion may be waiting for an acknowledgement from the new voter.
   if (state.stage === "promoting") return settle(state);
   const { change } = state;
   if (change !== null && change.stage !== "storing") return [state, []];
@@ -144,11 +152,11 @@ export function changeProgress(config: Config, state: Leader, at: Millis): Step 
     ? [{ kind: "answer", request: change.request, refused: null }]
     : [];
   const [settled, written] = settle({ ...state, change: null, previous: [] });
-  const [after, effects] = nextMove(config, settled, { wasChanging: change !== null, at });
+  const [after, effects] = nextStep(config, settled, { wasChanging: change !== null, at });
   return [after, [...written, ...answers, ...effects]];
 }
 
-/** Enough voters stored the list: who hears of that may elect under it by its plain majority. */
+/** Enough voters have stored the list, so a simple majority can now elect under it. */
 function settle(state: Leader): readonly [Leader, readonly Effect[]] {
   const { membership } = state.durable;
   if (membership?.unsettled !== true) return [state, []];
@@ -157,8 +165,11 @@ function settle(state: Leader): readonly [Leader, readonly Effect[]] {
   return [{ ...state, durable }, [persisting(durable)]];
 }
 
-/** The list wants something: a leaving member to go, a learner in step to vote, or k to settle. */
-function nextMove(
+/**
+ * Starts the next step: remove a leaving member, give a caught-up learner its vote, or set the
+ * final k.
+ */
+function nextStep(
   config: Config,
   state: Leader,
   now: { readonly wasChanging: boolean; readonly at: Millis },
@@ -169,7 +180,7 @@ function nextMove(
   const { n, k } = quorum(membership);
   if (leaving !== undefined) {
     if (connected(config, state, now.at).length < k) return [waiting(state, leaving.id, k), []];
-    return arrange(state, {
+    return setWaitCount(state, {
       target: leaving.id,
       stage: "arranging",
       k,
@@ -180,7 +191,7 @@ function nextMove(
   if (former !== undefined) {
     const target = former.id;
     if (connected(config, state, now.at).length < k) return [waiting(state, target, k), []];
-    return arrange(state, { target, stage: "shutting", k, cutOff: former });
+    return setWaitCount(state, { target, stage: "shutting", k, cutOff: former });
   }
   const replaced = replacedWitness(membership);
   if (replaced !== null) return withoutWitness(config, state, { id: replaced, at: now.at });
@@ -193,13 +204,13 @@ function nextMove(
   if (ready !== undefined) {
     const witness = server === undefined;
     const grown = Math.max(k, quorumOf(n + 1).k);
-    // More acknowledgements than there are nodes to give them would hold every write up. Beside a witness
-    // there is a second server, or none could be added any more.
+    // Requiring more acknowledgements than replicas can give would block all writes. A witness also
+    // needs a second server to be present, or none could be added later.
     const needed = Math.max(grown, witness ? 1 : 0);
     if (connected(config, state, now.at).length < needed) {
       return [waiting(state, ready.id, needed), []];
     }
-    return arrange(state, {
+    return setWaitCount(state, {
       target: ready.id,
       stage: "arranging",
       k: grown,
@@ -208,10 +219,10 @@ function nextMove(
     });
   }
   if (!now.wasChanging) return [state, []];
-  return arrange(state, { target: config.id, stage: "settling", k, cutOff: null });
+  return setWaitCount(state, { target: config.id, stage: "settling", k, cutOff: null });
 }
 
-/** Another witness took its place. It gave no acknowledgement, so its vote goes at once. */
+/** Removes a replaced witness. It never acknowledged writes, so its vote can be removed at once. */
 function withoutWitness(
   config: Config,
   state: Leader,
@@ -226,12 +237,12 @@ function withoutWitness(
 }
 
 function waiting(state: Leader, target: NodeId, k: number): Leader {
-  // Whom an interim leader waits for is said first.
+  // An interim leader keeps reporting the successor that it is waiting for.
   if (state.stage === "interim") return state;
   return { ...state, why: { name: "change_waiting", node: target, acknowledgements: k } };
 }
 
-function arrange(
+function setWaitCount(
   state: Leader,
   what: {
     readonly target: NodeId;
@@ -248,23 +259,23 @@ function arrange(
   return [{ ...state, op, change, why: null }, [{ kind: "arrange", op, k, cutOff, term }]];
 }
 
-/** The acknowledgement settings are proven: now the vote may move. */
+/** A commit has verified the semi-sync settings, so the vote can now be granted or removed. */
 export function changeWaitCountSet(config: Config, state: Leader, event: OperationDone): Step {
   const { change, durable } = state;
   if (change === null || durable.membership === null) return [state, []];
   if (event.kind !== "arranged") {
     const because = failureOf(event);
     const why = { name: "change_failed", node: change.target, because } as const;
-    // Tried again with the next answers of the members.
+    // The step is retried after the next heartbeat reply.
     return [{ ...state, change: null, why }, [{ kind: "log", sentence: reasonMessage(why) }]];
   }
   if (change.stage === "settling") return [{ ...state, change: null }, []];
-  const { members: present, override } = durable.membership;
+  const { members: current, override } = durable.membership;
   if (change.stage === "shutting" && override !== undefined) {
-    const shut = { members: present, override: { ...override, shut: override.shut + 1 } };
+    const shut = { members: current, override: { ...override, shut: override.shut + 1 } };
     return store(config, state, { ...shut, target: change.target, request: null, at: event.at });
   }
-  const members = present.flatMap((member): readonly Member[] => {
+  const members = current.flatMap((member): readonly Member[] => {
     if (member.id !== change.target) return [member];
     if (member.kind === "leaving") return [];
     return [{ ...member, kind: change.witness === true ? "witness" : "voter" }];
@@ -273,11 +284,13 @@ export function changeWaitCountSet(config: Config, state: Leader, event: Operati
 }
 
 /**
- * Did so many voters of the new list and of those before store it that no election can go past all of
- * them? As with writes, `k + 1` are as many: who lacks it is too few then to elect anybody under a list
- * before. With an even number of voters that is one less than a majority, so that the second voter of two
- * can be taken out without its own word. A list that is not new is stored: this leader saw it, or it was
- * elected under it, and every vote stores the list that it is given for.
+ * Whether enough voters of the new list, and of each earlier list, have stored the new one that
+ * every election includes one of them. As with writes, `k + 1` suffice: the rest are too few to
+ * elect a leader under an earlier list. With an even number of voters this is one less than a
+ * majority, so the second of two voters can be removed while it is down.
+ *
+ * A list that is not new counts as stored: this leader either saw it stored or was elected under
+ * it, and every voter stores the list under which it votes.
  */
 function stored(config: Config, state: Leader): boolean {
   const { membership } = state.durable;

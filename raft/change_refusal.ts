@@ -1,6 +1,4 @@
-/**
- * What stands against a change of the members. Some of it passes by itself, so that a command may wait for it.
- */
+/** Reasons to refuse a membership change. Some are temporary, so a command may wait and retry. */
 import type { MemberChange } from "./event.ts";
 import type { Leader } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId } from "./types.ts";
@@ -9,11 +7,11 @@ import { readOnlyPolicy } from "./priority.ts";
 import { ackers, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 
-/** What has to end before the next change may begin; null when nothing. */
+/** The operation that must finish before this change can begin, or null. */
 export function underWay(state: Leader, change: MemberChange): Reason | null {
   if (state.stage === "promoting") return { name: "promotion_pending" };
-  // A node that died while it was being added can be taken out all the same, but not while a commit
-  // proves the acknowledgements for its vote: with the vote those that it waits for would end.
+  // A node that died while being added can be removed, except while a commit verifies the wait
+  // count for its vote: removing it would end the acknowledgements that the commit waits for.
   const cancels = change.kind === "remove" && state.change?.target === change.id &&
     state.change.stage !== "arranging";
   if (state.change !== null && !cancels) {
@@ -23,14 +21,14 @@ export function underWay(state: Leader, change: MemberChange): Reason | null {
   const leaving = members.find((member) => member.kind === "leaving" && member.id !== change.id);
   if (leaving !== undefined) return { name: "change_pending", node: leaving.id };
   const entry = memberOf(state.durable.membership, change.id);
-  // Its vote may only go after its acknowledgements are proven to have stopped.
+  // The vote may be removed only after a commit has verified that the node no longer acknowledges.
   if (entry?.kind === "leaving") return { name: "removal_pending" };
   return state.handover === null
     ? null
     : { name: "handover_pending", node: state.handover.candidate };
 }
 
-/** Agents of an earlier version know neither whose list they stored nor when a new voter may acknowledge. */
+/** Older agents report no list term, and do not know when a new voter may acknowledge. */
 export function outdated({ durable: { membership }, replies }: Leader): Reason | null {
   const nodes = (membership?.members ?? []).map(({ id }) => id)
     .filter((id) => replies[id]?.listTerm === null);
@@ -49,7 +47,10 @@ export function changeRefusal(config: Config, state: Leader, change: MemberChang
   return entry.kind === "voter" ? lastAckers(config, state, change.id) : null;
 }
 
-/** A voter that leaves stops acknowledging at once, while k falls last: enough others must do it. */
+/**
+ * A leaving voter stops acknowledging at once, but k is lowered last, so k other voters must
+ * remain.
+ */
 function lastAckers(config: Config, state: Leader, leaving: NodeId): Reason | null {
   const { membership } = state.durable;
   if (membership === null) return null;
@@ -60,7 +61,7 @@ function lastAckers(config: Config, state: Leader, leaving: NodeId): Reason | nu
   return { name: "voters_missing", acknowledgements: k, voters: staying, witness };
 }
 
-/** While this leader only keeps the data together for others: would nobody be left to take writes? */
+/** On an interim leader: whether `id` is the last voter that can become the primary. */
 function isLastToWrite(config: Config, state: Leader, id: NodeId): boolean {
   const { membership } = state.durable;
   if (readOnlyPolicy(config) === null || membership === null) return false;
@@ -69,7 +70,7 @@ function isLastToWrite(config: Config, state: Leader, id: NodeId): boolean {
   return able.includes(id) && able.length === 1;
 }
 
-/** Only a node without a vote changes its kind by being added again. */
+/** Adding an existing member again can only switch it between idle and learner. */
 function addRefusal(
   entry: Member,
   change: MemberChange & { readonly kind: "add" },
@@ -81,8 +82,8 @@ function addRefusal(
 }
 
 /**
- * The commit that proves a removal needs k acknowledgements of those who stay. One that is far behind
- * gives its own only when it has caught up, and every write would wait for that too.
+ * The commit that verifies a removal needs k acknowledgements from the remaining voters. A lagging
+ * replica acknowledges only after it has caught up, and all writes would wait that long.
  */
 export function tooFewAckers(
   config: Config,
@@ -99,18 +100,18 @@ export function tooFewAckers(
   if (staying.length < k) {
     return { name: "voters_away", acknowledgements: k, voters: staying.length };
   }
-  const prompt = present.filter((id) => isCaughtUp(config, state, { id, at }));
-  const enough = prompt.filter((id) => id !== change.id).length >= k;
-  // Too few are in step with it as well: writes wait already, and it may be the one to take out.
-  if (enough || prompt.length < k) return null;
-  const nodes = staying.filter((id) => !prompt.includes(id));
+  const caughtUp = present.filter((id) => isCaughtUp(config, state, { id, at }));
+  const enough = caughtUp.filter((id) => id !== change.id).length >= k;
+  // If too few are caught up even with this voter, writes already wait, and removing it may be the
+  // fix.
+  if (enough || caughtUp.length < k) return null;
+  const nodes = staying.filter((id) => !caughtUp.includes(id));
   return { name: "voters_behind", acknowledgements: k, nodes };
 }
 
 /**
- * Enough voters of the list before and of the new one must store it. One that too few hear of would
- * stay under way for as long as they are away, and come true when they return. A change that is under
- * way already may be taken back all the same.
+ * Enough voters of both the old and the new list must be reachable. Otherwise the change would stay
+ * pending and take effect whenever they return. A pending change can still be reverted.
  */
 export function tooFewToStore(
   config: Config,
@@ -122,11 +123,11 @@ export function tooFewToStore(
   const stays = voters(after).map(({ id }) => id);
   for (const list of [before, after]) {
     const { n, k } = quorum(list);
-    // Whoever is left out by the new list is not asked whether it has it.
+    // A node that the new list removes is not counted.
     const others = otherVoters(list, config.id).filter((id) => stays.includes(id));
-    const silent = others.filter((id) => !hasAnswered(config, state, { id, at }));
-    if (others.length - silent.length >= k) continue;
-    return { name: "voters_silent", needed: k + 1, voters: n, nodes: silent };
+    const unreachable = others.filter((id) => !hasAnswered(config, state, { id, at }));
+    if (others.length - unreachable.length >= k) continue;
+    return { name: "voters_silent", needed: k + 1, voters: n, nodes: unreachable };
   }
   return null;
 }

@@ -1,7 +1,7 @@
 /**
- * The leader's record of what it committed. Voters that were reverted to a snapshot do not know that they
- * acknowledged more, and would elect a leader without those writes. The last leader's agent does know, also
- * while its server is down, so a candidate must contain its record.
+ * The leader's record of its committed GTID set. Voters restored from a snapshot do not know that
+ * they acknowledged later writes, and would elect a leader that lacks them. The last leader's agent
+ * does know, even while its server is down, so a candidate must contain its record.
  */
 import type { PreVoteReply } from "./message.ts";
 import type { Candidate, Leader, State } from "./state.ts";
@@ -10,33 +10,40 @@ import { EMPTY_POSITION } from "./types.ts";
 import { otherVoters, quorum } from "./quorum.ts";
 import { hasMarker } from "./stage.ts";
 
-type Judge = Pick<Config, "positions">;
+type PositionConfig = Pick<Config, "positions">;
 
-/** A record, and the member list under which it is judged. */
+/** A commit record and the member list under which it is evaluated. */
 interface Recorded {
   readonly committed?: Position;
   readonly membership: Membership | null;
 }
 
-/** The leader's durable state with this view in its record. The agent writes it in the background. */
+/** Updates the leader's commit record from a poll. The agent persists it in the background. */
 export function withCommitted(state: Leader, view: ServerView): Durable {
   const { durable } = state;
   const k = durable.membership === null ? 0 : quorum(durable.membership).k;
-  // Without semi-sync, a commit may be on no other server, and a failover may lose it.
+  // Without semi-sync, a commit may exist on no other server, and a failover may lose it.
   const verified = k > 0 && (view.waitsFor ?? 0) >= k && hasMarker(state);
   if (!verified || view.held === durable.committed) return durable;
   return { ...durable, committed: view.held };
 }
 
-/** The record, unless a forced failover gave it up. */
-function inForce({ positions }: Judge, { committed, membership }: Recorded): Position {
+/** The commit record, unless a forced failover has discarded it. */
+function inForce({ positions }: PositionConfig, { committed, membership }: Recorded): Position {
   if (committed === undefined || membership === null) return EMPTY_POSITION;
   const term = positions.markerTerm(committed, membership.cluster);
   return term > (membership.override?.term ?? 0) ? committed : EMPTY_POSITION;
 }
 
-/** What `held` lacks of a record. Data of a later term is judged by the record of that term. */
-export function committedLacking(config: Judge, record: Recorded, held: Position): Position {
+/**
+ * The recorded transactions that `held` lacks. Data from a later term is checked against that
+ * term's record.
+ */
+export function committedLacking(
+  config: PositionConfig,
+  record: Recorded,
+  held: Position,
+): Position {
   const { markerTerm, subtract } = config.positions;
   const committed = inForce(config, record);
   if (committed === EMPTY_POSITION) return committed;
@@ -45,13 +52,17 @@ export function committedLacking(config: Judge, record: Recorded, held: Position
   return later ? EMPTY_POSITION : subtract(committed, held);
 }
 
-/** A candidate keeps a record that it lacks, so that it still counts when the sender stops answering. */
-export function withRecordOf(config: Judge, durable: Durable, committed: Position): Durable {
+/** A candidate keeps a record that it does not satisfy, in case the sender becomes unreachable. */
+export function withRecordOf(
+  config: PositionConfig,
+  durable: Durable,
+  committed: Position,
+): Durable {
   const covers = config.positions.contains(committed, inForce(config, durable));
   return covers && committed !== durable.committed ? { ...durable, committed } : durable;
 }
 
-/** What a voter adds to its answer to a pre-vote. */
+/** The fields that a voter adds to its pre-vote reply. */
 export function committedField(state: State): Pick<PreVoteReply, "committed" | "restarted"> {
   const { committed } = state.durable;
   return {
@@ -60,14 +71,17 @@ export function committedField(state: State): Pick<PreVoteReply, "committed" | "
   };
 }
 
-/** It has had a leader, but none since its agent started, so its state may be that of a snapshot. */
+/**
+ * Whether the node knew a leader, but none since its agent started. Its state may then come from a
+ * snapshot.
+ */
 export function hasRestarted({ leaderHeardAt, durable }: State): boolean {
   return leaderHeardAt === null && (durable.lastLeader !== null || durable.checked.length > 0);
 }
 
 /**
- * The voters whose record a candidate still waits for. After a revert, its own idea of the last leader may be
- * outdated, so it waits for all of them.
+ * The voters whose commit record a candidate still waits for. After a snapshot restore its
+ * knowledge of the last leader may be outdated, so it waits for all of them.
  */
 export function recordsAwaited(config: Config, state: Candidate): readonly NodeId[] {
   if (!state.afterRestart) return [];
@@ -75,8 +89,15 @@ export function recordsAwaited(config: Config, state: Candidate): readonly NodeI
   return others.filter((id) => !state.answered.includes(id));
 }
 
-/** The part of `extra`, which the present leader lacks, that clients saw committed on this server. */
-export function acknowledgedPart(config: Judge, durable: Durable, extra: Position): Position {
+/**
+ * The part of `extra` (transactions that the leader lacks) that clients saw committed on this
+ * server.
+ */
+export function acknowledgedPart(
+  config: PositionConfig,
+  durable: Durable,
+  extra: Position,
+): Position {
   if (durable.committed === undefined) return EMPTY_POSITION;
   const { subtract } = config.positions;
   return subtract(extra, subtract(extra, durable.committed));

@@ -1,4 +1,4 @@
-/** Small moves that several roles share. */
+/** State transitions and effects that several roles share. */
 import type { Effect, Following } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
 import type { Message } from "./message.ts";
@@ -11,35 +11,35 @@ import type { Cause, Reason } from "./reason.ts";
 import { reportedRefusal } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";
 
-/** The next state and what must be done, in order. */
+/** The next state and the effects to perform, in order. */
 export type Step = readonly [State, readonly Effect[]];
 
-/** On disk before any effect that follows it. */
+/** The state reaches the disk before any later effect starts. */
 export function persisting(durable: Durable): Effect {
   return { kind: "persist", durable };
 }
 
-/** The same state with another reason in its sentence. */
+/** Sets the reason shown in the status message. */
 export function withWhy<S extends State>(state: S, why: Reason): S {
   return { ...state, why };
 }
 
-/** The durable state with at least this term; a new term has no vote yet. */
+/** Raises the term to at least `term`. A new term starts without a vote. */
 export function withTerm(durable: Durable, term: number): Durable {
   return term > durable.term ? { ...durable, term, votedFor: null } : durable;
 }
 
-/** Why an operation did not end as it should have. */
+/** Why an operation failed or ended with an unexpected result. */
 export function failureOf(event: OperationDone): Cause {
   return event.kind === "opFailed" ? event.because : { name: "server_changed" };
 }
 
-/** How long no leader was heard. */
+/** Time since the last message from a leader. */
 export function silence(state: Common, at: Millis): Millis {
   return state.leaderHeardAt === null ? Infinity : at - state.leaderHeardAt;
 }
 
-/** Only what every role has: the rest belongs to the role that ends. */
+/** Drops the fields of the current role. */
 export function commonOf(state: State): Common {
   return {
     durable: state.durable,
@@ -59,7 +59,7 @@ export function commonOf(state: State): Common {
   };
 }
 
-/** Answers the operator's pending wish, if there is one of this kind. Null means that it came true. */
+/** Answers the pending operator request of this kind, if any. A null `refused` means success. */
 export function finishRequest<S extends State>(
   state: S,
   end: { readonly kind: PendingRequest["kind"]; readonly refused: Reason | null },
@@ -69,7 +69,9 @@ export function finishRequest<S extends State>(
   return [{ ...state, wish: null }, [{ kind: "answer", request, refused: end.refused }]];
 }
 
-/** Becomes a follower that knows no leader; the election timer starts anew unless it is given. */
+/**
+ * Becomes a follower without a leader. Restarts the election timer unless `electionAt` is given.
+ */
 export function toFollower(
   config: Config,
   state: State,
@@ -88,7 +90,7 @@ export function toFollower(
   };
 }
 
-/** Stops the receiver: from now on nobody gets an acknowledgement from here. */
+/** Stops the receiver, after which this server acknowledges nothing. */
 export function freezeOwn<S extends State>(
   state: S,
   until = EMPTY_POSITION,
@@ -97,7 +99,7 @@ export function freezeOwn<S extends State>(
   return [{ ...state, op, frozen: null, following: null }, [{ kind: "freeze", op, until }]];
 }
 
-/** Points the receiver at a source, unless it is there already. What was frozen may change from now on. */
+/** Points the receiver at a source, unless it already is. This invalidates the frozen GTID set. */
 export function pointAt<S extends State>(
   config: Config,
   state: S,
@@ -115,8 +117,9 @@ export function pointAt<S extends State>(
 }
 
 /**
- * With k = 0 nobody waits for an acknowledgement, and the leader's half is off. A learner is about to
- * raise k: who acknowledges by then must do so before, or the commit that proves it waits for ever.
+ * Whether the primary waits, or soon will wait, for acknowledgements. With k = 0 semi-sync is off.
+ * If a learner is about to raise k, replicas must already acknowledge, or the verifying commit
+ * would wait forever.
  */
 function willWait(membership: Membership): boolean {
   const { n, k } = quorum(membership);
@@ -124,7 +127,7 @@ function willWait(membership: Membership): boolean {
   return k > 0 || (grows && quorumOf(n + 1).k > 0);
 }
 
-/** Replicates from nobody. */
+/** Stops replication from any source. */
 export function stopReplicating<S extends State>(state: S): readonly [S, readonly Effect[]] {
   if (state.following === null) return [state, []];
   return [{ ...state, following: null }, [{ kind: "follow", following: null }]];
@@ -137,19 +140,19 @@ function same(left: Following | null, right: Following): boolean {
     left.skip === right.skip;
 }
 
-/** "No", with the reason, to a request for a vote. */
+/** Refuses a vote request. */
 export function refuseVote(
   state: Common,
-  no: { readonly request: number; readonly term: number; readonly refused: Reason },
+  refusal: { readonly request: number; readonly term: number; readonly refused: Reason },
 ): Effect {
   return {
     kind: "reply",
-    request: no.request,
+    request: refusal.request,
     message: {
       kind: "voteReply",
-      term: no.term,
+      term: refusal.term,
       granted: "no",
-      ...reportedRefusal(no.refused),
+      ...reportedRefusal(refusal.refused),
       termOfVoter: state.durable.term,
       held: state.frozen?.held ?? state.server.held,
       membership: state.durable.membership,
@@ -158,7 +161,7 @@ export function refuseVote(
   };
 }
 
-/** A generic answer that carries what the node is and holds. */
+/** The generic reply, with the node's membership and GTID set. */
 export function verdict(state: Common, refused: Reason | null): Message {
   const { durable, server } = state;
   return {
@@ -176,7 +179,7 @@ export function toAll(ids: readonly NodeId[], message: Message): readonly Effect
   return ids.map((to) => ({ kind: "send", to, message }));
 }
 
-/** Freezes the own server for a ballot, or answers at once when it is frozen already. */
+/** Stops the receiver and keeps the request as a ballot until that is done. */
 export function startBallot(
   config: Config,
   state: Follower,
@@ -185,7 +188,7 @@ export function startBallot(
   const before = opening.persist ? [persisting(state.durable)] : [];
   const [frozenState, effects] = freezeOwn(state);
   const ballot = { ...opening.ballot, op: frozenState.op };
-  // The timer stands still meanwhile; it starts anew when the ballot is over.
+  // No election starts during a ballot, and the timer is restarted afterwards.
   const [seed, electionAt] = electionTimer(config, state, opening.at);
   return [{ ...frozenState, seed, electionAt, ballot } as Follower, [...before, ...effects]];
 }

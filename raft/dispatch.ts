@@ -1,4 +1,4 @@
-/** A message came in: is it from this cluster, and what does the present role make of it? */
+/** Checks that an incoming message belongs to this cluster and routes it to the current role. */
 import type { Effect } from "./effect.ts";
 import type { Event } from "./event.ts";
 import type {
@@ -39,22 +39,26 @@ type Request = Message & {
   readonly kind: "resign" | "consent" | "takeover" | `founding${string}`;
 };
 
-/** The next state and the answer, if one was waited for. */
+/** Handles a message, and replies if the sender waits for a reply. */
 export function onMessage(config: Config, state: State, event: Received): Step {
-  const stranger = strangerRefusal(config, state, event.envelope);
-  if (stranger !== null) {
-    const why = { name: "stranger_refused", node: event.envelope.from, because: stranger } as const;
-    return [{ ...state, why }, reply(event, verdict(state, stranger))];
+  const rejection = senderRefusal(config, state, event.envelope);
+  if (rejection !== null) {
+    const why = {
+      name: "stranger_refused",
+      node: event.envelope.from,
+      because: rejection,
+    } as const;
+    return [{ ...state, why }, reply(event, verdict(state, rejection))];
   }
   const { message } = event.envelope;
   const word = "pause" in message ? message.pause : undefined;
   const fromLeader = message.kind === "heartbeat" && message.term >= state.durable.term;
-  const [known, told] = onPauseNotice(config, state, { word, at: event.at, fromLeader });
-  const [next, effects] = understood(config, known, event);
-  return [next, [...told, ...effects]];
+  const [known, pauseEffects] = onPauseNotice(config, state, { word, at: event.at, fromLeader });
+  const [next, effects] = route(config, known, event);
+  return [next, [...pauseEffects, ...effects]];
 }
 
-function understood(config: Config, state: State, event: Received): Step {
+function route(config: Config, state: State, event: Received): Step {
   const { message } = event.envelope;
   switch (message.kind) {
     case "heartbeat":
@@ -76,12 +80,15 @@ function understood(config: Config, state: State, event: Received): Step {
     case "override":
       return override(config, state, { event, message });
     default:
-      return answered(config, state, { event, message });
+      return onReply(config, state, { event, message });
   }
 }
 
-/** Another cluster, another life of a node, or a node without a cluster: what may not be listened to. */
-function strangerRefusal(config: Config, state: State, envelope: Envelope): Reason | null {
+/**
+ * Rejects messages from another cluster. A node without a cluster accepts only bootstrap messages
+ * and a heartbeat that lists it.
+ */
+function senderRefusal(config: Config, state: State, envelope: Envelope): Reason | null {
   const { message } = envelope;
   const mine = state.durable.membership;
   if (message.kind.startsWith("founding") || message.kind === "verdict") return null;
@@ -131,7 +138,9 @@ function heartbeat(
   }
 }
 
-/** Somebody else leads and is open: who waited for that hears it. */
+/**
+ * If another node is the writable primary, completes requests that were waiting for a successor.
+ */
 function afterHeartbeat(
   config: Config,
   heard: Step,
@@ -144,9 +153,9 @@ function afterHeartbeat(
 }
 
 /**
- * A pre-vote. Two that ask at the same time settle it here, before anything is promised: the one with
- * the newer member list goes on, then the one with more data, with equal data the one that has less of
- * it to apply, then the lower id. A follower that is further stands itself.
+ * Handles a pre-vote. Simultaneous candidates are ordered here, before either has persisted
+ * anything: by newer member list, then more data, then preference (`priority.ts`), then lower id. A
+ * follower that has more data than the candidate starts its own election.
  */
 function preVote(
   config: Config,
@@ -155,7 +164,7 @@ function preVote(
 ): Step {
   const { event, message } = heard;
   const { at, envelope: { from } } = event;
-  const [asked, answers] = givesWay(config, state, heard)
+  const [asked, answers] = shouldYield(config, state, heard)
     ? yieldToRival(config, state as Candidate, { at, why: { name: "rival_asking", node: from } })
     : [state, []];
   const refused = preVoteRefusal(config, asked, heard);
@@ -175,7 +184,7 @@ function preVote(
   return [campaignSoonIfAhead(config, state, { held: message.held, at }), replied];
 }
 
-function givesWay(
+function shouldYield(
   config: Config,
   state: State,
   heard: { readonly event: Received; readonly message: PreVote },
@@ -184,7 +193,7 @@ function givesWay(
   if (state.role !== "candidate" || state.phase !== "asking" || message.term < state.term) {
     return false;
   }
-  // Whoever has the older member list cannot win, whatever data it holds.
+  // A candidate with an older member list cannot win, whatever data it has.
   const list = state.durable.membership;
   if (isNewer(message.membership, list)) return true;
   if (list !== null && isNewer(list, message.membership)) return false;
@@ -197,10 +206,10 @@ function givesWay(
     return true;
   }
   const behind = dataRefusal(config, cluster, { candidate: message.held, promised: mine }) !== null;
-  // A rival that deferred on purpose, such as an uncertain one, must not overtake during that wait.
+  // A rival that deliberately waited, such as an uncertain voter, must not overtake this node now.
   if (behind || hasPreVoteQuorum(state)) return false;
-  const mineIs = { ...policyField(config), unapplied: state.unapplied };
-  return (comparePreference(message, mineIs) || (envelope.from < config.id ? -1 : 1)) < 0;
+  const ownPreference = { ...policyField(config), unapplied: state.unapplied };
+  return (comparePreference(message, ownPreference) || (envelope.from < config.id ? -1 : 1)) < 0;
 }
 
 function preVoteRefusal(
@@ -250,7 +259,9 @@ function vote(
   }
 }
 
-/** Without a majority a node stands again and again: that ends here. */
+/**
+ * Handles a forced failover. Without a majority the node is often a candidate, so it yields first.
+ */
 function override(
   config: Config,
   state: State,
@@ -268,7 +279,7 @@ function override(
   return [next, [...answers, ...effects]];
 }
 
-/** Requests that end in a verdict, or in a resign reply. */
+/** Handles requests that are answered with a verdict or a resign reply. */
 function request(
   config: Config,
   state: State,
@@ -302,8 +313,8 @@ function request(
   }
 }
 
-/** Answers to this node's own questions. Those of an earlier role or term fall through. */
-function answered(
+/** Handles replies to this node's requests. Replies to an earlier role or term are ignored. */
+function onReply(
   config: Config,
   state: State,
   { event, message }: { readonly event: Received; readonly message: Answer },
@@ -324,7 +335,8 @@ function answered(
     case "resignReply":
       return resignAnswered(config, state, { from, reply: message, at });
     case "verdict":
-      // The leader refused a takeover; an accepted one ends with this node leading.
+      // Only a refused takeover is answered here; an accepted one ends when this node is the
+      // leader.
       return message.refused === null || state.role !== "follower"
         ? [state, []]
         : finishRequest(state, {

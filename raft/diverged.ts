@@ -1,7 +1,9 @@
 /**
- * A follower whose agent is away during a failover goes on reading from the former leader. Once that one has taken its
- * last commits back and follows again, it passes the new leader's marker and writes on, to a server that still holds
- * those commits. Such a stray looks like the best candidate, and would bring them back after later writes.
+ * Detection of diverged replicas. A replica whose agent is down during a failover keeps replicating
+ * from the former primary. After that server is rewound and follows the new primary, it relays the
+ * new term marker and later writes to a replica that still has the rewound transactions. The
+ * replica then looks like the best candidate, and electing it would bring those transactions back
+ * after later writes.
  */
 import type { Reason } from "./reason.ts";
 import type { Config, Durable, Leadership, Position } from "./types.ts";
@@ -9,20 +11,25 @@ import { EMPTY_POSITION } from "./types.ts";
 import { dataRefusal } from "./vote.ts";
 import { withErrant } from "./errant.ts";
 
-type Judge = Pick<Config, "positions">;
+type PositionConfig = Pick<Config, "positions">;
 
-/** What a node has, and what its agent knows of the way that this came. Earlier versions do not tell that. */
+/**
+ * A node's GTID set and the leaders it was checked against. Older releases do not send `checked`.
+ */
 export interface ReplicaData extends Partial<Pick<Durable, "checked">> {
   readonly held: Position;
   readonly errantSet?: Position;
 }
 
-/** So many leaders are remembered, besides that of the own marker. */
+/** Number of leaders remembered, in addition to the leader of the server's term marker. */
 const checkedMax = 8;
 
-/** With one more leader. Many may be elected and never open: that of the marker in `held` stays. */
+/**
+ * Adds a leader. Many leaders may be elected and never promoted, so the leader of the marker in
+ * `held` is always kept.
+ */
 export function checkedBy(
-  { positions }: Judge,
+  { positions }: PositionConfig,
   { checked, membership }: Durable,
   { leader, held }: { readonly leader: Leadership; readonly held: Position },
 ): readonly Leadership[] {
@@ -31,9 +38,11 @@ export function checkedBy(
   return all.filter(({ term }, index) => term === marker || index >= all.length - checkedMax);
 }
 
-/** Did its marker come without its agent hearing of that leader? */
+/**
+ * Whether the server received its term marker without its agent hearing from that term's leader.
+ */
 export function isUnchecked(
-  { positions }: Judge,
+  { positions }: PositionConfig,
   cluster: string,
   { held, checked }: ReplicaData,
 ): boolean {
@@ -41,11 +50,12 @@ export function isUnchecked(
 }
 
 /**
- * What `copy` has of former leaders that the leader of its marker began without, as `sound` shows, which followed
- * that one. Errant transactions, and those of servers outside, are no sign of it.
+ * Transactions of former leaders that `copy` has, but that the leader of its term marker lacked at
+ * its election. `sound` is a node that followed that leader. Errant transactions and those from
+ * external servers are ignored.
  */
 export function divergedPart(
-  config: Judge,
+  config: PositionConfig,
   cluster: string,
   { copy, sound }: { readonly copy: ReplicaData; readonly sound: ReplicaData },
 ): Position {
@@ -62,17 +72,18 @@ export function divergedPart(
   return subtract(beyond, rest);
 }
 
-/** Is `copy` a stray, as `sound` shows? */
+/** Whether comparison with `sound` shows that `copy` has diverged. */
 export function isDiverged(...asked: Parameters<typeof divergedPart>): boolean {
   return divergedPart(...asked) !== EMPTY_POSITION;
 }
 
 /**
- * The marker rule where one of the two may be a stray. Nobody votes for one. A stray that never read from the leader of
- * its marker acknowledged nothing in that term, and what it acknowledged before is in every copy with that marker.
+ * The term marker rule, extended for diverged replicas. A diverged candidate gets no vote. A
+ * diverged voter that never replicated directly from the leader of its marker acknowledged nothing
+ * in that term, and every server with that marker has what the voter acknowledged earlier.
  */
 export function divergedRefusal(
-  config: Judge,
+  config: PositionConfig,
   cluster: string,
   { candidate, voter }: {
     readonly candidate: ReplicaData;
@@ -82,16 +93,18 @@ export function divergedRefusal(
   const transactions = divergedPart(config, cluster, { copy: candidate, sound: voter });
   if (transactions !== EMPTY_POSITION) return { name: "candidate_stray", transactions };
   const { lastLeader, promised } = voter;
-  const secondHand = lastLeader !== null &&
+  const relayed = lastLeader !== null &&
     lastLeader.id !== markerLeader(config, cluster, candidate)?.id;
-  if (secondHand && isDiverged(config, cluster, { copy: voter, sound: candidate })) return null;
+  if (relayed && isDiverged(config, cluster, { copy: voter, sound: candidate })) return null;
   const all = withErrant(config, candidate.held, candidate.errantSet);
   return dataRefusal(config, cluster, { candidate: all, promised });
 }
 
-/** A node as a voter: with what its server shows, and what it may have lost of its promise. */
+/**
+ * A node's data as a voter: its current GTID set plus promised transactions that it may have lost.
+ */
 export function asVoter<Known extends Pick<Durable, "promised">>(
-  { positions }: Judge,
+  { positions }: PositionConfig,
   known: Known,
   held: Position,
 ): Known & { readonly held: Position } {
@@ -99,7 +112,7 @@ export function asVoter<Known extends Pick<Durable, "promised">>(
 }
 
 function markerLeader(
-  { positions }: Judge,
+  { positions }: PositionConfig,
   cluster: string,
   { held, checked }: ReplicaData,
 ): Leadership | undefined {

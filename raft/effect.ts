@@ -1,7 +1,7 @@
 /**
- * What a node can ask for. Effects are an ordered list: one starts only when the ones before it are
- * done, so a `persist` in front of a `send` is on disk before the word is spoken. Operations
- * (freeze, promote, fence, close, arrange) only *start* in order; they end as events with their number.
+ * Actions that the Raft core requests from the agent. Effects run in order, so a `persist` is on
+ * disk before a following `send`. Operations (freeze, promote, fence, close, arrange) only start in
+ * order; each ends with an event that carries its number.
  */
 import type { Message } from "./message.ts";
 import type { Reason } from "./reason.ts";
@@ -12,8 +12,8 @@ export type Effect =
   | { readonly kind: "send"; readonly to: NodeId; readonly message: Message }
   | { readonly kind: "reply"; readonly request: number; readonly message: Message }
   /**
-   * Ends an operator's request; null means done. A `passing` refusal is about
-   * something that is under way: the same request may be granted a moment later.
+   * Answers an operator request; a null `refused` means success. A `passing` refusal is temporary,
+   * so the same request may succeed later.
    */
   | {
     readonly kind: "answer";
@@ -22,19 +22,22 @@ export type Effect =
     readonly passing?: boolean;
   }
   /**
-   * Wait until `until` is received (bounded), stop the receiver, make sure that the server is
-   * closed, read what it holds.
+   * Wait a bounded time for `until` to be received, stop the receiver, ensure that the server is
+   * read-only, and read its GTID set.
    */
   | { readonly kind: "freeze"; readonly op: number; readonly until: Position }
-  /** Run a promotion to its end, inside the scope of this leadership. */
+  /** Promote the server. The promotion is aborted if the leadership ends. */
   | { readonly kind: "promote"; readonly op: number; readonly promotion: Promotion }
-  /** The server is open for this term already, since before the agent was started: look after it again. */
+  /** Resume managing a server that was already this term's primary when the agent started. */
   | { readonly kind: "leadOn"; readonly term: number }
-  /** Close at any price: ends the leadership scope and everything that runs in it. */
+  /** Stop all commits, if necessary by killing mysqld. Aborts all operations of the leadership. */
   | { readonly kind: "fence"; readonly op: number; readonly why: Reason }
-  /** Close politely for a hand-over: commits that wait get their acknowledgement. */
+  /** Demote gracefully for a switchover: waiting commits get their acknowledgements. */
   | { readonly kind: "close"; readonly op: number }
-  /** Leader: wait for k acknowledgements, shut the named node out, prove it with a commit. */
+  /**
+   * On the leader: set the semi-sync wait count to k, revoke the access of `cutOff`, and verify
+   * both with a commit.
+   */
   | {
     readonly kind: "arrange";
     readonly op: number;
@@ -42,7 +45,7 @@ export type Effect =
     readonly cutOff: Replica | null;
     readonly term: number;
   }
-  /** What the server should replicate from now on; null: nothing. Kept up by the agent. */
+  /** The replication source to maintain from now on; null stops replication. */
   | { readonly kind: "follow"; readonly following: Following | null }
   | { readonly kind: "log"; readonly sentence: string };
 
@@ -50,27 +53,34 @@ export interface Promotion {
   readonly term: number;
   readonly cluster: string;
   readonly k: number;
-  /** What the voters were told that this server holds; it must have applied all of it. */
+  /** The GTID set reported to the voters. The server must apply all of it. */
   readonly held: Position;
-  /** The run of the server that was frozen; another one must not be opened. */
+  /** The mysqld process whose receiver was stopped. A restarted server must not be promoted. */
   readonly incarnation: Incarnation | null;
-  /** Silence of the old leader, the shortest that a voter saw; null when one of them cannot tell. */
+  /** The shortest time since any voter heard the old leader; null if a voter does not know. */
   readonly oldLeaderSilentMs: Millis | null;
-  /** The old leader said that its server is closed. */
+  /** The old leader confirmed that its host has released the virtual IP. */
   readonly released: boolean;
-  /** All but the last step: no client may write here, and no virtual address is taken. See interim.ts. */
+  /**
+   * Skip the last step: the server stays read-only and the virtual IP is not taken. See interim.ts.
+   */
   readonly staysClosed?: true;
-  /** Since the end of a pause in which it may have been heard last; null outside. See pause.ts. */
+  /**
+   * Time since the end of a pause in which the old leader may have last been heard, or null. See
+   * pause.ts.
+   */
   readonly sincePauseMs: Millis | null;
 }
 
 export interface Following {
   readonly source: Source;
   readonly term: number;
-  /** May this node's acknowledgements count? Off for idle and learner nodes and for the leaving. */
+  /**
+   * Whether to send semi-sync acknowledgements. False for idle nodes, learners and leaving members.
+   */
   readonly acknowledge: boolean;
-  /** The own membership, of which the account at the source is named. */
+  /** This node's membership, which determines the name of its replication account. */
   readonly replica: Replica;
-  /** To be committed as empty transactions before the receiver starts; see errant.ts. */
+  /** GTIDs to commit as empty transactions before the receiver starts; see errant.ts. */
   readonly skip?: Position;
 }

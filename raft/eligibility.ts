@@ -1,6 +1,6 @@
 /**
- * What keeps this node from leading. It is asked before the node stands for election, and told with each answer,
- * so that no leader hands over to it.
+ * Whether this node can become the leader. Checked before each election, and reported in every
+ * heartbeat reply so that the leader does not switch over to an ineligible node.
  */
 import type { Common, State, Unfollowable } from "./state.ts";
 import type { Config, Durable, ServerView } from "./types.ts";
@@ -12,25 +12,25 @@ import type { Reason } from "./reason.ts";
 import { voterRefusal } from "./vote.ts";
 import { divergedBy, withErrant } from "./errant.ts";
 
-/** What people decided, whatever the server holds: a rule that some node never stands belongs here. */
-function barred({ witness }: Config, { disabled }: Durable): Reason | null {
+/** Exclusions that an operator chose, regardless of the server's data. */
+function excludedByOperator({ witness }: Config, { disabled }: Durable): Reason | null {
   if (disabled) return { name: "disabled" };
   return witness ? { name: "witness" } : null;
 }
 
-/** Why this node may not stand; null when it may. */
+/** Why this node must not campaign, or null. */
 export function campaignRefusal(config: Config, state: State): Reason | null {
   const { durable, server } = state;
   const noVote = voterRefusal(config, durable);
   if (noVote !== null) return noVote;
-  const never = barred(config, durable);
-  if (never !== null) return never;
+  const excluded = excludedByOperator(config, durable);
+  if (excluded !== null) return excluded;
   const { health, unfit } = server;
   if (memberOf(durable.membership, config.id)?.kind !== "voter") return { name: "member_leaving" };
   if (durable.founding !== null) return { name: "founding_unfinished" };
   if (health !== "alive") return { name: "server_unavailable", health };
   if (unfit !== null) return serverUnfit(server);
-  // The view may be older than the freeze that raised the promise.
+  // The last poll may be older than the frozen GTID set that raised `promised`.
   const held = config.positions.union(server.held, state.frozen?.held ?? EMPTY_POSITION);
   const all = withErrant(config, held, server.errants?.set);
   if (!config.positions.contains(all, durable.promised)) {
@@ -43,16 +43,16 @@ export function campaignRefusal(config: Config, state: State): Reason | null {
 }
 
 /**
- * Why this node could not lead for good; null when it could. One that only never takes writes may still stand, see
- * interim.ts, so that comes last.
+ * Why this node cannot become the primary, or null. A node that is configured to stay read-only may
+ * still campaign (see interim.ts), so that reason comes last.
  */
 export function ineligibleReason(
   config: Config,
   state: Common & { readonly invalid?: Unfollowable | null },
 ): Reason | null {
   const { durable, server, invalid } = state;
-  const never = barred(config, durable);
-  if (never !== null) return never;
+  const excluded = excludedByOperator(config, durable);
+  if (excluded !== null) return excluded;
   if (invalid !== undefined && invalid !== null) {
     const transactions = acknowledgedPart(config, durable, invalid.set);
     if (invalid.kind === "extra" && transactions !== EMPTY_POSITION) {
@@ -67,7 +67,7 @@ export function ineligibleReason(
   return serverUnfit(server) ?? divergedBy(config, server) ?? readOnlyPolicy(config);
 }
 
-/** Why this server could not lead, as the agent saw it; null when it could. */
+/** The agent's reason why this server cannot become the primary, or null. */
 function serverUnfit({ unfit }: ServerView): Reason | null {
   return typeof unfit === "string" ? { name: "server_unfit", because: unfit } : unfit;
 }

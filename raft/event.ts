@@ -1,12 +1,12 @@
-/** What can happen to a node. Every event carries the monotonic time at which it happened. */
+/** Inputs of the Raft core. Every event carries the monotonic time at which it happened. */
 import type { Envelope, PauseNotice } from "./message.ts";
 import type { Incarnation, Millis, NodeId, Position, ServerView } from "./types.ts";
 
 export type Event =
   | { readonly kind: "tick"; readonly at: Millis }
-  /** The agent looked at the server. */
+  /** The result of a MySQL poll. */
   | { readonly kind: "server"; readonly at: Millis; readonly view: ServerView }
-  /** A message came in; `request` numbers the exchange when the sender waits for an answer. */
+  /** An incoming message. `request` identifies it if the sender waits for a reply. */
   | {
     readonly kind: "received";
     readonly at: Millis;
@@ -14,8 +14,8 @@ export type Event =
     readonly request: number | null;
   }
   /**
-   * Before its next start the dead server lost the end of its log, which a later leader lacks, and its UUID.
-   * `before` and `held` are what it held, with that end and without.
+   * The stopped server was rewound: it lost its server_uuid and the end of its binary log, which a
+   * later leader lacks. `before` and `held` are its GTID sets before and after.
    */
   | {
     readonly kind: "tookBack";
@@ -23,14 +23,14 @@ export type Event =
     readonly before: Position;
     readonly held: Position;
   }
-  /** The process at the other end refuses connections: its agent is gone although the host lives. */
+  /** The peer's host refuses connections, so the host is up and its agent is not. */
   | { readonly kind: "peerGone"; readonly at: Millis; readonly peer: NodeId }
   | OperationDone
   | OperatorRequest;
 
-/** The end (or a step) of something that an effect began. `op` is the number that the effect carried. */
+/** The result or progress of an operation. `op` is the number of the effect that started it. */
 export type OperationDone =
-  /** The receiver is stopped, the server is closed, and this is what it holds. */
+  /** The receiver is stopped and the server is read-only, with this GTID set. */
   | {
     readonly kind: "frozen";
     readonly at: Millis;
@@ -38,13 +38,15 @@ export type OperationDone =
     readonly held: Position;
     readonly incarnation: Incarnation | null;
   }
-  /** The server is open: marker acknowledged, writable, verified. */
+  /** The term marker is acknowledged, and the server is verified to be writable. */
   | { readonly kind: "promoted"; readonly at: Millis; readonly op: number }
-  /** Nobody can commit here any more and no commit waits, or the server process is gone. */
+  /** No commit can start and none is waiting, or mysqld is not running. */
   | { readonly kind: "fenced"; readonly at: Millis; readonly op: number }
-  /** A fence is under way, and the virtual address is off this host already. */
+  /** During a fence: the virtual IP has been removed from this host. */
   | { readonly kind: "released"; readonly at: Millis; readonly op: number }
-  /** A planned close: no commit begins or waits, and all that was committed was acknowledged. */
+  /**
+   * Demoted for a switchover: no commit can start or is waiting, and all commits were acknowledged.
+   */
   | {
     readonly kind: "closed";
     readonly at: Millis;
@@ -52,7 +54,7 @@ export type OperationDone =
     readonly held: Position;
     readonly incarnation: Incarnation | null;
   }
-  /** The acknowledgement settings are in place and a commit under them was acknowledged. */
+  /** The semi-sync settings are applied, and a commit under them was acknowledged. */
   | { readonly kind: "arranged"; readonly at: Millis; readonly op: number }
   | {
     readonly kind: "opFailed";
@@ -61,17 +63,17 @@ export type OperationDone =
     readonly because: string;
   };
 
-/** What an operator (or a stop signal) asks of this node; `request` is answered exactly once. */
+/** A request from an operator or a stop signal. Each `request` is answered exactly once. */
 export type OperatorRequest =
   | { readonly kind: "stand"; readonly at: Millis; readonly request: number }
   | { readonly kind: "disable"; readonly at: Millis; readonly request: number }
   | { readonly kind: "enable"; readonly at: Millis; readonly request: number }
-  /** The agent is about to stop: hand over first when leading. */
+  /** The agent is about to stop. A leader switches over first. */
   | {
     readonly kind: "leave";
     readonly at: Millis;
     readonly request: number;
-    /** Nobody stops the server: in a pause it stays open until the next agent comes. */
+    /** MySQL keeps running, so during a pause it can stay writable until the agent is back. */
     readonly serverStays: boolean;
   }
   | {
@@ -88,7 +90,9 @@ export type OperatorRequest =
   };
 
 export type MemberChange =
-  /** Joins as learner, or as idle. A member that is idle and added without `idle` becomes a learner. */
+  /**
+   * Adds a learner or an idle node. An idle member that is added without `idle` becomes a learner.
+   */
   | { readonly kind: "add"; readonly id: NodeId; readonly member: string; readonly idle: boolean }
-  /** `onlyIdle`: never takes a vote away. */
+  /** With `onlyIdle`, only an idle member may be removed. */
   | { readonly kind: "remove"; readonly id: NodeId; readonly onlyIdle: boolean };

@@ -1,4 +1,4 @@
-/** Which member could replicate from which: a source cannot send what its binary log no longer has. */
+/** Determines which member could replicate from which: a source cannot send purged binary logs. */
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId, Position } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
@@ -11,16 +11,16 @@ export interface Gap {
   readonly missing: Position;
 }
 
-/** The first other member that could lead, and from which `id` could not replicate; null if there is none. */
+/** The first eligible member from which `id` could not replicate, or null. */
 export function gapToOthers({ positions }: Config, state: Leader, id: NodeId): Gap | null {
   const { membership } = state.durable;
   const replica = state.replies[id];
-  // Errant transactions are left out of what it reports, although it has them.
+  // A replica with errant transactions has more than it reports.
   if (membership === null || replica === undefined || replica.errant) return null;
   for (const { id: source } of ackers(membership)) {
     const { purged, unfit, held } = state.replies[source] ?? {};
     if (source === id || purged === undefined || held === undefined || unfit !== null) continue;
-    // What the source has besides `held` is errant, and no replica is meant to get it.
+    // Purged transactions outside `held` are errant, and no replica needs them.
     const needed = positions.subtract(purged, positions.subtract(purged, held));
     const missing = positions.subtract(needed, replica.held);
     if (missing !== EMPTY_POSITION) return { source, missing };
@@ -28,7 +28,10 @@ export function gapToOthers({ positions }: Config, state: Leader, id: NodeId): G
   return null;
 }
 
-/** Can too few members replicate from this leader, while enough could from another one that has its data? */
+/**
+ * Whether too few members can replicate from this leader, while enough could from another member
+ * with the same data.
+ */
 export function otherCouldServe(config: Config, state: Leader, at: Millis): boolean {
   const { contains } = config.positions;
   const { membership } = state.durable;
@@ -45,7 +48,7 @@ export function otherCouldServe(config: Config, state: Leader, at: Millis): bool
       return false;
     }
     const replicas = others.filter((other) => other.id !== id && contains(other.held, purged));
-    // This node would follow it too.
+    // This node would replicate from it too.
     return replicas.length + 1 >= k;
   });
 }

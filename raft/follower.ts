@@ -1,4 +1,4 @@
-/** A node that neither leads nor stands, and what makes it stand. */
+/** The follower role, and the events that make a follower start an election. */
 import type { TransferGrant } from "./message.ts";
 import type { Ballot, Follower } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
@@ -11,14 +11,17 @@ import type { Reason } from "./reason.ts";
 import { reportedIneligibility } from "./reason_messages.ts";
 import { retryTimer, successionMaxMs } from "./timing.ts";
 
-/** The timer ran out, or the leader's process is gone: stand, or say why not. */
+/** Starts an election when the election timer has expired. */
 export function followerTick(config: Config, state: Follower, at: Millis): Step {
   if (at < state.electionAt || state.ballot !== null) return [state, []];
-  // A leader that was silent for so long is none, also for a node that may not stand itself.
+  // Forget the leader, even if this node cannot campaign.
   return campaign(config, { ...state, leader: null }, { at, ask: true });
 }
 
-/** The leader's agent refuses connections: no heartbeat will come, so the timer is cut short. */
+/**
+ * The leader's port refuses connections. No heartbeat will come, so the election timer is
+ * shortened.
+ */
 export function onLeaderGone(config: Config, state: Follower, at: Millis): Step {
   if (state.leader === null || silence(state, at) < config.heartbeatMs) return [state, []];
   const [seed, soon] = retryTimer(config, state, at);
@@ -26,7 +29,7 @@ export function onLeaderGone(config: Config, state: Follower, at: Millis): Step 
   return [{ ...state, seed, electionAt }, []];
 }
 
-/** A leader of this term gave up for good: forget it, freeze, and tell what this node holds. */
+/** The leader has resigned: forget it, stop the receiver, and report the GTID set. */
 export function onLeaderResigned(
   config: Config,
   state: Follower,
@@ -37,17 +40,18 @@ export function onLeaderResigned(
   },
 ): Step {
   const { term, request, at } = asked;
-  // Not before the other one must have named its successor: who stands meanwhile, and wins, does not
-  // know whether the virtual address is free, and waits for its lease.
+  // Do not campaign until the leader has had time to name a successor. A node elected without a
+  // transfer grant does not know that the virtual IP is free, and must wait for its lease to
+  // expire.
   const [seed, electionAt] = retryTimer(config, state, at + successionMaxMs(config));
-  const silent: Follower = { ...state, seed, electionAt, leader: null };
+  const leaderless: Follower = { ...state, seed, electionAt, leader: null };
   const { unapplied, trouble } = state.server;
   if (state.frozen !== null || config.witness) {
     const held = binding(config, state, state.frozen?.held ?? state.durable.promised);
     const unfit = reportedIneligibility(ineligibleReason(config, state));
-    const said = { term, held, unapplied, trouble, ...policyField(config), ...unfit };
-    const message = { kind: "resignReply", ...said } as const;
-    return [silent, [{ kind: "reply", request, message }]];
+    const report = { term, held, unapplied, trouble, ...policyField(config), ...unfit };
+    const message = { kind: "resignReply", ...report } as const;
+    return [leaderless, [{ kind: "reply", request, message }]];
   }
   if (state.ballot !== null) {
     const message = {
@@ -59,16 +63,16 @@ export function onLeaderResigned(
       ...policyField(config),
       ...reportedIneligibility({ name: "vote_pending" }),
     } as const;
-    return [silent, [{ kind: "reply", request, message }]];
+    return [leaderless, [{ kind: "reply", request, message }]];
   }
   const ballot: Ballot = { op: 0, request, asked: { kind: "resign", term }, next: null };
-  const [next, effects] = startBallot(config, silent, { ballot, at, persist: false });
+  const [next, effects] = startBallot(config, leaderless, { ballot, at, persist: false });
   return [{ ...next, electionAt } as Follower, effects];
 }
 
 /**
- * The resigned leader names this node as its successor. Only the leader that this node follows may,
- * and only for the very next term; it waives the timer and the pre-vote, never a vote.
+ * Handles a transfer grant (TimeoutNow in Raft). It is accepted only from the leader that this node
+ * followed, and only for the next term. It skips the timer and the pre-vote, never the vote.
  */
 export function onTransferGrant(
   config: Config,

@@ -1,10 +1,11 @@
 /**
- * A majority that is lost for good. An operator may give it up, and with it whatever only the lost nodes
- * held: those that are left store a list of their own and go on by its arithmetic. All of them must vote for
- * its first leader, so nothing that one of them holds is lost as well.
+ * Forced failover after a majority is permanently lost. The operator accepts the loss of any
+ * transactions that only the lost nodes had. The survivors store a new member list and use its
+ * quorum. All of them must vote for its first leader, so no transaction on a survivor is lost.
  *
- * Whether the others are lost or only cut off nobody here can know. So the terms of the new list begin far
- * above theirs: where the two meet, the others hear of a later term and of the list that left them out.
+ * The survivors cannot know whether the other nodes are down or partitioned. The new list therefore
+ * starts at a much higher term: when the partition heals, the other nodes learn of a later term and
+ * of the list that evicted them.
  */
 import type { OverrideRequest, SurveyReply } from "./message.ts";
 import type { Follower, State } from "./state.ts";
@@ -21,7 +22,7 @@ import { EMPTY_POSITION } from "./types.ts";
 import { divergedPart, divergedRefusal } from "./diverged.ts";
 import { dataRefusal, liveLeader, voterRefusal } from "./vote.ts";
 
-/** What this node knows, for whoever considers to give a majority up. */
+/** This node's state, for the assessment of a forced failover. */
 export function survey(config: Config, state: State, at: Millis): SurveyReply {
   const { durable, server, leaderHeardAt } = state;
   const follows = state.role === "follower" && liveLeader(config, state, at) !== null;
@@ -48,7 +49,7 @@ export function survey(config: Config, state: State, at: Millis): SurveyReply {
   };
 }
 
-/** A list that leaves others out may give this node a vote: what else is in its way? */
+/** Treats this node as a voter, because a forced failover may give it a vote. */
 function withVote({ id }: Config, durable: Durable): Durable {
   const { membership } = durable;
   if (membership === null) return durable;
@@ -58,23 +59,27 @@ function withVote({ id }: Config, durable: Durable): Durable {
   return { ...durable, membership: { ...membership, members } };
 }
 
-type Judge = Pick<Config, "positions">;
+type PositionConfig = Pick<Config, "positions">;
 
-/** What each member said that answered. */
+/** The reply of each reachable member. */
 export type SurveyResult = ReadonlyMap<NodeId, SurveyReply>;
 
 export interface Assessment {
-  /** The newest list that any of them has. */
+  /** The newest list that any reachable member has. */
   readonly membership: Membership;
   readonly silent: readonly NodeId[];
-  /** Who would win an election that loses nothing. */
+  /** Nodes that could win a normal election, without data loss. */
   readonly electable: readonly NodeId[];
-  /** Why the named node may not go on with those that answer; null when it may. */
+  /** Why the failover to the named node cannot be forced, or null. */
   readonly refused: Reason | null;
 }
 
-/** What can be done for `id` to lead; null where nobody knows a cluster. */
-export function assess(config: Judge, id: NodeId, surveyed: SurveyResult): Assessment | null {
+/** Assesses a forced failover to `id`. Null if no reply has a member list. */
+export function assess(
+  config: PositionConfig,
+  id: NodeId,
+  surveyed: SurveyResult,
+): Assessment | null {
   const membership = newestList(surveyed);
   if (membership === null) return null;
   const silent = membership.members.map((member) => member.id).filter((one) => !surveyed.has(one));
@@ -85,7 +90,7 @@ export function assess(config: Judge, id: NodeId, surveyed: SurveyResult): Asses
     ? { name: "cluster_led", node: leader }
     : electable.length > 0
     ? { name: "election_possible", nodes: electable }
-    : unableToGoOn(config, id, { membership, surveyed });
+    : survivorRefusal(config, id, { membership, surveyed });
   return { membership, silent, electable, refused };
 }
 
@@ -102,11 +107,11 @@ function newestList(surveyed: SurveyResult): Membership | null {
   );
 }
 
-/** As voters decide, and as a candidate counts (`vote.ts`, `candidate.ts`). */
-function isElectable(config: Judge, id: NodeId, { membership, surveyed }: Known): boolean {
+/** Mirrors the rules of voters (`vote.ts`) and candidates (`candidate.ts`). */
+function isElectable(config: PositionConfig, id: NodeId, { membership, surveyed }: Known): boolean {
   const own = surveyed.get(id);
-  const stands = own?.votes === true && own.unfit === null;
-  if (!stands || memberOf(membership, id)?.kind !== "voter") return false;
+  const eligible = own?.votes === true && own.unfit === null;
+  if (!eligible || memberOf(membership, id)?.kind !== "voter") return false;
   if (committedLost(config, own.held, { membership, surveyed }) !== EMPTY_POSITION) return false;
   const grants = voters(membership).flatMap((voter) => {
     const reply = voter.id === id ? undefined : surveyed.get(voter.id);
@@ -124,9 +129,9 @@ function isElectable(config: Judge, id: NodeId, { membership, surveyed }: Known)
     (certain && full.length + 1 >= votesNeeded(membership));
 }
 
-/** What `held` lacks of the commits that any member has a record of. */
+/** Transactions in any member's commit record that `held` lacks. */
 export function committedLost(
-  config: Judge,
+  config: PositionConfig,
   held: Position,
   { membership, surveyed }: Known,
 ): Position {
@@ -141,8 +146,14 @@ const losses: readonly (string | null)[] = [
   "committed_missing",
 ] satisfies ReasonName[];
 
-/** All that answer must be able to say what they hold: what only they have is not given up. */
-function unableToGoOn(config: Judge, id: NodeId, { membership, surveyed }: Known): Reason | null {
+/**
+ * Every reachable node must report its GTID set, because no survivor's transactions may be lost.
+ */
+function survivorRefusal(
+  config: PositionConfig,
+  id: NodeId,
+  { membership, surveyed }: Known,
+): Reason | null {
   const own = surveyed.get(id);
   if (own === undefined || memberOf(membership, id) === undefined) return { name: "no_member" };
   for (const [node, { ready, unfit, unfitName: reason = null }] of surveyed) {
@@ -150,20 +161,24 @@ function unableToGoOn(config: Judge, id: NodeId, { membership, surveyed }: Known
     return { name: "survivor_unready", node, because: unfit ?? "it is not ready", reason };
   }
   const { unfit: because, unfitName: reason = null } = own;
-  // What it promised and lost is given up with the rest.
+  // A forced failover also accepts the loss of transactions that the target promised and no longer
+  // has.
   if (because !== null && !losses.includes(reason)) {
     return { name: "successor_unfit", node: id, because, reason };
   }
   for (const [node, other] of surveyed) {
-    const refused = besideSurvivor(config, membership.cluster, { id, own, node, other });
+    const refused = compareSurvivors(config, membership.cluster, { id, own, node, other });
     if (refused !== null) return refused;
   }
   return null;
 }
 
-/** Would something of `node` be lost if `id` led? What makes a stray one was given up long ago. */
-function besideSurvivor(
-  config: Judge,
+/**
+ * Refuses if electing `id` would lose transactions of `node`. Diverged transactions were already
+ * discarded.
+ */
+function compareSurvivors(
+  config: PositionConfig,
   cluster: string,
   { id, own, node, other }: Readonly<
     Record<"id" | "node", NodeId> & Record<"own" | "other", SurveyReply>
@@ -183,13 +198,14 @@ function besideSurvivor(
 }
 
 /**
- * Terms of two lists that do not know each other stay apart by this: no cluster changes its leader as often
- * before somebody looks, and the first leader still writes a marker for each of them. Every node that may be
- * named has a range of its own, should two operators name two.
+ * The gap between the terms of the old and the new list. It is more than the number of elections
+ * expected before an operator intervenes, yet small enough for the first leader to write a marker
+ * for each skipped term. Each possible target has its own range, in case two operators name
+ * different nodes.
  */
-const termsApart = 100;
+const termGap = 100;
 
-/** The list of those that are left, under which `id` stands. */
+/** The survivors' member list, under which `id` campaigns. */
 export function listWithout(
   id: NodeId,
   { membership }: Assessment,
@@ -203,13 +219,16 @@ export function listWithout(
     .map((member) => replicaOf(member));
   const place = before.members.findIndex((member) => member.id === id);
   const terms = [...surveyed.values()].map(({ term }) => term);
-  const term = Math.max(...terms) + termsApart * (place + 1);
+  const term = Math.max(...terms) + termGap * (place + 1);
   const { former: earlier, shut } = before.override ?? { former: [], shut: 0 };
   const override = { term, former: [...earlier, ...former], shut };
   return { ...before, term, epoch, members, unsettled: true, override };
 }
 
-/** Whoever answers stays what it is; who had begun to leave is gone, and who is named gets a vote. */
+/**
+ * Reachable members keep their kind, except that leaving members are dropped and the target becomes
+ * a voter.
+ */
 function staying(
   member: Member,
   { id, surveyed, epoch }: {
@@ -219,14 +238,16 @@ function staying(
   },
 ): readonly Member[] {
   if (!surveyed.has(member.id)) return [];
-  // What its account was before may be shut out already.
+  // The target gets a new replication account, because its old one may already be revoked.
   if (member.id === id && member.kind !== "voter") {
     return [{ ...member, kind: "voter", since: epoch }];
   }
   return member.kind === "leaving" ? [] : [member];
 }
 
-/** Stores the list that leaves the lost nodes out, unless this node knows better. */
+/**
+ * Stores the survivors' list, unless this node knows a later term, a newer list or a live leader.
+ */
 export function onForcedQuorum(
   config: Config,
   state: Follower,
@@ -246,7 +267,7 @@ export function onForcedQuorum(
     ? { name: "no_member" }
     : liveLeader(config, state, at);
   if (refused !== null) return [state, answer(state, refused)];
-  // Of what it promised and lost nothing is left: that is given up as well.
+  // Promised transactions that the server no longer has are given up too.
   const promised = server.health === "alive" ? server.held : durable.promised;
   const next = { ...withTerm(durable, term), membership, promised };
   const [seed, electionAt] = electionTimer(config, state, at);

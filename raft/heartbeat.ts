@@ -1,4 +1,7 @@
-/** A leader speaks: believe it, adopt what it says, and replicate from it when that is safe. */
+/**
+ * A follower's handling of heartbeats: adopt the term and member list, and replicate from the
+ * primary if that is safe.
+ */
 import type { Effect } from "./effect.ts";
 import type { Heartbeat } from "./message.ts";
 import type { Ballot, Common, Follower, Unfollowable } from "./state.ts";
@@ -34,7 +37,7 @@ export interface ReceivedHeartbeat {
   readonly at: Millis;
 }
 
-/** The caller has checked that the heartbeat's term is not older than the own one. */
+/** The caller has checked that the heartbeat is not from an earlier term. */
 export function followerHeartbeat(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from, at } = heard;
   const known = state.leader;
@@ -71,7 +74,7 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
   return [after, [...written, ...effects, ...heartbeatAnswer(config, after as Follower, heard)]];
 }
 
-/** Takes over term and member list; returns the same object when there is nothing new. */
+/** Adopts the term and member list. Returns the same object if nothing changed. */
 function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   let next = withTerm(durable, heartbeat.term);
   const [theirs, mine] = [heartbeat.membership, next.membership];
@@ -80,20 +83,20 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   return next.founding === null || next.membership === null ? next : { ...next, founding: null };
 }
 
-/** Decides what to replicate from, and freezes first where the leader is new. */
+/** Chooses the replication source. For a new leader, stops the receiver first. */
 function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from, at } = heard;
   if (memberOf(state.durable.membership, config.id) === undefined) {
-    const [apart, effects] = stopReplicating(state);
-    return [{ ...apart, why: outOfCluster(config, state, heard) }, effects];
+    const [stopped, effects] = stopReplicating(state);
+    return [{ ...stopped, why: outOfCluster(config, state, heard) }, effects];
   }
   if (state.ballot !== null || repointedAlready(config, state, heartbeat)) return [state, []];
   if (state.durable.lastLeader?.term === heartbeat.term) {
-    // What it was seen to lack while it followed does not come by following.
+    // Replication cannot deliver transactions that the server has skipped.
     return state.invalid === null ? followLeader(config, state, heard) : [state, []];
   }
-  // A new leader: the receiver stops before extra transactions are looked for, once a term.
-  // A held replica may have deleted the relay log in which its extra transactions were.
+  // Once per term, stop the receiver and check for transactions that the leader lacks. Check again
+  // if a held replica has deleted the relay log that contained them.
   const discarded = state.invalid?.kind === "extra" && isHeld(state.server) &&
     !config.positions.contains(state.server.held, state.invalid.set);
   if ((state.frozen !== null && !discarded) || pointedAlready(config, state, heard)) {
@@ -121,8 +124,9 @@ function outOfCluster(config: Config, state: Follower, heard: ReceivedHeartbeat)
 }
 
 /**
- * The receiver reads from the new leader already, since a vote, a switchover or an adoption. Stopping it could
- * cut off the acknowledgement that the leader waits for, and a lost one is never sent again.
+ * Whether the receiver already reads from the new primary, after a vote, switchover or adoption.
+ * Stopping it could lose an acknowledgement that the primary waits for, and MySQL never resends
+ * one.
  */
 function pointedAlready(config: Config, state: Follower, heard: ReceivedHeartbeat): boolean {
   const { heartbeat, from } = heard;
@@ -148,7 +152,10 @@ function unfollowableBy(
   return lost === EMPTY_POSITION ? null : { kind: "lost", set: lost };
 }
 
-/** What a node holds and the leader neither drained, nor wrote since, nor got loaded. */
+/**
+ * Transactions in `held` that the leader did not have at its election, and has not written or
+ * loaded since.
+ */
 export function extraTransactions(
   config: Config,
   held: Position,
@@ -160,7 +167,7 @@ export function extraTransactions(
   return config.positions.subtract(own, loaded);
 }
 
-/** This node replicates from the candidate of a planned hand-over, as its leader asked it to. */
+/** Whether this node already replicates from the switchover target, as the leader requested. */
 function repointedAlready(config: Config, state: Follower, heartbeat: Heartbeat): boolean {
   const handover = heartbeat.handover;
   return handover !== null && handover.repointed.includes(config.id) &&
@@ -168,8 +175,8 @@ function repointedAlready(config: Config, state: Follower, heartbeat: Heartbeat)
 }
 
 /**
- * Looks for transactions that the leader lacks, and for own ones that only the leader has; without any,
- * its word is written down and followed.
+ * Checks for transactions that the leader lacks, and for this server's own transactions that only
+ * the leader has. If there are none, records the leader and follows it.
  */
 export function checkAgainstLeader(
   config: Config,
@@ -177,14 +184,14 @@ export function checkAgainstLeader(
   heard: ReceivedHeartbeat,
 ): Step {
   const { heartbeat, from } = heard;
-  // An errant transaction may have been recognised since the receiver was stopped.
+  // An errant transaction may have been detected since the receiver was stopped.
   const errant = state.server.errants?.set ?? EMPTY_POSITION;
   const held = config.positions.subtract(state.frozen?.held ?? state.server.held, errant);
   const invalid = unfollowableBy(config, state, { held, heartbeat });
   if (invalid?.kind === "extra") {
-    const [apart, effects] = stopReplicating(state);
+    const [stopped, effects] = stopReplicating(state);
     const why = { name: "leader_lacks", node: from, transactions: invalid.set } as const;
-    return [{ ...apart, invalid, why }, effects];
+    return [{ ...stopped, invalid, why }, effects];
   }
   if (invalid?.kind === "lost") {
     return markInvalid(config, state, invalid.set);
@@ -194,7 +201,7 @@ export function checkAgainstLeader(
   return [next, [persisting(durable), ...effects]];
 }
 
-/** Follows the leader, or the candidate that it is about to hand over to. */
+/** Replicates from the primary or, if the leader requests it, from the switchover target. */
 function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
   const { heartbeat, from } = heard;
   const handover = heartbeat.handover;
@@ -207,7 +214,7 @@ function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat)
   const to = { source: heartbeat.source, term: heartbeat.term, ...skipField(heartbeat.skip) };
   const [next, effects] = pointAt(config, state, to);
   const { lastLeader, checked } = state.durable;
-  // The state of an earlier version has the one without the other.
+  // State files of older releases have `lastLeader` but no `checked`.
   if (lastLeader?.id === from && checked.length > 0) return [next, effects];
   const durable = withLeader(config, state, heard);
   return [{ ...next, durable }, [persisting(durable), ...effects]];
@@ -232,7 +239,7 @@ function heartbeatAnswer(
   return [heartbeatReply(config, state, { ...heard, request: heard.request, refused: null })];
 }
 
-/** The answer to a heartbeat, from any role. */
+/** The reply to a heartbeat, in any role. */
 export function heartbeatReply(
   config: Config,
   state: Common & { readonly invalid?: Unfollowable | null },

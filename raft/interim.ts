@@ -1,7 +1,8 @@
 /**
- * A node that never takes writes (`[raft] priority = 0`) may be the only one that holds the last of them. So it stands
- * too, after all others. Elected, it does the whole promotion but for the last step, so that the others fetch what they
- * lack, and hands over to the first one that has it. Nobody writes meanwhile. The same holds for a diverged node.
+ * Interim leaders. A node that must stay read-only (`[raft] priority = 0`, or diverged) may be the
+ * only one with the latest writes, so it campaigns too, after all others. If elected, it runs the
+ * whole promotion except the last step, lets the others fetch what they lack, and transfers
+ * leadership to the first one that has caught up. Writes are down meanwhile.
  */
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
@@ -15,7 +16,10 @@ import { otherVoters } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 
-/** The others hold the marker, and with it everything that this server has; it stays closed. */
+/**
+ * The term marker is acknowledged, so other servers have all of this server's data. It stays
+ * read-only.
+ */
 export function interim(
   config: Config,
   state: Leader,
@@ -23,8 +27,8 @@ export function interim(
 ): Step {
   const next: Leader = { ...state, stage: "interim" };
   const again = { name: "elected_again" } as const;
-  const [stood, told] = finishRequest(next, { kind: "stand", refused: because });
-  const [settled, more] = finishRequest(stood, { kind: "disable", refused: again });
+  const [answered, answers] = finishRequest(next, { kind: "stand", refused: because });
+  const [settled, more] = finishRequest(answered, { kind: "disable", refused: again });
   const [after, effects] = transferFromInterim(config, settled, at);
   const sentence = `elected for term ${state.durable.term} as an interim leader: ${
     reasonMessage(because)
@@ -32,22 +36,25 @@ export function interim(
   return [after, [
     ...heartbeats(config, next, at),
     { kind: "log", sentence },
-    ...told,
+    ...answers,
     ...more,
     ...effects,
   ]];
 }
 
-/** Hands over to the first one that can take writes, or says who is waited for. Does nothing on other nodes. */
+/**
+ * On an interim leader, transfers leadership to the first eligible node or records why none is
+ * ready.
+ */
 export function transferFromInterim(config: Config, state: Leader, at: Millis): Step {
   const because = readOnlyBy(config, state);
   if (because === null || state.handover !== null) return [state, []];
-  if (state.stage === "leading") return leaveOpen(config, state, at);
+  if (state.stage === "leading") return switchOverFromPrimary(config, state, at);
   if (state.stage === "interim" && state.diverged && divergedBy(config, state.server) === null) {
     return resign(config, state, { at, why: { name: "divergence_cleared" } });
   }
   const others = bySuitability(config, state).filter((id) => !isNeverPrimary(state, id));
-  // What stands against them is told from the election on.
+  // Report the successors' blockers during the promotion too.
   const ready: Leader = { ...state, stage: "interim" };
   const refusals = others.map((candidate) => successorRefusal(config, ready, { candidate, at }));
   const candidate = others[refusals.indexOf(null)];
@@ -69,8 +76,11 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
   ]];
 }
 
-/** Its agent was started with this priority in a pause, and its server was open: nobody is to notice. */
-function leaveOpen(config: Config, state: Leader, at: Millis): Step {
+/**
+ * The agent restarted with a read-only policy during a pause, on a writable primary: do a normal
+ * switchover.
+ */
+function switchOverFromPrimary(config: Config, state: Leader, at: Millis): Step {
   const next = successorsOf(config, state, at).find(({ refused }) => refused === null);
   if (state.paused || next === undefined) return [state, []];
   return beginTransfer(config, state, { candidate: next.id, takeover: null, at });
@@ -84,13 +94,13 @@ function successorRefusal(
   const { durable: { membership, term }, base, replies } = state;
   const { candidate: node, at } = wanted;
   const reply = replies[node];
-  // It voted a moment ago.
+  // The node has just voted and has not answered a heartbeat yet.
   const fresh = reply === undefined && hasAnswered(config, state, { id: node, at });
   const refused = fresh ? null : transferRefusal(config, state, wanted);
   if (refused !== null) return refused;
   const held = withErrant(config, reply?.held ?? EMPTY_POSITION, reply?.errantSet);
   const cluster = membership?.cluster ?? "";
-  const whole = config.positions.markerTerm(held, cluster) >= term &&
+  const complete = config.positions.markerTerm(held, cluster) >= term &&
     config.positions.contains(held, base.position);
-  return whole ? null : { name: "successor_not_in_step", node };
+  return complete ? null : { name: "successor_not_in_step", node };
 }

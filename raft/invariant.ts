@@ -1,14 +1,14 @@
-/** A promise inside the program was broken. It ends the process: a dead agent is only a failover. */
+/** A violated invariant. It ends the process, because a dead agent costs only a failover. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** Ends the process (through `main.ts`) unless `condition` holds. */
-export function invariant(condition: boolean, sentence: string): asserts condition {
-  if (!condition) throw new InvariantError(`Broken invariant: ${sentence}`);
+/** Throws an `InvariantError` unless `condition` holds. */
+export function invariant(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new InvariantError(`Broken invariant: ${message}`);
 }
 
-/** Closes a switch: the compiler proves that no case is left. */
+/** The default case of an exhaustive switch. */
 export function unreachable(value: never): never {
   throw new InvariantError(`Unhandled case: ${JSON.stringify(value)}`);
 }

@@ -1,4 +1,4 @@
-/** Leading: opening the server, keeping the lease, and giving up in time. */
+/** The leader role: promote the server, renew the lease, and resign in time. */
 import type { Effect } from "./effect.ts";
 import type { Event, OperationDone } from "./event.ts";
 import type { Heartbeat, HeartbeatReply } from "./message.ts";
@@ -33,7 +33,7 @@ import { isNewer, storedBy } from "./list_version.ts";
 import { checkReplicasConnected } from "./no_replicas.ts";
 import { divergedBy, readOnlyBy, skipField, withErrant } from "./errant.ts";
 
-/** Elected: the others hear it at once, and the promotion begins. */
+/** Starts the promotion and announces the election result. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
   const membership = state.durable.membership;
   invariant(
@@ -48,7 +48,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     lastLeader: { term: state.term, id: config.id },
     checked: checkedBy(config, state.durable, { leader: self, held }),
     uncertain: null,
-    // All that it received is promised, and it receives no more.
+    // Everything received is in `promised`, and a primary receives nothing more.
     relayLog: null,
   };
   const granted = Object.entries(state.votes).filter(([, reply]) => reply.granted !== "no");
@@ -63,7 +63,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     frozen: null,
     following: null,
     succession: null,
-    // Its voters confirm no earlier leader any more: later on, older silences say nothing more.
+    // The voters no longer confirm any earlier leader, so later elections can count from now.
     leaderHeardAt: at,
     ...beginning(config, at),
     stage: "promoting",
@@ -84,7 +84,8 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     sincePauseMs: sincePause(config, state, at),
     ...readOnlyBy(config, leader) === null ? {} : { staysClosed: true } as const,
   };
-  // Only this node's own standing after a crash needs the record, so it does not hold the opening up.
+  // The state is needed only for this node's next campaign, so persisting it does not delay the
+  // promotion.
   return [leader, [
     { kind: "promote", op, promotion },
     ...heartbeats(config, leader, at),
@@ -92,7 +93,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   ]];
 }
 
-/** What every leadership begins with: nobody has answered yet, and nothing is under way. */
+/** The initial fields of every leader. */
 export function beginning(config: Config, at: Millis) {
   return {
     role: "leader",
@@ -108,23 +109,25 @@ export function beginning(config: Config, at: Millis) {
 }
 
 /**
- * The shortest silence; null when one of them is not known. The agent of a voter that was restarted
- * remembers no leader, and may have been the last to hear the old one.
+ * The shortest time since a voter heard the old leader; null if any is unknown. A restarted agent
+ * remembers no leader, and may have been the last to hear it.
  */
 function shortest(silences: readonly (Millis | null)[]): Millis | null {
   const known = silences.filter((silence) => silence !== null);
   return known.length < silences.length ? null : Math.min(...known);
 }
 
-/** One heartbeat to every member, and to those that were left out: they may not have heard of that. */
+/**
+ * Sends a heartbeat to every member, and to evicted nodes, which may not know of their eviction.
+ */
 export function heartbeats(config: Config, state: Leader, at: Millis): readonly Effect[] {
   const { members = [], override } = state.durable.membership ?? {};
-  const hearing = [...members, ...override?.former ?? []].map(({ id }) => id);
-  const ids = [...new Set(hearing)].filter((id) => id !== config.id);
+  const recipients = [...members, ...override?.former ?? []].map(({ id }) => id);
+  const ids = [...new Set(recipients)].filter((id) => id !== config.id);
   return ids.length === 0 ? [] : toAll(ids, heartbeat(config, state, at));
 }
 
-/** What a leader says once per heartbeat. */
+/** Builds the current heartbeat. */
 export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat {
   const { handover, durable: { membership, term } } = state;
   invariant(membership !== null, "a leader has a member list");
@@ -151,9 +154,9 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
 }
 
 /**
- * Runs before every event that a leader handles: a process that was frozen looks at its lease first.
- * Null while the lease holds, and in a pause, as all agents may be restarted at once: should others elect
- * somebody all the same, their votes take the acknowledgements away.
+ * Checks the lease before every event, because the process may have been suspended. Null while the
+ * lease is valid. It is also null during a pause, when all agents may restart at once: if the
+ * others elect a leader anyway, voting stops their receivers, so this primary cannot commit.
  */
 export function leaseLost(config: Config, state: Leader, at: Millis): Reason | null {
   if (state.paused) return null;
@@ -161,20 +164,20 @@ export function leaseLost(config: Config, state: Leader, at: Millis): Reason | n
   return { name: "quorum_silent", ms: config.leaseMs };
 }
 
-/** A heartbeat where one is due, and whatever of a hand-over or a change has become late. */
+/** Sends heartbeats when due, and handles the timeouts of a switchover. */
 export function leaderTick(config: Config, state: Leader, at: Millis): Step {
   if (at < state.heartbeatAt) return transferTick(config, state, at);
   const next: Leader = { ...state, heartbeatAt: at + config.heartbeatMs };
   const [after, effects] = transferTick(config, next, at);
   if (after.role !== "leader") return [after, effects];
-  const spoken = [...heartbeats(config, after, at), ...effects];
-  // Where nobody is left to answer, nothing else goes on with the list.
-  if (after.durable.membership?.members.length !== 1) return [after, spoken];
-  const [last, more] = goOn(config, after, at);
-  return [last, [...spoken, ...more]];
+  const sends = [...heartbeats(config, after, at), ...effects];
+  // With no other member, no heartbeat reply can advance a membership change.
+  if (after.durable.membership?.members.length !== 1) return [after, sends];
+  const [last, more] = advance(config, after, at);
+  return [last, [...sends, ...more]];
 }
 
-/** A member answered: the lease grows from the sending of that round. */
+/** Handles a heartbeat reply. The lease is extended from the time the heartbeat was sent. */
 export function heartbeatAnswered(
   config: Config,
   state: Leader,
@@ -190,7 +193,7 @@ export function heartbeatAnswered(
     return fenceServer(state, { name: "later_term", node: from, term: reply.term });
   }
   if (memberOf(state.durable.membership, from)?.member !== member) return [state, []];
-  if (isNewer(storedBy(reply), state.durable.membership)) return overtake(config, state, heard);
+  if (isNewer(storedBy(reply), state.durable.membership)) return renumberList(config, state, heard);
   const replies = { ...state.replies, [from]: reply };
   if (reply.refused !== null) {
     const { refused: because, refusedName: reason = null } = reply;
@@ -198,42 +201,44 @@ export function heartbeatAnswered(
     return [{ ...state, replies, why }, []];
   }
   const acks = { ...state.acks, [from]: Math.max(state.acks[from] ?? -Infinity, reply.sentAt) };
-  // A complaint of this member is over.
-  const why = isComplaintOf(state.why, from) ? null : state.why;
+  // Clear an earlier refusal from this member.
+  const why = isRefusalFrom(state.why, from) ? null : state.why;
   const heardFrom = checkReplicasConnected(config, { ...state, replies, acks, why }, at);
-  const patienceMs = (heardFrom.stage === "promoting" ? openingElections : 1) * config.electionMs;
-  const deafMs = heardFrom.deafSince === null ? 0 : at - heardFrom.deafSince;
-  if (deafMs >= patienceMs && !isAwaited(heardFrom)) {
+  const timeoutMs = (heardFrom.stage === "promoting" ? promotionElections : 1) * config.electionMs;
+  const unconnectedMs = heardFrom.deafSince === null ? 0 : at - heardFrom.deafSince;
+  if (unconnectedMs >= timeoutMs && !staysLeaderInPause(heardFrom)) {
     return resign(config, heardFrom, { at, why: { name: "replicas_unconnected" } });
   }
   const [next, effects] = transferOnView(config, heardFrom, at);
   if (next.role !== "leader") return [next, effects];
-  const [after, more] = goOn(config, next, at);
+  const [after, more] = advance(config, next, at);
   return [after, [...effects, ...more]];
 }
 
-/** A server that never takes writes is handed over before anything else; then the list gets what it wants. */
-function goOn(config: Config, state: Leader, at: Millis): Step {
-  const [handing, effects] = transferFromInterim(config, state, at);
-  if (handing.role !== "leader") return [handing, effects];
-  const [after, more] = changeProgress(config, handing, at);
+/** Advances an interim leader's transfer first, then any membership change. */
+function advance(config: Config, state: Leader, at: Millis): Step {
+  const [transferring, effects] = transferFromInterim(config, state, at);
+  if (transferring.role !== "leader") return [transferring, effects];
+  const [after, more] = changeProgress(config, transferring, at);
   return [after, [...effects, ...more]];
 }
 
-/** While a leader opens, its followers are only connecting to it, which takes a busy machine a while. */
-const openingElections = 4;
+/**
+ * Election timeouts that replicas get to connect during a promotion, which is slow on a busy host.
+ */
+const promotionElections = 4;
 
-function isComplaintOf(why: Reason | null, node: NodeId): boolean {
+function isRefusalFrom(why: Reason | null, node: NodeId): boolean {
   return (why?.name === "heartbeat_refused" || why?.name === "stranger_refused") &&
     why.node === node;
 }
 
 /**
- * A member stored a list that its leader could not bring to enough voters before this one was elected
- * under the list before: nobody was, or can be, elected under it. The present list takes a number
- * above it, so that this member comes back to it.
+ * A member has a list that an earlier leader failed to replicate to enough voters before this
+ * leader was elected under the previous list. No leader was or can be elected under it. Renumbers
+ * the current list above it, so that the member adopts the current list.
  */
-function overtake(
+function renumberList(
   config: Config,
   state: Leader,
   heard: { readonly from: NodeId; readonly reply: HeartbeatReply; readonly at: Millis },
@@ -255,7 +260,7 @@ function overtake(
   ]];
 }
 
-/** The own server was looked at. A dead, frozen or restarted one cannot lead: give up at once. */
+/** Handles a poll. The leader resigns at once if its server is down, hung or restarted. */
 export function leaderServer(
   config: Config,
   state: Leader,
@@ -292,8 +297,8 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
 }
 
 /**
- * Gives up leadership for good and looks for a successor at once. The word that this node will never
- * lead this term again is on disk before anybody hears it.
+ * Resigns and starts looking for a successor. The resignation is persisted before it is announced,
+ * so this node never leads the term again.
  */
 export function resign(
   config: Config,
@@ -302,28 +307,28 @@ export function resign(
 ): Step {
   const { term } = state.durable;
   const durable: Durable = { ...state.durable, resigned: term };
-  if (isAwaited(state)) {
+  if (staysLeaderInPause(state)) {
     const [closing, effects] = fenceServer({ ...state, durable }, how.why);
     return [closing, [persisting(durable), ...effects]];
   }
   const others = otherVoters(durable.membership, config.id);
   const silent = others.filter((id) => !hasAnswered(config, state, { id, at: how.at }));
-  // An interim one has waited until no host had the address.
+  // An interim leader counts too: it waited until no host had the virtual IP.
   const opened = hasMarker(state);
   const decideAt = how.at + successionMs(config);
   const succession = { term, replies: {}, decideAt, silent, opened };
   const resigned: Leader = { ...state, durable, succession };
   const [next, effects] = fenceServer(resigned, how.why);
-  const tell = toAll(others, { kind: "resign", term });
-  return [next, [persisting(durable), ...tell, ...effects]];
+  const announcements = toAll(others, { kind: "resign", term });
+  return [next, [persisting(durable), ...announcements, ...effects]];
 }
 
-/** In a pause nobody takes over from an open leader: it leads again itself once its server can. */
-function isAwaited({ paused, stage, handover, wish }: Leader): boolean {
+/** During a pause no successor is named: the leader is elected again once its server is back. */
+function staysLeaderInPause({ paused, stage, handover, wish }: Leader): boolean {
   return paused && stage === "leading" && handover === null && wish?.kind !== "leave";
 }
 
-/** Closes the server; nothing that could promise anything is answered before that is done. */
+/** Fences the server. Until that is done, the node grants no vote and follows no leader. */
 export function fenceServer(state: State, why: Reason): Step {
   const op = state.op + 1;
   const pending = state.role === "leader" ? pendingRequests(state, why) : [];
@@ -339,13 +344,13 @@ export function fenceServer(state: State, why: Reason): Step {
     because: why,
     why,
   };
-  // A fence that is tried again for the same reason is not said again.
+  // Do not log a retry for the same reason.
   const again = state.role === "fencing" && reasonMessage(state.because) === reasonMessage(why);
-  const said = { kind: "log", sentence: `fencing MySQL: ${reasonMessage(why)}` } as const;
-  return [next, [{ kind: "fence", op, why }, ...(again ? [] : [said]), ...pending]];
+  const logged = { kind: "log", sentence: `fencing MySQL: ${reasonMessage(why)}` } as const;
+  return [next, [{ kind: "fence", op, why }, ...(again ? [] : [logged]), ...pending]];
 }
 
-/** Whoever waits for this leader to do something hears that it will not. */
+/** Refuses the requests that are waiting for this leader. */
 function pendingRequests(state: Leader, because: Reason): readonly Effect[] {
   const refused = { name: "leader_resigned", because } as const;
   const effects: Effect[] = [];
@@ -359,7 +364,7 @@ function pendingRequests(state: Leader, because: Reason): readonly Effect[] {
   return effects;
 }
 
-/** The end of a promotion, of a planned close, or of a change of the acknowledgement settings. */
+/** Handles the result of a promotion, a demotion or a change of the semi-sync wait count. */
 export function leaderOperation(config: Config, state: Leader, event: OperationDone): Step {
   if (event.op === state.promoteOp && state.stage === "promoting") {
     if (event.kind === "promoted") return promoted(config, state, event.at);
@@ -381,9 +386,9 @@ function opened(config: Config, state: Leader, at: Millis): Step {
   const next: Leader = { ...state, stage: "leading", server };
   const tookMs = Math.round(at - state.since);
   const sentence = `leading term ${state.durable.term}, writable ${tookMs} ms after the election`;
-  const [stood, told] = finishRequest(next, { kind: "stand", refused: null });
+  const [answered, standAnswers] = finishRequest(next, { kind: "stand", refused: null });
   const refused = { name: "elected_again" } as const;
-  const [after, more] = finishRequest(stood, { kind: "disable", refused });
-  const answers = [...told, ...more];
+  const [after, more] = finishRequest(answered, { kind: "disable", refused });
+  const answers = [...standAnswers, ...more];
   return [after, [...heartbeats(config, next, at), { kind: "log", sentence }, ...answers]];
 }

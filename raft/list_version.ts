@@ -1,29 +1,29 @@
 /**
- * Which of two member lists is the newer one. As with the entries of a replicated log, the term of the
- * leader that wrote it comes first: two leaders may have given different lists the same number, and of
- * those the one of the later term was elected without knowing the other (Raft, section 5.4.1).
+ * Ordering of member lists. As with Raft log entries, the term of the leader that wrote a list is
+ * compared first: two leaders may have given different lists the same number, and the later leader
+ * was elected without knowing the other list (Raft, section 5.4.1).
  */
 
-/** A list as others compare it. */
+/** The fields by which lists are ordered. */
 export interface ListVersion {
-  /** Of the leader that wrote it; left out for a founding. */
+  /** The term of the leader that wrote the list. Omitted for the bootstrap list. */
   readonly term?: number;
   readonly epoch: number;
 }
 
-/** Is the first newer? Any list is newer than none. */
+/** Whether the first list is newer. Any list is newer than none. */
 export function isNewer(theirs: ListVersion, mine: ListVersion | null): boolean {
   if (mine === null) return true;
   const [theirTerm, myTerm] = [theirs.term ?? 0, mine.term ?? 0];
   return theirTerm > myTerm || (theirTerm === myTerm && theirs.epoch > mine.epoch);
 }
 
-/** Are both the same list, but for whether it is settled? */
+/** Whether both are the same list. One may be settled and the other not. */
 export function isSame(one: ListVersion, other: ListVersion): boolean {
   return !isNewer(one, other) && !isNewer(other, one);
 }
 
-/** The list that a member said it has stored. */
+/** The list version that a member reported as stored. */
 export function storedBy(
   reply: { readonly listTerm: number | null; readonly epoch: number } | undefined,
 ): ListVersion {

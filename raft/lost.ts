@@ -1,7 +1,7 @@
 /**
- * Transactions that the leader has and replication never brings to this server: it skips events with its
- * own number. It wrote them itself and lost them, to a disk that only claimed to have synced or by a copy
- * that is older than they are.
+ * Transactions that the primary has but replication never delivers, because a replica skips events
+ * with its own server_id. The server wrote them itself and then lost them, through a disk that did
+ * not really sync or a restore from an older backup.
  */
 import type { Effect } from "./effect.ts";
 import type { Follower, State } from "./state.ts";
@@ -10,17 +10,17 @@ import { addressOf, EMPTY_POSITION } from "./types.ts";
 import { persisting, stopReplicating } from "./common.ts";
 import { withErrant } from "./errant.ts";
 
-/** What a server wrote itself, which its leader has and it has not. */
+/** Transactions that the server originated and lacks, but the leader has. */
 export function lostOwn(
   config: Config,
   server: Pick<ServerView, "held" | "origin">,
-  ofLeader: Position,
+  leaderSet: Position,
 ): Position {
-  const missing = config.positions.subtract(ofLeader, server.held);
+  const missing = config.positions.subtract(leaderSet, server.held);
   return config.positions.ofOrigin(missing, server.origin);
 }
 
-/** Only being in step with an open leader counts: a candidate may lack what was acknowledged. */
+/** Only a promoted leader counts: a candidate may lack acknowledged transactions. */
 export function caughtUpWithLeader(state: State, view: ServerView): state is Follower {
   if (!view.inStep || state.role !== "follower" || state.leader === null) return false;
   const { leader, durable } = state;
@@ -30,16 +30,18 @@ export function caughtUpWithLeader(state: State, view: ServerView): state is Fol
     durable.lastLeader?.term === leader.term;
 }
 
-/** What the leader began with and the server that is seen has not; empty without a leader. */
+/**
+ * Transactions that the leader had at its election and this server lacks. Empty without a leader.
+ */
 export function missingOf(config: Config, state: Follower, view: ServerView): Position {
   const base = state.leader?.base.position ?? EMPTY_POSITION;
   return config.positions.subtract(base, withErrant(config, view.held, view.errants?.set));
 }
 
 /**
- * Notices what was skipped: this server read all that its leader has, and lacks some of what that one began
- * with. Both looks must have seen it in step, as one look reads the position after the set. A copy with
- * another UUID is judged anew.
+ * Detects skipped transactions: the replica has read the primary's entire binary log and still
+ * lacks some. Two consecutive polls must show it caught up, because a poll reads the log position
+ * after the GTID set. A server with a new server_uuid is evaluated again.
  */
 export function noticeSkipped<S extends State>(
   config: Config,
@@ -54,15 +56,18 @@ export function noticeSkipped<S extends State>(
   return missing === EMPTY_POSITION ? [state, []] : markInvalid(config, state, missing);
 }
 
-/** It counts as acknowledged here: without it this node neither stands, nor votes for one that lacks it. */
+/**
+ * Stops replication and adds `set` to `promised`, so the node neither campaigns nor votes for a
+ * candidate that lacks it.
+ */
 export function markInvalid(
   config: Config,
   state: Follower,
   set: Position,
 ): readonly [Follower, readonly Effect[]] {
-  const [bound, written] = promise(config, state, set);
-  const [apart, effects] = stopReplicating(bound);
-  return [{ ...apart, invalid: { kind: "lost", set } }, [...written, ...effects]];
+  const [updated, written] = promise(config, state, set);
+  const [stopped, effects] = stopReplicating(updated);
+  return [{ ...stopped, invalid: { kind: "lost", set } }, [...written, ...effects]];
 }
 
 function promise(

@@ -1,11 +1,11 @@
 /**
- * What nodes say to each other. Every message travels in an envelope that names cluster and member. A refusal
- * is a sentence, and beside it the name of the reason (see `reason.ts`), which earlier versions do not say.
+ * Messages between nodes. A refusal carries a text and a reason name (see `reason.ts`); older
+ * releases send only the text.
  */
 import type { ListVersion } from "./list_version.ts";
 import type { Bootstrap, Durable, Membership, Millis, NodeId, Position, Source } from "./types.ts";
 
-/** Around every message. A message of another cluster is refused before it is looked at. */
+/** Wraps every message. Messages from another cluster are rejected unread. */
 export interface Envelope {
   readonly cluster: string | null;
   readonly from: NodeId;
@@ -31,42 +31,45 @@ export type Message =
   | OverrideRequest
   | Verdict;
 
-/** Leader to every member, once per heartbeat. */
+/** Sent by the leader to every member at each heartbeat interval. */
 export interface Heartbeat {
   readonly kind: "heartbeat";
   readonly term: number;
   readonly membership: Membership;
   readonly source: Source;
-  /** The leader's clock; comes back in the reply, so the lease runs from the sending. */
+  /** The leader's clock. The reply echoes it, so that the lease runs from the send time. */
   readonly sentAt: Millis;
-  /** What the leader had drained when it was promoted, and the server that writes since then. */
+  /** The leader's GTID set at its election, and the server_uuid of its writes since then. */
   readonly base: { readonly position: Position; readonly origin: string };
-  /** What it has besides, though its binary log has not: data that was loaded without it, or copied. */
+  /** Other transactions that it has but its binary log lacks, such as loaded or cloned data. */
   readonly loaded: Position;
   /** Errant transactions in its binary log, which no replica may fetch; see errant.ts. */
   readonly skip?: Position;
-  /** End of the leader's binary log when it was last looked at; opaque to the protocol. */
+  /** The end of the primary's binary log at the last poll. Opaque to the protocol. */
   readonly logEnd: string | null;
   /** The promotion is complete: marker acknowledged, server writable. */
   readonly opened: boolean;
-  /** The marker is acknowledged and the server stays closed, see interim.ts; to earlier versions it still opens. */
+  /**
+   * The marker is acknowledged and the server stays read-only (interim.ts). Older releases see a
+   * running promotion.
+   */
   readonly interim?: boolean;
-  /** These should stand before the others, if this leader dies; left out where nobody is preferred. */
+  /** Nodes that should campaign first if this leader fails. Omitted if none is preferred. */
   readonly first?: readonly NodeId[];
   /**
-   * For members whose replication is held or delayed, see held.ts. `spare`: enough others acknowledge.
-   * `purged`: what the leader's binary log cannot send again.
+   * For held and delayed replicas (held.ts). `spare`: enough other replicas acknowledge. `purged`:
+   * transactions that the primary cannot send again.
    */
   readonly forHeld?: { readonly spare: boolean; readonly purged: Position };
-  /** A planned hand-over is being prepared: these nodes replicate from the candidate meanwhile. */
+  /** A switchover in progress, with the nodes that should already replicate from its target. */
   readonly handover: TransferNotice | null;
   readonly pause?: PauseNotice;
 }
 
-/** See `Pause`. The clocks of two hosts may differ, so what is left of it is said. */
+/** See `Pause`. It carries the remaining time, because host clocks may differ. */
 export interface PauseNotice {
   readonly number: number;
-  /** 0 ends it. */
+  /** 0 ends the pause. */
   readonly leftMs: Millis;
   readonly reason: string;
 }
@@ -80,52 +83,60 @@ export interface HeartbeatReply {
   readonly kind: "heartbeatReply";
   readonly term: number;
   readonly sentAt: Millis;
-  /** The member list that it has stored: the term of its writer, null from an earlier version, and its number. */
+  /** Term and number of the stored member list. Older releases send no term. */
   readonly listTerm: number | null;
   readonly epoch: number;
-  /** Null when accepted, else why not. */
+  /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;
   readonly held: Position;
-  /** It has transactions that `held` leaves out: nobody is pointed at it before it leads. */
+  /**
+   * The server has transactions that `held` excludes, so no replica is pointed at it before it
+   * leads.
+   */
   readonly errant: boolean;
-  /** See `Errants`. Left out if there are none, and by earlier versions. */
+  /** See `Errants`. Omitted if there are none, and by older releases. */
   readonly errantSet?: Position;
   readonly emptied?: boolean;
-  /** Null when this node could lead. */
+  /** Why this node cannot become the primary, or null. */
   readonly unfit: string | null;
   readonly unfitName?: string;
   /** The MySQL that the running receiver reads from, as `host:port`. */
   readonly receivingFrom: string | null;
   readonly inStep: boolean;
-  /** Transactions that were received and are not applied yet. */
+  /** Number of transactions received but not yet applied. */
   readonly unapplied: number;
-  /** How long that takes at its pace; left out by earlier versions. */
+  /** Estimated time to apply them. Omitted by older releases. */
   readonly unappliedMs?: Millis;
-  /** So long it has been applying the next of them; 0 when nothing is left. */
+  /** Time spent so far on the next of them; 0 if there is none. */
   readonly applyingMs: Millis;
   /** See `ServerView`. */
   readonly trouble: string | null;
-  /** What its binary log cannot send to a replica; left out by earlier versions. */
+  /** Transactions that its binary log cannot send to a replica. Omitted by older releases. */
   readonly purged?: Position;
-  /** Its receiver was told to acknowledge. */
+  /** Its receiver is configured to acknowledge. */
   readonly acknowledges: boolean;
-  /** Where this node's own MySQL can be replicated from. */
+  /** The replication address of this node's MySQL. */
   readonly source: Source;
-  /** Left out for the highest, as by earlier versions; here and in others. */
+  /** In all messages, omitted for the highest priority and by older releases. */
   readonly priority?: number;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
 
-/** "Would you vote for me in this term?" Stops nothing and promises nothing. */
+/**
+ * Asks whether the node would vote for the sender. It stops no receiver and commits the voter to
+ * nothing.
+ */
 export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "preVote";
   readonly term: number;
   readonly membership: Membership;
   readonly held: Position;
   readonly errantSet?: Position;
-  /** See `HeartbeatReply`. Of rivals with equal data, the one that has less to apply goes on. */
+  /**
+   * See `HeartbeatReply`. Among candidates with equal data, the one with less to apply continues.
+   */
   readonly unapplied: number;
   readonly priority?: number;
   readonly zone?: string;
@@ -137,9 +148,9 @@ export interface PreVoteReply {
   readonly term: number;
   readonly refused: string | null;
   readonly refusedName?: string;
-  /** The voter's own term when it is higher than the one asked for. */
+  /** The voter's current term. */
   readonly termOfVoter: number;
-  /** A newer member list than the asker's, when the voter has one. */
+  /** The voter's member list, if it is newer than the candidate's. */
   readonly membership: Membership | null;
   /** See committed.ts for both. */
   readonly committed?: Position;
@@ -150,10 +161,10 @@ export interface PreVoteReply {
 export interface Vote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "vote";
   readonly term: number;
-  /** The leader of the term before closed its server for this candidate. */
+  /** The previous leader demoted its server in favor of this candidate. */
   readonly consented: boolean;
   readonly membership: Membership;
-  /** Read from the frozen server in this incarnation. */
+  /** Read after the receiver was stopped, from the current mysqld process. */
   readonly held: Position;
   /** See `HeartbeatReply`. */
   readonly errant: boolean;
@@ -165,20 +176,23 @@ export interface Vote extends Partial<Pick<Durable, "checked">> {
 export interface VoteReply {
   readonly kind: "voteReply";
   readonly term: number;
-  /** conditional: counts only when every voter of the list granted (rule for lost relay logs). */
+  /** A conditional vote, from an uncertain voter, counts only if all voters grant their votes. */
   readonly granted: "yes" | "conditional" | "no";
-  /** Why not; null with a grant. */
+  /** Why the vote was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;
   readonly termOfVoter: number;
   readonly held: Position;
-  /** A newer member list than the candidate's, when the voter has one. */
+  /** The voter's member list, if it is newer than the candidate's. */
   readonly membership: Membership | null;
-  /** Silence of the old leader as this voter saw it; null when it never heard one. */
+  /** Time since this voter heard the old leader; null if it never heard one. */
   readonly leaderSilentMs: Millis | null;
 }
 
-/** Leader of `term` to all voters: "I have given up for good, durably. Freeze and tell me what you hold." */
+/**
+ * Announces a persisted resignation, and asks each voter to stop its receiver and report its GTID
+ * set.
+ */
 export interface Resign {
   readonly kind: "resign";
   readonly term: number;
@@ -188,7 +202,7 @@ export interface ResignReply {
   readonly kind: "resignReply";
   readonly term: number;
   readonly held: Position;
-  /** See `HeartbeatReply`. Of those with equal data, the one that has less to apply is named. */
+  /** See `HeartbeatReply`. Among nodes with equal data, the one with less to apply is chosen. */
   readonly unapplied: number;
   readonly priority?: number;
   readonly zone?: string;
@@ -199,40 +213,40 @@ export interface ResignReply {
 }
 
 /**
- * Resigned leader to the named candidate: waives timer and pre-vote for `term` + 1. By itself it is no
- * vote. In a planned hand-over the old leader's server is closed and was read after that, so its
- * vote, already on disk, travels along; it counts once the candidate holds `until`.
+ * From a resigned leader to its successor: campaign for `term` + 1 without timer or pre-vote. In a
+ * switchover the old primary's GTID set was read after its demotion, so its persisted vote is
+ * included. That vote counts once the candidate has `until`.
  */
 export interface TransferGrant {
   readonly kind: "consent";
   readonly term: number;
-  /** The candidate stands once it holds this (planned hand-over); empty: at once. */
+  /** In a switchover, the transactions that the candidate must receive first. Otherwise empty. */
   readonly until: Position;
-  /** Null where the old leader's server is dead: it cannot vote. */
+  /** Null if the old leader's server is down, because it then cannot vote. */
   readonly vote: VoteReply | null;
-  /** The old leader's host does not have the virtual address any more. */
+  /** The old leader's host has released the virtual IP. */
   readonly released: boolean;
 }
 
-/** Operator's wish, from the wished-for candidate to the leader. */
+/** An operator's switchover request, sent by the target to the leader. */
 export interface Takeover {
   readonly kind: "takeover";
   readonly term: number;
 }
 
 /**
- * The three steps of a founding, asked of every named node: promise yourself to it, store the list,
- * go. Nobody stands before all have stored the same list. Where one of them did not promise, the
- * founder gives the others their promise back.
+ * The three bootstrap steps, sent to every node: reserve, store the list, start. No node campaigns
+ * until all have stored the same list. If a node cannot be reserved, the coordinator releases the
+ * others.
  */
 export type BootstrapMessage =
   | { readonly kind: "foundingPromise"; readonly founding: Bootstrap }
   | { readonly kind: "foundingRelease"; readonly cluster: string }
-  /** `begun`: the list is stored on another node already, so no other founding can complete any more. */
+  /** `begun`: another node has already stored the list, so no other bootstrap can complete. */
   | { readonly kind: "foundingStore"; readonly membership: Membership; readonly begun: boolean }
   | { readonly kind: "foundingGo"; readonly cluster: string; readonly first: NodeId };
 
-/** "What do you hold, and whom do you hear?" Asked before a lost majority is given up; changes nothing. */
+/** Asks for a node's GTID set and leader before a forced failover. Changes nothing. */
 export interface Survey {
   readonly kind: "survey";
 }
@@ -241,37 +255,37 @@ export interface SurveyReply extends Partial<Pick<Durable, "checked" | "committe
   readonly kind: "surveyReply";
   readonly term: number;
   readonly membership: Membership | null;
-  /** Who leads, as far as it knows: itself, or whom it heard a moment ago. */
+  /** The node itself if it leads, or the leader that it heard recently. */
   readonly leader: NodeId | null;
-  /** Since it heard a leader last; null when its agent never did. */
+  /** Time since it last heard a leader; null if its agent never did. */
   readonly leaderSilentMs: Millis | null;
   readonly lastLeader: Durable["lastLeader"];
   readonly held: Position;
   readonly promised: Position;
   readonly uncertain: boolean;
-  /** Its server answers, so that `held` is true, and where it is a voter it can vote. */
+  /** Its server responds, so `held` is current. A voter must also be able to vote. */
   readonly ready: boolean;
-  /** It could give a vote now. */
+  /** It could grant a vote now. */
   readonly votes: boolean;
-  /** What would keep it from standing if it had a vote; null when nothing. */
+  /** What would prevent its campaign if it were a voter, or null. */
   readonly unfit: string | null;
   readonly unfitName?: string;
 }
 
-/** "Go on without those that this list leaves out": an operator gave them up for lost. */
+/** Forces a new member list that evicts the nodes which an operator declared lost. */
 export interface OverrideRequest {
   readonly kind: "override";
   readonly membership: Membership;
-  /** The list that this was decided on. */
+  /** The list on which the decision was based. */
   readonly before: ListVersion;
 }
 
-/** Answer to a takeover, a founding step or an override. */
+/** The reply to a takeover, a bootstrap step or a forced member list. */
 export interface Verdict {
   readonly kind: "verdict";
   readonly refused: string | null;
   readonly refusedName?: string;
-  /** What the node holds and is, for the founder's choice. */
+  /** The node's GTID set and identity, from which a bootstrap chooses the first leader. */
   readonly held: Position;
   readonly member: string;
   readonly membership: Membership | null;

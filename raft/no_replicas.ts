@@ -1,4 +1,4 @@
-/** A leader from whom nobody can replicate, while another one could lead. */
+/** Detects a primary from which too few replicas can replicate, while another node could lead. */
 import type { Leader } from "./state.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
@@ -8,25 +8,26 @@ import { memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
 import { dataRefusal } from "./vote.ts";
 
 /**
- * Commits that wait for acknowledgements are no reason to give up: another leader would wait too.
- * They are one when a quorum says that it cannot receive from here, and one of it could lead. Who lacks what
- * this binary log does not have could only lead without that: he must be copied from here.
- * It also yields to a member that has its data and a longer binary log.
+ * Blocked commits alone are no reason to resign, because another primary would wait too. The leader
+ * resigns if a quorum reports that it is not replicating from here, and one of those nodes could
+ * lead. A node that lacks purged transactions does not count: it would lead without them, and must
+ * be rebuilt instead. The leader also yields to a member with the same data and a longer binary
+ * log.
  */
 export function checkReplicasConnected(config: Config, state: Leader, at: Millis): Leader {
   const { membership } = state.durable;
   if (membership === null || state.server.health !== "blocked") {
     return { ...state, deafSince: null };
   }
-  const deaf = otherVoters(membership, config.id).filter((id) =>
+  const unconnected = otherVoters(membership, config.id).filter((id) =>
     state.replies[id] !== undefined && !replicates(config, state, id) &&
     hasAnswered(config, state, { id, at })
   );
-  const able = deaf.some((id) =>
+  const able = unconnected.some((id) =>
     state.replies[id]?.unfit === null && unreplicableSet(config, state, id) === EMPTY_POSITION
   );
-  const replaceable = (able || couldElect(config, state, deaf)) &&
-    deaf.length >= quorum(membership).q;
+  const replaceable = (able || couldElect(config, state, unconnected)) &&
+    unconnected.length >= quorum(membership).q;
   if (!replaceable && !otherCouldServe(config, state, at)) {
     return { ...state, deafSince: null };
   }
@@ -34,8 +35,8 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
 }
 
 /**
- * Do these nodes hold what this one lacks, so that they cannot follow it, and could elect one of themselves?
- * It won by a marker that nobody else has ever got, and nobody will.
+ * Whether these nodes have transactions that this leader lacks, and could elect one of themselves.
+ * The leader then won with a term marker that no other node has received or ever will.
  */
 function couldElect(config: Config, state: Leader, ids: readonly NodeId[]): boolean {
   const { membership } = state.durable;

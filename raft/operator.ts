@@ -1,4 +1,4 @@
-/** What operators (and a stop signal) ask of a node: stand, leave, be switched off and on again. */
+/** Requests from operators and stop signals: campaign, leave, disable and enable. */
 import type { OperatorRequest } from "./event.ts";
 import type { Follower, Leader, State } from "./state.ts";
 import type { Config } from "./types.ts";
@@ -12,7 +12,7 @@ import { readOnlyPolicy } from "./priority.ts";
 import type { Reason } from "./reason.ts";
 import { keepsLeading } from "./resume.ts";
 
-/** Takes up a wish. Each is answered exactly once, now or when it came true or did not. */
+/** Handles a request. Each is answered exactly once, immediately or when its outcome is known. */
 export function onOperatorRequest(config: Config, state: State, event: OperatorRequest): Step {
   const { request } = event;
   switch (event.kind) {
@@ -28,7 +28,7 @@ export function onOperatorRequest(config: Config, state: State, event: OperatorR
     case "disable":
       return disable(config, state, event);
     case "enable":
-      return switched(config, state, { disabled: false, request });
+      return setDisabled(config, state, { disabled: false, request });
   }
 }
 
@@ -37,17 +37,17 @@ function refuse(state: State, request: number, refused: Reason): Step {
 }
 
 /**
- * Neither votes nor acknowledges any more. A leader hands over first and is switched off once its
- * successor is open; when nobody can take over it stays what it is.
+ * Stops voting and acknowledging. A leader switches over first and is disabled once its successor
+ * is writable. If no node can take over, the leader is unchanged.
  */
 function disable(config: Config, state: State, event: OperatorRequest): Step {
   const { request, at } = event;
   if (state.role === "candidate") {
     const [follower, answers] = yieldToRival(config, state, { at, why: { name: "disabled" } });
-    const [next, effects] = switched(config, follower, { disabled: true, request });
+    const [next, effects] = setDisabled(config, follower, { disabled: true, request });
     return [next, [...answers, ...effects]];
   }
-  if (state.role !== "leader") return switched(config, state, { disabled: true, request });
+  if (state.role !== "leader") return setDisabled(config, state, { disabled: true, request });
   if (state.wish !== null) return refuse(state, request, { name: "request_pending" });
   const found = transferCandidate(config, state, at);
   if ("because" in found) {
@@ -58,8 +58,11 @@ function disable(config: Config, state: State, event: OperatorRequest): Step {
   return beginTransfer(config, { ...state, wish }, { candidate: found.id, takeover: null, at });
 }
 
-/** The switch is on disk before it is answered; a switched acknowledgement restarts the receiver. */
-function switched(
+/**
+ * Persists the flag before answering. A change of the acknowledgement setting restarts the
+ * receiver.
+ */
+function setDisabled(
   config: Config,
   state: State,
   to: { readonly disabled: boolean; readonly request: number },
@@ -73,16 +76,16 @@ function switched(
   return [pointed, [persisting(durable), ...effects, { kind: "answer", request, refused: null }]];
 }
 
-/** Somebody else leads and is open: a leader that waited for that may leave, or be switched off. */
+/** Another node is the writable primary, so a pending leave or disable request can complete. */
 export function onSuccessorReady(config: Config, state: State): Step {
   if (state.wish?.kind !== "disable") {
     return finishRequest(state, { kind: "leave", refused: null });
   }
   const { request } = state.wish;
-  return switched(config, { ...state, wish: null }, { disabled: true, request });
+  return setDisabled(config, { ...state, wish: null }, { disabled: true, request });
 }
 
-/** This node had to close its server, or leads again: whoever waited for a hand-over is told. */
+/** No successor took over: refuses a pending leave or disable request. */
 export function onTransferFailed(state: State): Step {
   const refused = { name: "successor_not_found" } as const;
   const [left, answers] = finishRequest(state, { kind: "leave", refused });
@@ -93,27 +96,30 @@ export function onTransferFailed(state: State): Step {
   return [next, [...answers, ...more]];
 }
 
-/** "Try to become leader": through the present leader when there is one, else by an election. */
+/** Tries to become the leader: by a switchover if there is a leader, otherwise by an election. */
 function stand(config: Config, state: State, event: OperatorRequest): Step {
   const { request, at } = event;
-  const closed = divergedBy(config, state.server) ?? readOnlyPolicy(config);
+  const readOnly = divergedBy(config, state.server) ?? readOnlyPolicy(config);
   if (state.role === "leader") {
-    const refused = state.stage === "leading" ? null : closed;
+    const refused = state.stage === "leading" ? null : readOnly;
     return [state, [{ kind: "answer", request, refused }]];
   }
   if (state.role === "fencing") return refuse(state, request, { name: "server_closing" });
   if (state.role === "candidate") return refuse(state, request, { name: "election_pending" });
   if (state.wish !== null) return refuse(state, request, { name: "request_pending" });
-  // Where nobody leads, its data may be what the others need; see interim.ts.
-  if (closed !== null && state.leader !== null) return refuse(state, request, closed);
+  // Without a leader, the others may need this node's data; see interim.ts.
+  if (readOnly !== null && state.leader !== null) return refuse(state, request, readOnly);
   const wish = { kind: "stand", request, giveUpAt: at + 2 * config.handoverMs } as const;
-  const wishing: Follower = { ...state, wish };
-  if (state.leader === null) return campaign(config, wishing, { at, ask: true });
+  const requesting: Follower = { ...state, wish };
+  if (state.leader === null) return campaign(config, requesting, { at, ask: true });
   const takeover = { kind: "takeover", term: state.leader.term } as const;
-  return [wishing, toAll([state.leader.id], takeover)];
+  return [requesting, toAll([state.leader.id], takeover)];
 }
 
-/** The agent is told to stop: a leader hands over first, but in a pause, where it will lead on. */
+/**
+ * The agent is stopping. A leader switches over first, except during a pause, when it resumes after
+ * the restart.
+ */
 function leave(config: Config, state: State, event: OperatorRequest & { kind: "leave" }): Step {
   const { request, at } = event;
   if (event.serverStays && keepsLeading(state)) {
@@ -121,17 +127,19 @@ function leave(config: Config, state: State, event: OperatorRequest & { kind: "l
   }
   const wish = { kind: "leave", request, giveUpAt: at + config.handoverMs } as const;
   const refused = { name: "agent_stopping" } as const;
-  const [free, told] = state.wish === null
+  const [free, cancelled] = state.wish === null
     ? [state, []] as const
     : finishRequest(state, { kind: state.wish.kind, refused });
-  if (free.role === "fencing") return [{ ...free, wish }, told];
-  if (free.role !== "leader") return [free, [...told, { kind: "answer", request, refused: null }]];
+  if (free.role === "fencing") return [{ ...free, wish }, cancelled];
+  if (free.role !== "leader") {
+    return [free, [...cancelled, { kind: "answer", request, refused: null }]];
+  }
   const leaving: Leader = { ...free, wish };
-  // A hand-over that is under way is as good; where it is given up, the server is closed.
-  if (free.handover !== null) return [leaving, told];
+  // A switchover in progress serves the purpose. If it is aborted, the server is fenced.
+  if (free.handover !== null) return [leaving, cancelled];
   const found = transferCandidate(config, free, at);
   const [next, effects] = "because" in found
     ? leaveDemoted(config, leaving, { at, because: found.because })
     : beginTransfer(config, leaving, { candidate: found.id, takeover: null, at });
-  return [next, [...told, ...effects]];
+  return [next, [...cancelled, ...effects]];
 }

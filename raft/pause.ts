@@ -1,7 +1,7 @@
 /**
- * A pause of failovers, while operators work on agents and hosts: no node takes over by itself.
- * It only leaves out what ends a leadership early or begins another one. No vote, no acknowledgement and no
- * promotion is judged in another way, so nothing that keeps writes safe depends on it, nor on any clock.
+ * Pausing automatic failover for maintenance. A pause only suppresses the transitions that end a
+ * leadership early or start a new one. The rules for votes, acknowledgements and promotions are
+ * unchanged, so safety depends neither on the pause nor on any clock.
  */
 import type { Event } from "./event.ts";
 import type { PauseNotice, PreVote } from "./message.ts";
@@ -12,7 +12,7 @@ import type { Reason } from "./reason.ts";
 import { formatDuration } from "./reason_messages.ts";
 import { electionTimer } from "./timing.ts";
 
-/** Called before every event: a pause ends by itself, whoever is awake. */
+/** Called before every event, so that a pause expires on every node without a message. */
 export function pauseWatched(config: Config, state: State, at: Millis): Step {
   const { pause } = state.durable;
   const over = state.paused && pause !== null && at + state.dateAhead >= pause.until;
@@ -20,8 +20,9 @@ export function pauseWatched(config: Config, state: State, at: Millis): Step {
 }
 
 /**
- * Takes an operator's word over, from himself or from another node; the last one counts. How much of a pause is left
- * is the leader's to say: the clock of this host may have been wrong when its agent started.
+ * Adopts a pause notice from an operator or another node; the highest number wins. The leader's
+ * remaining time is authoritative, because this host's clock may have been wrong when its agent
+ * started.
  */
 export function onPauseNotice(
   config: Config,
@@ -52,28 +53,28 @@ export function onPauseNotice(
   return [next, [written, ...effects]];
 }
 
-/** Clocks and messages that are a little late are no difference. */
-const agreedMs = 2_000;
+/** Tolerance for clock differences and message delays. */
+const toleranceMs = 2_000;
 
 function differs(state: State, { leftMs }: PauseNotice, at: Millis): boolean {
   const { pause } = state.durable;
   if (leftMs === 0 || pause === null) return state.paused;
-  return Math.abs(at + state.dateAhead + leftMs - pause.until) > agreedMs;
+  return Math.abs(at + state.dateAhead + leftMs - pause.until) > toleranceMs;
 }
 
 function pauseOver(config: Config, state: State, at: Millis): Step {
-  const said = [{
+  const logged = [{
     kind: "log",
     sentence: "the pause has ended: automatic failover is enabled",
   }] as const;
   const next = { ...state, paused: false };
-  if (next.role !== "follower") return [next, said];
-  // A leader that was not heard for long, and only now looks at its lease, closes its server first.
+  if (next.role !== "follower") return [next, logged];
+  // Restart the timer, so that a leader whose lease has expired can fence its server first.
   const [seed, electionAt] = electionTimer(config, next, at);
-  return [{ ...next, seed, electionAt }, said];
+  return [{ ...next, seed, electionAt }, logged];
 }
 
-/** An operator begins, changes or ends a pause. */
+/** An operator starts, changes or ends a pause. */
 export function onPauseRequest(
   config: Config,
   state: State,
@@ -83,7 +84,7 @@ export function onPauseRequest(
   return [next, [...effects, { kind: "answer", request, refused: null }]];
 }
 
-/** What the other nodes are told with each message that may matter for it. */
+/** The pause notice attached to heartbeats, pre-votes and their replies. */
 export function pauseField(state: Common, at: Millis): { readonly pause?: PauseNotice } {
   const { pause } = state.durable;
   if (pause === null) return {};
@@ -92,8 +93,8 @@ export function pauseField(state: Common, at: Millis): { readonly pause?: PauseN
 }
 
 /**
- * Why this node does not stand by itself in a pause; null when it may. The last leader may: nobody else waits
- * for its place. So may everybody who does not know of one, as after a hand-over that came to nothing.
+ * Why this node does not campaign during a pause, or null. The last leader may campaign, and so may
+ * a node that knows no last leader, for example after a failed switchover.
  */
 export function pauseRefusal(config: Config, { paused, durable }: Common): Reason | null {
   const { lastLeader } = durable;
@@ -101,22 +102,24 @@ export function pauseRefusal(config: Config, { paused, durable }: Common): Reaso
   return { name: "paused", node: lastLeader.id };
 }
 
-/** Whoever was away when the pause began hears of it before anybody votes for him. */
+/** A candidate that missed the start of the pause must learn of it before it gets a vote. */
 export function pauseUnknown({ paused, durable }: Common, ask: PreVote): Reason | null {
   const known = ask.pause?.number ?? 0;
   return paused && known < (durable.pause?.number ?? 0) ? { name: "pause_unknown" } : null;
 }
 
 /**
- * How long ago the pause ended in which the former leader may have been heard last, as its host keeps the virtual
- * address longer then; 0 while it lasts, null where it was heard later, or there was none.
+ * Time since the end of a pause in which the former leader may have last been heard; its virtual IP
+ * lease is longer during a pause. 0 while the pause lasts. Null if there was no pause or the leader
+ * was heard after it.
  */
 export function sincePause(config: Config, state: Common, at: Millis): Millis | null {
   const { lastLeader, pause } = state.durable;
-  // What this host had of an earlier term is gone: a fence and each start of an agent remove it.
+  // This host has no virtual IP from an earlier term: every fence and agent start removes it.
   if (pause === null || lastLeader?.id === config.id) return null;
   const endedAt = pause.until - state.dateAhead;
-  // Its last renewal for the pause may have come just before the end, and its word just after it.
+  // The last long renewal may have come just before the end of the pause, and a heartbeat just
+  // after.
   if (state.leaderHeardAt !== null && state.leaderHeardAt >= endedAt + config.leaseMs) return null;
   return Math.max(0, at - endedAt);
 }

@@ -1,4 +1,4 @@
-/** What a leader knows of the others by their last answers. */
+/** What a leader knows about the other members from their latest heartbeat replies. */
 import type { Leader } from "./state.ts";
 import type { Config, Membership, Millis, NodeId, Position } from "./types.ts";
 import { isNewer, storedBy } from "./list_version.ts";
@@ -9,7 +9,7 @@ import type { Reason } from "./reason.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
 import { withErrant } from "./errant.ts";
 
-/** Has this node answered a heartbeat that was sent within the last lease? */
+/** Whether the node answered a heartbeat that was sent within the lease period. */
 export function hasAnswered(
   config: Config,
   { acks }: Leader,
@@ -18,7 +18,7 @@ export function hasAnswered(
   return who.at - (acks[who.id] ?? -Infinity) <= config.leaseMs;
 }
 
-/** Is this list, or a newer one, on its disk, as far as this leader knows? */
+/** Whether the node has reported that it stored this list or a newer one. */
 export function hasStored(
   config: Config,
   { replies }: Leader,
@@ -28,12 +28,16 @@ export function hasStored(
   return id === config.id || !isNewer(list, storedBy(replies[id]));
 }
 
-/** Did it replicate from this leader? A follower that has just connected is heard of a heartbeat later. */
+/**
+ * Whether the node replicates from this leader. A new connection is reported one heartbeat later.
+ */
 export function replicates(config: Config, { replies }: Leader, id: NodeId): boolean {
   return replies[id]?.receivingFrom === addressOf(config.source);
 }
 
-/** What this member lacks and can never get from this leader, whose binary log does not have it. */
+/**
+ * Transactions that the member lacks and cannot get, because the primary's binary log lacks them.
+ */
 export function unreplicableSet(
   { positions }: Config,
   { server, replies }: Leader,
@@ -46,19 +50,25 @@ export function unreplicableSet(
   return positions.subtract(lacked, server.errants?.skip ?? EMPTY_POSITION);
 }
 
-/** What this leader got besides its own writes and what it began with: nobody who has it too is apart. */
+/**
+ * Transactions that the primary gained since its election other than by its own writes. A replica
+ * that has them has not diverged.
+ */
 export function loadedBy({ positions }: Config, { server, base, durable }: Leader): Position {
-  // Loaded data is in `purged`; empty transactions that stand for errant ones are only in `held`.
+  // Loaded data is in `purged`; empty transactions that replace errant ones are only in `held`.
   const beyond = positions.subtract(positions.union(server.purged, server.held), base.position);
   return positions.withoutOrigin(beyond, base.origin, durable.membership?.cluster ?? "");
 }
 
-/** Did it replicate from this leader, told to acknowledge? A dead server stays told so. */
+/**
+ * Whether the node replicates from this leader with acknowledgements on. The setting alone is also
+ * reported for a dead server.
+ */
 export function acknowledges(config: Config, state: Leader, id: NodeId): boolean {
   return replicates(config, state, id) && state.replies[id]?.acknowledges === true;
 }
 
-/** Who should stand before the others if this leader dies: of those that could lead, whom operators prefer. */
+/** The eligible nodes that should campaign first if this leader fails, by priority and zone. */
 export function firstWord(
   config: Config,
   state: Leader,
@@ -76,15 +86,18 @@ export function firstWord(
   return first.length === 0 ? {} : { first };
 }
 
-/** Did it say that it never takes writes, by its configuration or as a delayed replica, and is healthy otherwise? */
+/**
+ * Whether the node is healthy but never becomes the primary, by configuration or as a delayed
+ * replica.
+ */
 export function isNeverPrimary({ replies }: Leader, id: NodeId): boolean {
   const reply = replies[id];
   return reply !== undefined && (isNeverWritable(reply) || reply.unfitName === "replica_delayed");
 }
 
 /**
- * Would too few vote for a successor? A voter that may have lost what it received is certain again only when it was in
- * step with a leader: without one nobody would ever be elected.
+ * Why a successor could not get enough votes, or null. An uncertain voter becomes certain only by
+ * catching up with a leader, so without one no election could ever succeed.
  */
 export function votesLacking(config: Config, state: Leader, at: Millis): Reason | null {
   const { membership } = state.durable;
@@ -102,7 +115,7 @@ export function votesLacking(config: Config, state: Leader, at: Millis): Reason 
   return { name: "votes_missing", nodes, needed, voters: others.length + 1 };
 }
 
-/** Voters that replicate from this leader now, so that their acknowledgements count. */
+/** Voters that currently replicate from this leader and acknowledge. */
 export function connected(config: Config, state: Leader, at: Millis): readonly NodeId[] {
   const { membership } = state.durable;
   if (membership === null) return [];
@@ -111,7 +124,7 @@ export function connected(config: Config, state: Leader, at: Millis): readonly N
   );
 }
 
-/** Has it read up to an end of this leader's log? */
+/** Whether the node has received the primary's binary log up to a recent end position. */
 export function isCaughtUp(
   config: Config,
   state: Leader,

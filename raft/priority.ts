@@ -1,43 +1,47 @@
 /**
- * Who is preferred among nodes that hold everything: data is compared before. A node that never takes writes comes
- * after all others (see interim.ts), then one that would keep clients waiting while it applies.
+ * Preference among nodes with equal data; data is always compared first. A node that must stay
+ * read-only ranks last (see interim.ts), preceded by nodes whose apply backlog would prolong the
+ * write downtime.
  */
 import type { Reason } from "./reason.ts";
 import type { Config, Millis, NodeId } from "./types.ts";
 
-/** Of a node whose configuration says nothing, and of agents before it. */
+/** The default, also assumed for older releases. */
 export const PRIORITY_MAX = 100;
 
-/** A few milliseconds' worth of transactions. */
+/** A backlog that takes only a few milliseconds to apply. */
 const unappliedMax = 200;
 
-/** What operators say about a node. */
+/** A node's configured priority and zone. */
 export interface Policy {
   readonly priority?: number;
   readonly zone?: string;
 }
 
 export interface Preference extends Policy {
-  /** Transactions that it would apply before it opens. */
+  /** Number of transactions that it must apply before it can be promoted. */
   readonly unapplied: number;
 }
 
-/** Below 0: the first one is preferred. `zone` is the last leader's: its own successors come first among equals. */
+/**
+ * Negative if the first node is preferred. At equal priority, nodes in `zone` (the last leader's)
+ * come first.
+ */
 export function comparePreference(one: Preference, other: Preference, zone = ""): number {
-  const closed = ({ priority }: Policy) => Number(priority === 0);
+  const readOnly = ({ priority }: Policy) => Number(priority === 0);
   const slow = ({ unapplied }: Preference) => Number(unapplied > unappliedMax);
-  return closed(one) - closed(other) || slow(one) - slow(other) ||
+  return readOnly(one) - readOnly(other) || slow(one) - slow(other) ||
     comparePolicy(one, other, zone) || one.unapplied - other.unapplied;
 }
 
 function comparePolicy(one: Policy, other: Policy, zone: string): number {
-  const far = (node: Policy) => Number(zone !== "" && node.zone !== zone);
+  const otherZone = (node: Policy) => Number(zone !== "" && node.zone !== zone);
   const { priority: left = PRIORITY_MAX } = one;
   const { priority: right = PRIORITY_MAX } = other;
-  return right - left || far(one) - far(other);
+  return right - left || otherZone(one) - otherZone(other);
 }
 
-/** Whom operators prefer as the next leader; empty where they tell nobody from the others. */
+/** The nodes preferred as the next leader. Empty if all rank equally. */
 export function preferred(
   nodes: readonly (Policy & { readonly id: NodeId })[],
   zone: string,
@@ -48,24 +52,27 @@ export function preferred(
   return first.length === nodes.length ? [] : first.map(({ id }) => id);
 }
 
-/** Why no client ever writes to this server, though the node may lead for a moment; null for most. */
+/** Why this server is configured to stay read-only, even as an interim leader; usually null. */
 export function readOnlyPolicy({ priority, superIdle }: Config): Reason | null {
   if (superIdle) return { name: "super_idle" };
   return priority === 0 ? { name: "priority_zero" } : null;
 }
 
-/** Is that all that stands against a node, by what it told? */
+/** Whether the node's only reported blocker is that it is configured to stay read-only. */
 export function isNeverWritable({ unfitName }: { readonly unfitName?: string }): boolean {
   return unfitName === "super_idle" || unfitName === "priority_zero";
 }
 
-/** What the others are told. */
+/** The message fields for priority and zone. */
 export function policyField({ priority, superIdle, zone }: Config): Policy {
-  const told = superIdle ? 0 : priority;
-  return { ...told === PRIORITY_MAX ? {} : { priority: told }, ...zone === "" ? {} : { zone } };
+  const reported = superIdle ? 0 : priority;
+  return {
+    ...reported === PRIORITY_MAX ? {} : { priority: reported },
+    ...zone === "" ? {} : { zone },
+  };
 }
 
-/** How long a node leaves the first word to those that are preferred; nothing at the highest priority. */
+/** How long a node delays its campaign in favor of higher priorities. 0 at the highest priority. */
 export function priorityWaitMs({ priority, electionMs }: Config): Millis {
   return (PRIORITY_MAX - priority) / PRIORITY_MAX * electionMs / 2;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { comparePreference, type Preference, preferred, priorityWaitMs } from "./priority.ts";
 import type { Config, NodeId } from "./types.ts";
 
-Deno.test("the highest priority is preferred, but nobody who would keep clients waiting", () => {
+Deno.test("the highest priority is preferred, unless the node has a large apply backlog", () => {
   const ranked: readonly Preference[] = [
     { unapplied: 3 },
     { priority: 80, unapplied: 0 },
@@ -16,7 +16,7 @@ Deno.test("the highest priority is preferred, but nobody who would keep clients 
   assert.deepEqual(sorted, ranked);
 });
 
-Deno.test("of equal priorities the zone of the last leader goes first, and no zone is none", () => {
+Deno.test("at equal priority the last leader's zone is preferred, and an empty zone is ignored", () => {
   const node = (id: string, zone: string, priority?: number) => {
     return { id: id as NodeId, zone, ...priority === undefined ? {} : { priority } };
   };
@@ -28,12 +28,12 @@ Deno.test("of equal priorities the zone of the last leader goes first, and no zo
   ];
   assert.deepEqual(preferred(nodes, "north"), ["b", "c"]);
   assert.deepEqual(preferred(nodes, ""), ["a", "b", "c"]);
-  assert.deepEqual(preferred(nodes.slice(1, 3), "north"), [], "nobody has to wait for equals");
+  assert.deepEqual(preferred(nodes.slice(1, 3), "north"), [], "equal nodes do not wait");
   assert.deepEqual(preferred(nodes.slice(1, 3), "south"), []);
   assert.deepEqual(preferred([], "north"), []);
 });
 
-Deno.test("a low priority waits before it stands, the highest does not", () => {
+Deno.test("a low priority delays the campaign, and the highest does not", () => {
   const wait = (priority: number) => priorityWaitMs({ priority, electionMs: 1_000 } as Config);
   assert.deepEqual([100, 50, 1].map(wait), [0, 250, 495]);
 });

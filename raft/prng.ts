@@ -1,7 +1,7 @@
 /**
- * Randomness as a number in the state: each draw returns the next seed, so a log of events replays
- * a node exactly. The generator is xorshift32 (Marsaglia, "Xorshift RNGs", 2003): every seed but 0
- * lies on one cycle of 2^32 - 1.
+ * A pseudorandom generator whose seed is part of the state, so that a list of events replays a node
+ * exactly. It is xorshift32 (Marsaglia, "Xorshift RNGs", 2003): all seeds except 0 lie on one cycle
+ * of length 2^32 - 1.
  */
 
 /** The next seed; also a uniform integer in [1, 2^32). A seed of 0 is replaced by 1. */

@@ -1,10 +1,10 @@
 /**
- * The arithmetic of promise 1. `q + k >= n` lets every election see every acknowledged write;
- * `2q > n` lets no two elections of one term both win.
+ * Quorum arithmetic. `q + k >= n` ensures that every election sees every acknowledged write. `2q >
+ * n` ensures that a term has at most one leader.
  */
 import type { Member, Membership, NodeId, Replica } from "./types.ts";
 
-/** n voters, q heard by an election (candidate included), k acknowledgements a commit. */
+/** n voters, q votes per election (including the candidate's), k acknowledgements per commit. */
 export interface Quorum {
   readonly n: number;
   readonly q: number;
@@ -17,7 +17,7 @@ export function quorumOf(n: number): Quorum {
   return { n, q, k: Math.max(0, n - q) };
 }
 
-/** How sentences count things: "1 acknowledgement", "2 acknowledgements". */
+/** Formats a count: "1 acknowledgement", "2 acknowledgements". */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
@@ -28,10 +28,10 @@ export function quorum(membership: Membership): Quorum {
 }
 
 /**
- * Votes that an election needs. Under a list that is not settled it must also see every write of a
- * leader of the list before: that one asked for `k` of a list that may be one smaller, which an
- * election of an odd list would miss by one. Where a lost majority was given up, every one that is left
- * may be the last to hold something.
+ * Votes needed to win an election. Under an unsettled list, the election must also see every write
+ * made under the previous list. That list may be one voter smaller with a smaller k, so an
+ * odd-sized list needs one more vote. After a forced failover all votes are needed, because any
+ * survivor may have the only copy of a transaction.
  */
 export function votesNeeded(membership: Membership): number {
   const { n, q } = quorum(membership);
@@ -45,23 +45,23 @@ export function voters(membership: Membership): readonly Member[] {
   return membership.members.filter((member) => canVote(member));
 }
 
-/** Ids of the members with a vote, without `id`; none without a list. */
+/** Ids of all voting members except `id`. Empty without a list. */
 export function otherVoters(membership: Membership | null, id: NodeId): readonly NodeId[] {
   if (membership === null) return [];
   return voters(membership).map((voter) => voter.id).filter((voter) => voter !== id);
 }
 
-/** Members whose acknowledgement counts: who has just got its vote gives none before that is settled. */
+/** Members whose acknowledgements count. A new voter acknowledges only once the list is settled. */
 export function ackers({ members, newVoter }: Membership): readonly Member[] {
   return members.filter(({ id, kind }) => kind === "voter" && id !== newVoter);
 }
 
-/** The membership of one node. */
+/** The identity from which a member's replication account is derived. */
 export function replicaOf({ id, since = 0 }: Pick<Member, "id" | "since">): Replica {
   return { id, since };
 }
 
-/** Who may replicate from the leader: all that have a server, but for one that leaves. */
+/** Members that may replicate from the primary: all except witnesses and leaving members. */
 export function replicas(membership: Membership): readonly Replica[] {
   return membership.members.filter(({ kind }) => kind !== "witness" && kind !== "leaving")
     .map((member) => replicaOf(member));
@@ -72,26 +72,26 @@ export function canVote(member: Pick<Member, "kind">): boolean {
   return member.kind === "voter" || member.kind === "witness" || member.kind === "leaving";
 }
 
-/** Do the same nodes have a vote in both lists? */
+/** Whether both lists have the same voters. */
 export function sameVoters(one: Membership, other: Membership): boolean {
   const ids = (list: Membership) => voters(list).map(({ id }) => id).sort().join();
   return ids(one) === ids(other);
 }
 
-/** The entry of a node, or undefined when it is no member. */
+/** The node's entry, or undefined if it is not a member. */
 export function memberOf(membership: Membership | null, id: NodeId): Member | undefined {
   return membership?.members.find((member) => member.id === id);
 }
 
-/** Was this node given up with a lost majority, and not taken back since? */
+/** Whether a forced failover evicted the node and it has not been added again. */
 export function wasEvicted(membership: Membership | null, id: NodeId): boolean {
   return memberOf(membership, id) === undefined &&
     membership?.override?.former.some((former) => former.id === id) === true;
 }
 
 /**
- * Could the others elect a leader without this one? Where they cannot (one or two voters), a leader
- * needs no lease: nobody can replace it behind its back.
+ * Whether the other voters can elect a leader without this one. With one or two voters they cannot,
+ * so the leader needs no lease.
  */
 export function othersCanElect(membership: Membership): boolean {
   const { n, q } = quorum(membership);
@@ -99,8 +99,8 @@ export function othersCanElect(membership: Membership): boolean {
 }
 
 /**
- * How many of the voters that answer may be lost before no election can be won any more. Negative:
- * it is impossible already.
+ * How many more reachable voters can fail while an election remains possible. Negative if the
+ * quorum is already lost.
  */
 export function toleratedFailures(membership: Membership, answering: number): number {
   return answering - quorum(membership).q;

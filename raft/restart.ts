@@ -1,12 +1,13 @@
 /**
- * What a restart may have cost: judged by how the run that ended was set, not by how the next one is. Most
- * settings can be changed while a server runs, and a restart brings those of its option file back.
+ * Decides whether a restart may have lost received transactions. That depends on the settings of
+ * the process that ended, not of the new one: most settings can be changed at runtime, and a
+ * restart reverts them to the option file.
  */
 import type { OperationDone } from "./event.ts";
 import type { State } from "./state.ts";
 import type { Config, Durable, Forgets, Incarnation, Position, ServerView } from "./types.ts";
 
-/** The durable state once this view is taken in; the same object when nothing of it is new. */
+/** Updates the durable state from a poll. Returns the same object if nothing changed. */
 export function runSeen(config: Config, durable: Durable, view: ServerView): Durable {
   const { incarnation, origin } = view;
   const replaced = durable.origin !== "" && origin !== "" && origin !== durable.origin;
@@ -18,7 +19,7 @@ export function runSeen(config: Config, durable: Durable, view: ServerView): Dur
     ...durable,
     incarnation,
     origin: origin === "" ? durable.origin : origin,
-    // Another server did not lead: it need not have what this node acknowledged as leader.
+    // A replaced server may lack what this node committed as the leader.
     lastLeader: replaced && durable.lastLeader?.id === config.id ? null : durable.lastLeader,
     uncertain: durable.uncertain ?? because,
     forgets: replaced ? seenNow(view) : seenSoFar(durable, view),
@@ -26,9 +27,9 @@ export function runSeen(config: Config, durable: Durable, view: ServerView): Dur
 }
 
 /**
- * What was taken back was acknowledged to nobody: the promise goes on without it, and the other UUID of the
- * next run is no sign of another copy. A node that was uncertain already, or had lost more, learns what it
- * has by being in step.
+ * Updates the durable state after a rewind. No client saw the rewound transactions committed, so
+ * they are removed from `promised`, and the new server_uuid does not count as a replaced server. A
+ * node that was already uncertain, or had lost more, recovers only by catching up.
  */
 export function withoutTaken(
   config: Config,
@@ -40,7 +41,7 @@ export function withoutTaken(
   return certain ? { ...durable, promised: held, origin: "" } : durable;
 }
 
-/** Remembers a setting that would cost something at the end of this run; others change nothing. */
+/** Records any setting under which the next restart could lose received transactions. */
 export function looseSeen(durable: Durable, view: ServerView): Durable {
   if (!sameRun(durable.incarnation, view.incarnation)) return durable;
   const { forgets } = durable;
@@ -51,8 +52,8 @@ export function looseSeen(durable: Durable, view: ServerView): Durable {
 }
 
 /**
- * Was the server frozen in the run that was looked at? Of another one nobody knows yet what its start may
- * have forgotten, and a vote on it would be certain.
+ * Whether the receiver was stopped in the mysqld process that was last polled. For a newer process
+ * it is not yet known what the restart lost, and a vote would wrongly count as certain.
  */
 export function isFrozen(
   { durable }: State,
@@ -61,30 +62,31 @@ export function isFrozen(
   return event.kind === "frozen" && sameRun(durable.incarnation, event.incarnation);
 }
 
-/** Is the node certain after a restart of its server alone, as far as that can be known before? */
+/** Whether the node is expected to remain certain after a restart of mysqld alone. */
 export function certainAfterRestart({ uncertain, forgets }: Durable): boolean {
   return uncertain === null && forgets.process === null;
 }
 
-/** Are both the same run of a server? Two that are not known count as the same. */
+/** Whether both are the same mysqld process. Two unknown processes count as the same. */
 export function sameRun(left: Incarnation | null, right: Incarnation | null): boolean {
   return left?.boot === right?.boot && left?.process === right?.process;
 }
 
-/** Why this restart may have cost received transactions; null when it kept them. */
+/** Why this restart may have lost received transactions, or null. */
 function forgotten({ incarnation: before, forgets }: Durable, view: ServerView): string | null {
   const { incarnation, startForgot, processRestartForgets, hostRestartForgets } = view;
   if (before === null || incarnation === null || sameRun(before, incarnation)) return null;
   if (startForgot !== null) return startForgot;
-  // What the new run says stands in for what was not seen: by an older agent, or by none.
+  // If no agent recorded the old process's settings, use those of the new process.
   return before.boot === incarnation.boot
     ? forgets.process ?? processRestartForgets
     : forgets.host ?? hostRestartForgets;
 }
 
 /**
- * The first reason of this process and of this boot. It stays when the setting is mended: what was received
- * before may still be in no file, or only in the memory of the host, which outlives the process.
+ * The first unsafe setting seen in this process and in this boot. It is kept after the setting is
+ * fixed: earlier transactions may still be unwritten, or only in the page cache, which outlives the
+ * process.
  */
 function seenSoFar({ incarnation: before, forgets }: Durable, view: ServerView): Forgets {
   const now = seenNow(view);

@@ -1,6 +1,7 @@
 /**
- * The agent of a leader is started anew in a pause. Nobody else was elected meanwhile, or it hears so with the
- * first answers: so it leads its term on, and nothing of its server is closed. An election would have to freeze it.
+ * Resumes a leadership after the agent restarts during a pause. Either no other leader was elected,
+ * or the first heartbeat replies reveal one. The node therefore continues its term, and MySQL stays
+ * writable, which an election would not allow.
  */
 import type { Event } from "./event.ts";
 import type { Fencing, Leader, State } from "./state.ts";
@@ -9,12 +10,12 @@ import { commonOf, type Step } from "./common.ts";
 import { beginning, fenceServer, heartbeats } from "./leader.ts";
 import { sameRun } from "./restart.ts";
 
-/** A server that is not seen for so long after the start is closed, as without a pause. */
-const lookMs = 5_000;
+/** If no poll succeeds within this time, the server is fenced as after a normal start. */
+const firstPollMs = 5_000;
 
 /**
- * Did this node lead when its agent ended, and may it go on? `date` is the time by the wall clock. Under a list that
- * is not settled the lists before it may still elect, and nobody remembers them here.
+ * Whether this node was the leader when its agent stopped, and may continue. `date` is wall-clock
+ * time. An unsettled list prevents it, because earlier lists can still elect and are not persisted.
  */
 export function mayResume(id: NodeId, durable: Durable, date: Millis): boolean {
   const { pause, lastLeader, term, votedFor, resigned, disabled, membership } = durable;
@@ -23,14 +24,14 @@ export function mayResume(id: NodeId, durable: Durable, date: Millis): boolean {
     lastLeader?.id === id && lastLeader.term === term && votedFor === id && resigned < term;
 }
 
-/** Nothing is closed and nothing is promised until the server was looked at. */
+/** Waits for the first poll, without fencing or voting. */
 export function beginResume(state: State, at: Millis): Step {
   const because = { name: "agent_returns" } as const;
   const waiting: Fencing = {
     ...commonOf(state),
     role: "fencing",
     fenceOp: 0,
-    lookBy: at + lookMs,
+    lookBy: at + firstPollMs,
     released: false,
     because,
     why: because,
@@ -38,7 +39,9 @@ export function beginResume(state: State, at: Millis): Step {
   return [waiting, []];
 }
 
-/** The first look: an open server of the same run was open all the time, and leads on. */
+/**
+ * Handles the first poll. If the same mysqld process is still writable, the node resumes leading.
+ */
 export function onResumed(
   config: Config,
   state: Fencing,
@@ -46,7 +49,9 @@ export function onResumed(
 ): Step {
   if (view.health === "unknown") return [state, []];
   const may = mayResume(config.id, state.durable, at + state.dateAhead);
-  if (!may || !isOpenStill(state.durable, view)) return onResumeFailed({ ...state, server: view });
+  if (!may || !isStillWritable(state.durable, view)) {
+    return onResumeFailed({ ...state, server: view });
+  }
   const leader: Leader = {
     ...commonOf(state),
     server: view,
@@ -55,7 +60,7 @@ export function onResumed(
     stage: "leading",
     votes: {},
     promoteOp: 0,
-    // As at the election: what was written since then is its own.
+    // The GTID set at the election; everything since then was written by this server.
     base: { position: state.durable.promised, origin: view.origin },
     acks: {},
   };
@@ -68,19 +73,20 @@ export function onResumed(
   ]];
 }
 
-/** As at every start without a pause. */
+/** Fences the server, as after a normal start. */
 export function onResumeFailed(state: Fencing): Step {
   return fenceServer(state, { name: "agent_started", witness: false });
 }
 
-/** Does the server stay open if the agent is stopped now? The next one leads on. */
+/** Whether MySQL stays writable if the agent stops now, so that the next agent can resume. */
 export function keepsLeading(state: State): boolean {
   if (state.role === "fencing") return state.lookBy !== null;
   return state.role === "leader" && state.paused && state.stage === "leading" &&
     state.handover === null;
 }
 
-function isOpenStill({ incarnation }: Durable, view: ServerView): boolean {
-  const sees = view.health === "alive" || view.health === "blocked";
-  return sees && view.writable && incarnation !== null && sameRun(incarnation, view.incarnation);
+function isStillWritable({ incarnation }: Durable, view: ServerView): boolean {
+  const responds = view.health === "alive" || view.health === "blocked";
+  return responds && view.writable && incarnation !== null &&
+    sameRun(incarnation, view.incarnation);
 }

@@ -16,19 +16,19 @@ const led: Durable = {
 };
 
 const cases: readonly (readonly [string, Durable, boolean])[] = [
-  ["leads on", led, true],
-  ["has no pause to do so in", { ...led, pause: null }, false],
-  ["gave its term up", { ...led, resigned: 3 }, false],
-  // Nobody here remembers the lists before, and by one of those another leader may be elected.
+  ["was leading during a pause", led, true],
+  ["was not paused", { ...led, pause: null }, false],
+  ["resigned", { ...led, resigned: 3 }, false],
+  // Earlier lists are not persisted, and another leader may be elected under one of them.
   [
-    "has a member list that is not settled",
+    "has an unsettled member list",
     { ...led, membership: { cluster: "c", epoch: 2, members, unsettled: true } },
     false,
   ],
 ];
 
 for (const [what, durable, may] of cases) {
-  Deno.test(`the next agent of a leader that ${what} ${may ? "may" : "may not"} lead on`, () => {
+  Deno.test(`a restarted leader that ${what} ${may ? "may" : "may not"} resume its term`, () => {
     assert.equal(mayResume(id, durable, 500), may);
     assert.equal(mayResume(id, durable, 1_000), false, "the pause is over");
   });

@@ -1,4 +1,7 @@
-/** What a node knows, by role. Only a leader has a leader's fields, so a "writable follower" cannot be written down. */
+/**
+ * The state of a node, by role. Each role has its own fields, so a writable follower cannot be
+ * represented.
+ */
 import type {
   Heartbeat,
   HeartbeatReply,
@@ -27,42 +30,46 @@ export interface Common {
   readonly durable: Durable;
   readonly server: ServerView;
   readonly seed: number;
-  /** Number of the last operation or question; answers with another number are ignored. */
+  /** Number of the last operation. Results with another number are ignored. */
   readonly op: number;
-  /** The server is frozen and closed, and holds this; null as soon as it may have changed. */
+  /**
+   * The GTID set of the read-only server with its receiver stopped. Null once it may have changed.
+   */
   readonly frozen: { readonly held: Position; readonly incarnation: Incarnation | null } | null;
-  /** What the server was told to replicate from. */
+  /** The requested replication source. */
   readonly following: Following | null;
   /** A resigned leader's search for its successor. */
   readonly succession: Succession | null;
-  /** Peers whose process refuses connections, with the time of the last refusal. */
+  /** Peers that refuse connections, with the time of the last refusal. */
   readonly gone: Readonly<Record<NodeId, Millis>>;
-  /** When a leader was last heard, or this node was elected; null when never. Survives changes of role. */
+  /**
+   * When a leader was last heard or this node was elected; null if never. Kept across role changes.
+   */
   readonly leaderHeardAt: Millis | null;
-  /** What an operator (or a stop signal) asked for and has not been answered yet. */
+  /** The unanswered request from an operator or a stop signal. */
   readonly wish: PendingRequest | null;
-  /** The latest reason for not doing more; part of the cycle's sentence. */
+  /** The latest reason that blocks the node; part of its status message. */
   readonly why: Reason | null;
-  /** What the wall clock of this host is ahead of its monotonic one. */
+  /** Wall-clock time minus monotonic time on this host. */
   readonly dateAhead: Millis;
-  /** Operators paused failovers; see pause.ts. */
+  /** Automatic failover is paused; see pause.ts. */
   readonly paused: boolean;
-  /** The last leader said that others should stand before this node. */
+  /** The last leader asked other nodes to campaign before this one. */
   readonly second: boolean;
 }
 
 export interface Follower extends Common {
   readonly role: "follower";
   readonly leader: KnownLeader | null;
-  /** Why this copy cannot follow the current leader; null when it can. */
+  /** Why this server cannot replicate from the current primary, or null. */
   readonly invalid: Unfollowable | null;
   readonly electionAt: Millis;
   readonly ballot: Ballot | null;
 }
 
 /**
- * extra: transactions that the leader lacks. lost: transactions that only the leader has and replication
- * never brings, see lost.ts.
+ * `extra`: transactions that the primary lacks. `lost`: transactions that the primary has but
+ * replication never delivers (see lost.ts).
  */
 export interface Unfollowable {
   readonly kind: "extra" | "lost";
@@ -76,13 +83,16 @@ export interface KnownLeader {
   readonly base: Heartbeat["base"];
   readonly logEnd: string | null;
   readonly opened: boolean;
-  /** Its promotion is complete and its server stays closed; see interim.ts. */
+  /** The leader's promotion is complete and its server stays read-only; see interim.ts. */
   readonly interim: boolean;
   readonly handover: TransferNotice | null;
   readonly forHeld?: Heartbeat["forHeld"];
 }
 
-/** A question that waits for the frozen server: a vote, or a resigned leader's "what do you hold?". */
+/**
+ * A request that waits until the receiver has stopped: a vote, a resignation or a new leader's
+ * heartbeat.
+ */
 export interface Ballot {
   readonly op: number;
   readonly request: number | null;
@@ -90,40 +100,45 @@ export interface Ballot {
     | { readonly kind: "vote"; readonly from: NodeId; readonly vote: Vote }
     | { readonly kind: "resign"; readonly term: number }
     | { readonly kind: "follow"; readonly heartbeat: Heartbeat; readonly from: NodeId };
-  /** A vote that came in while a resigned leader's question was being answered. */
+  /** A vote request that arrived while a resignation was being answered. */
   readonly next: { readonly request: number; readonly from: NodeId; readonly vote: Vote } | null;
 }
 
 export interface Candidate extends Common {
   readonly role: "candidate";
-  /** asking: pre-vote. freezing: own server. voting: durable vote for itself, others are asked. */
+  /**
+   * asking: requesting pre-votes. freezing: stopping the receiver. voting: own vote persisted,
+   * requesting votes.
+   */
   readonly phase: "asking" | "freezing" | "voting";
-  /** The term asked for; equal to durable.term from the own vote on. */
+  /** The term of this election. Equals `durable.term` once the node has voted for itself. */
   readonly term: number;
   readonly askOp: number;
-  /** Transactions still to apply, as its pre-votes tell: rivals compare what both of them know. */
+  /**
+   * The apply backlog as sent in the pre-votes, so that rival candidates compare the same numbers.
+   */
   readonly unapplied: number;
   readonly willing: readonly NodeId[];
-  /** Who answered the pre-vote, willing or not. */
+  /** Nodes that answered the pre-vote, whether or not they granted it. */
   readonly answered: readonly NodeId[];
-  /** This node, or one that answered, has restarted since it heard a leader; see committed.ts. */
+  /** This node or a responder has restarted since it last heard a leader; see committed.ts. */
   readonly afterRestart: boolean;
   readonly votes: Readonly<Record<NodeId, VoteReply>>;
   readonly giveUpAt: Millis;
-  /** When the votes were asked for: a new leader's lease runs from there. */
+  /** When the votes were requested. A new leader's lease runs from this time. */
   readonly askedAt: Millis;
-  /** The old leader named this node: others that still hear it need not wait. */
+  /** The old leader named this node, so voters need not wait for their election timeout. */
   readonly consented: boolean;
-  /** The old leader said that its server is closed. */
+  /** The old leader confirmed that its host has released the virtual IP. */
   readonly released: boolean;
 }
 
 export interface Leader extends Common {
   readonly role: "leader";
-  /** interim: the promotion is complete, but for the opening; see interim.ts. */
+  /** interim: the promotion is complete, but the server stays read-only; see interim.ts. */
   readonly stage: "promoting" | "interim" | "leading";
   readonly since: Millis;
-  /** What the voters answered that elected it, for the record. */
+  /** The votes that elected this leader, for the history. */
   readonly votes: Candidate["votes"];
   /** Number of the running promotion. */
   readonly promoteOp: number;
@@ -131,60 +146,70 @@ export interface Leader extends Common {
   readonly diverged?: Reason;
   readonly base: Heartbeat["base"];
   readonly heartbeatAt: Millis;
-  /** Sending time of the last round that each member answered. */
+  /** Send time of the last heartbeat that each member answered. */
   readonly acks: Readonly<Record<NodeId, Millis>>;
-  /** The last answer of each member. */
+  /** The last reply of each member. */
   readonly replies: Readonly<Record<NodeId, HeartbeatReply>>;
-  /** Since when commits wait and a quorum of voters cannot receive from this server; null when fine. */
+  /**
+   * Since when commits have been blocked while a quorum cannot replicate from this server, or null.
+   */
   readonly deafSince: Millis | null;
   readonly handover: LeaderTransfer | null;
   readonly change: LeaderChange | null;
-  /** The lists before the present one, back to the last that was stored, while this leader knows them. */
+  /** Earlier member lists known to this leader, back to the last one that enough voters stored. */
   readonly previous: readonly Membership[];
 }
 
-/** A planned hand-over, before its point of no return (the sending of the consent). */
+/** A switchover before its point of no return, which is the sending of the transfer grant. */
 export interface LeaderTransfer {
   readonly candidate: NodeId;
   readonly stage: "pointing" | "closing";
   readonly repointed: readonly NodeId[];
   readonly giveUpAt: Millis;
   readonly closeOp: number;
-  /** The candidate's takeover, answered with a verdict; null when this node itself wants to leave. */
+  /**
+   * The target's takeover request, answered with a verdict. Null if this node started the
+   * switchover.
+   */
   readonly takeover: number | null;
 }
 
 /**
- * One step of a membership change. Which step comes next is read from the member list itself, so a
- * new leader goes on where the old one stopped.
+ * One step of a membership change. The next step is derived from the member list, so a new leader
+ * can continue the change.
  */
 export interface LeaderChange {
   readonly target: NodeId;
   /**
-   * storing: a list is on its way to the voters. arranging: before a vote moves. settling: after. shutting:
-   * a node that was given up with a lost majority is shut out.
+   * storing: voters are storing a new list. arranging: setting the wait count before a vote
+   * changes. settling: setting it afterwards. shutting: revoking the access of an evicted node.
    */
   readonly stage: "storing" | "arranging" | "settling" | "shutting";
   readonly arrangeOp: number;
-  /** A learner that gets its vote by it holds no data. */
+  /** The learner that gets its vote is a witness. */
   readonly witness?: boolean;
-  /** Operator's request, answered when the wished-for list is stored. */
+  /** The operator's request, answered when the new list is stored. */
   readonly request: number | null;
 }
 
-/** Closing the server. Answers nothing that could promise anything until it is done. */
+/**
+ * The server is being fenced. Until that is done, the node grants no vote and follows no leader.
+ */
 export interface Fencing extends Common {
   readonly role: "fencing";
   readonly fenceOp: number;
-  /** Nothing is closed before: a look at the server may show that it still leads, see resume.ts. Else null. */
+  /**
+   * If set, the fence waits until this time for a poll that lets the leadership resume; see
+   * resume.ts.
+   */
   readonly lookBy: Millis | null;
-  /** The virtual address is off this host. */
+  /** The virtual IP has been removed from this host. */
   readonly released: boolean;
   readonly because: Reason;
 }
 
 export interface PendingRequest {
-  /** disable: hand over first, then neither vote nor acknowledge. */
+  /** disable: switch over first, then stop voting and acknowledging. */
   readonly kind: "stand" | "leave" | "disable";
   readonly request: number;
   readonly giveUpAt: Millis;
@@ -194,8 +219,8 @@ export interface Succession {
   readonly term: number;
   readonly replies: Readonly<Record<NodeId, ResignReply>>;
   readonly decideAt: Millis;
-  /** Voters that had not answered for a lease when this leader gave up. */
+  /** Voters that had been unreachable for a lease period at the resignation. */
   readonly silent: readonly NodeId[];
-  /** It was open, so it had the virtual address; else the leader before it may still have it. */
+  /** The promotion had completed. Otherwise the previous leader may still have the virtual IP. */
   readonly opened: boolean;
 }

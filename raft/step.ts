@@ -1,7 +1,7 @@
 /**
- * The whole protocol as one pure function from (config, state, event) to (state, effects). It decides who
- * leads, who may vote and when a server must be closed, and nothing else may change a node's mind. It
- * refuses to know MySQL, clocks, sockets, disks and dice: they come in as events or go out as effects.
+ * The whole protocol as one pure function from (config, state, event) to (state, effects). It alone
+ * decides who leads, who gets a vote and when a server is fenced. MySQL, clocks, sockets and disks
+ * are reached only through events and effects.
  */
 import type { Event, OperationDone } from "./event.ts";
 import type { Follower, State } from "./state.ts";
@@ -27,14 +27,17 @@ import { successionReady, successionTick } from "./succession.ts";
 
 export { nextDeadline } from "./timing.ts";
 
-/** The first state of a process. A member's server may be writable: it is fenced before anything is sent. */
+/**
+ * The initial state of an agent. A member's server may be writable, so it is fenced before anything
+ * is sent.
+ */
 export function start(
   config: Config,
   durable: Durable,
   begin: {
     readonly at: Millis;
     readonly seed: number;
-    /** The same moment by the wall clock. */
+    /** Wall-clock time at `at`. */
     readonly date: Millis;
   },
 ): Step {
@@ -69,28 +72,28 @@ export function start(
 
 /** Advances the node by one event. */
 export function step(config: Config, state: State, event: Event): Step {
-  const [timed, told] = pauseWatched(config, state, event.at);
-  const [before, closing] = watchLease(config, timed, event.at);
+  const [timed, answers] = pauseWatched(config, state, event.at);
+  const [before, fencing] = checkLease(config, timed, event.at);
   const [next, effects] = dispatch(config, before, event);
-  const [last, more] = watchWish(config, next, event.at);
+  const [last, more] = expireRequest(config, next, event.at);
   checkState(config, state, last);
-  return [last, [...told, ...closing, ...effects, ...more]];
+  return [last, [...answers, ...fencing, ...effects, ...more]];
 }
 
-/** A leader looks at its lease before anything else: it may have been frozen for a minute. */
-function watchLease(config: Config, state: State, at: Millis): Step {
+/** A leader checks its lease first, because the process may have been suspended. */
+function checkLease(config: Config, state: State, at: Millis): Step {
   if (state.role !== "leader") return [state, []];
   const lost = leaseLost(config, state, at);
   return lost === null ? [state, []] : fenceServer(state, lost);
 }
 
-/** An operator does not wait for ever. */
-function watchWish(config: Config, state: State, at: Millis): Step {
+/** Times out the pending operator request. */
+function expireRequest(config: Config, state: State, at: Millis): Step {
   if (state.wish === null || at < state.wish.giveUpAt) return [state, []];
   const refused = state.why ?? { name: "request_expired" };
   if (state.wish.kind === "leave") {
     if (state.role === "leader") return leaveDemoted(config, state, { at, because: refused });
-    // An agent does not end before it has closed its server.
+    // The agent must not exit before its server is fenced.
     if (state.role === "fencing") return [state, []];
   }
   return finishRequest(state, { kind: state.wish.kind, refused });
@@ -155,7 +158,7 @@ function roleTick(config: Config, state: State, at: Millis): Step {
   }
 }
 
-/** The agent looked at the server: a restart is noticed, and an open server that should be closed. */
+/** Handles a poll: detects restarts, and fences a writable server on any node but the leader. */
 function serverSeen(config: Config, state: State, event: Event & { kind: "server" }): Step {
   if (state.role === "leader") return leaderServer(config, state, event);
   if (state.role === "fencing" && state.lookBy !== null) return onResumed(config, state, event);
@@ -170,9 +173,9 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
   const seen: State = { ...noticed, server: view, frozen };
   const written = [...(changed ? [persisting(durable)] : []), ...noticing];
   if (seen.role === "candidate" && seen.phase === "voting" && frozen === null && !view.open) {
-    // What it asked the votes with holds no longer.
-    const [lost, told] = yieldToRival(config, seen, { at, why: { name: "vote_interrupted" } });
-    return [lost, [...written, ...told]];
+    // The GTID set in the vote requests is no longer valid.
+    const [lost, answers] = yieldToRival(config, seen, { at, why: { name: "vote_interrupted" } });
+    return [lost, [...written, ...answers]];
   }
   const mustFence = isManaged(durable) && view.open && view.health !== "dead";
   if (seen.role === "fencing" || !mustFence) return [seen, written];
@@ -180,21 +183,21 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
   const from = seen.role === "candidate"
     ? yieldToRival(config, seen, { at, why })
     : [seen, []] as const;
-  const [closing, effects] = fenceServer(from[0], why);
-  return [closing, [...written, ...from[1], ...effects]];
+  const [fencing, effects] = fenceServer(from[0], why);
+  return [fencing, [...written, ...from[1], ...effects]];
 }
 
 /**
- * The server may have forgotten received transactions, above all in a restart, and another server has other
- * data. Being in step with an open leader heals both: it has everything that was ever acknowledged,
- * so what this node holds then is all that it may have acknowledged and that still counts.
+ * Tracks whether the server has lost received transactions, usually in a restart, or was replaced.
+ * Catching up with a promoted leader resolves both: the leader has every acknowledged transaction,
+ * so the node's GTID set then covers everything that it acknowledged and that still counts.
  */
 function incarnationSeen(config: Config, state: State, view: ServerView): Durable {
   const { durable } = state;
-  // Of a dead server the last look is told again: its UUID may have been taken away since.
+  // A dead server is reported with its last poll, and a rewind may have removed that server_uuid.
   if (view.incarnation === null || view.health === "dead") return durable;
   const run = runSeen(config, durable, view);
-  // Outside a cluster the server acknowledged nothing that counts, so a restart or a reset loses nothing.
+  // Outside a cluster the server acknowledged nothing, so a restart or reset loses nothing.
   if (durable.membership === null) return run === durable ? run : { ...run, uncertain: null };
   const next = receiptSeen(config, state, { durable: run, view });
   if (!caughtUpWithLeader(state, view)) return next;
@@ -222,7 +225,7 @@ function operationDone(config: Config, state: State, event: OperationDone): Step
       }
       const closed: State = { ...state, server: { ...state.server, open: false, writable: false } };
       const next = toFollower(config, closed, { at: event.at, why: state.because });
-      // Whoever waits to leave stays until a successor was named, and leads, or there is none.
+      // A pending leave request waits until a successor leads or none is found.
       const [settled, answers] = next.succession === null ? onTransferFailed(next) : [next, []];
       const [after, effects] = successionReady(config, settled, event.at);
       return [after, [...answers, ...effects]];

@@ -1,4 +1,4 @@
-/** A resigned leader finds its successor: it asks all voters what they hold and names the best one. */
+/** A resigned leader chooses its successor from the GTID sets that the voters report. */
 import type { Effect } from "./effect.ts";
 import type { ResignReply } from "./message.ts";
 import type { State, Succession } from "./state.ts";
@@ -11,7 +11,7 @@ import { comparePreference, isNeverWritable } from "./priority.ts";
 import { dataRefusal } from "./vote.ts";
 import { released, successionDeadline } from "./timing.ts";
 
-/** A voter said what it holds. */
+/** Handles a voter's reply to the resignation. */
 export function resignAnswered(
   config: Config,
   state: State,
@@ -25,21 +25,21 @@ export function resignAnswered(
   return successionReady(config, next, at);
 }
 
-/** With all answers in and the virtual address off this host, the choice is made at once. */
+/** Chooses at once if all replies are in and the virtual IP is released. */
 export function successionReady(config: Config, state: State, at: Millis): Step {
   const { succession } = state;
   const { membership } = state.durable;
   if (succession === null || membership === null || !released(state)) return [state, []];
   const others = voters(membership).filter((voter) => voter.id !== config.id);
   const missing = others.filter(({ id }) => succession.replies[id] === undefined);
-  // Whoever was silent before is not waited for, where those that answered are enough to elect.
+  // Do not wait for voters that were already unreachable, if those that replied form a quorum.
   const enough = others.length - missing.length >= quorum(membership).q &&
     missing.every(({ id }) => succession.silent.includes(id));
   const complete = missing.length === 0 || enough;
   return complete ? decide(config, state, succession) : successionTick(config, state, at);
 }
 
-/** Time is up: the best of those that answered is named, or nobody is. */
+/** At the deadline, chooses among the voters that have replied. */
 export function successionTick(config: Config, state: State, at: Millis): Step {
   const { succession } = state;
   if (succession === null || at < successionDeadline(config, state)) return [state, []];
@@ -67,8 +67,8 @@ function decide(config: Config, state: State, succession: Succession): Step {
 }
 
 /**
- * A node that could lead and holds everything that the others hold. Of several, one without a
- * trouble, then the preferred one (`priority.ts`), then the lowest id.
+ * An eligible node that has the data of all others. Ties are broken by absence of health warnings,
+ * then preference (`priority.ts`), then lowest id.
  */
 function bestOf(config: Config, state: State, succession: Succession): NodeId | null {
   const membership = state.durable.membership;
@@ -81,23 +81,23 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
     if (reply?.unfitName === "diverged") return true;
     return reply?.unfit === null || (reply !== undefined && isNeverWritable(reply));
   });
-  const whole = able.filter((id) => {
+  const complete = able.filter((id) => {
     const candidate = succession.replies[id]?.held ?? EMPTY_POSITION;
-    // As voters compare: what a copy of an earlier term has beyond stands in nobody's way.
+    // Compare as voters do: extra transactions from an earlier term do not block a candidate.
     return answered.every((other) => {
       const { held: promised = EMPTY_POSITION, unfitName } = succession.replies[other] ?? {};
-      // Nor does a stray, though it has the marker.
+      // Neither do those of a diverged replica, although it has the term marker.
       if (succession.opened && unfitName === "transactions_extra") return true;
       return dataRefusal(config, membership.cluster, { candidate, promised }) === null;
     });
   });
-  const told = (id: NodeId) => succession.replies[id] ?? { unapplied: Infinity };
-  const troubled = (id: NodeId) => Number(succession.replies[id]?.trouble !== null);
-  // One that never takes writes is named only where no other one has everything.
-  const closed = (id: NodeId) => Number(succession.replies[id]?.unfit !== null);
-  const [best] = whole.toSorted((one, other) =>
-    closed(one) - closed(other) || troubled(one) - troubled(other) ||
-    comparePreference(told(one), told(other), config.zone)
+  const reported = (id: NodeId) => succession.replies[id] ?? { unapplied: Infinity };
+  const hasWarning = (id: NodeId) => Number(succession.replies[id]?.trouble !== null);
+  // A read-only node is chosen only if no other node has all the data.
+  const readOnly = (id: NodeId) => Number(succession.replies[id]?.unfit !== null);
+  const [best] = complete.toSorted((one, other) =>
+    readOnly(one) - readOnly(other) || hasWarning(one) - hasWarning(other) ||
+    comparePreference(reported(one), reported(other), config.zone)
   );
   return best ?? null;
 }

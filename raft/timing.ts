@@ -1,4 +1,4 @@
-/** Deadlines. The loop sleeps until the soonest one, or until something happens. */
+/** Timers and deadlines. The agent's loop sleeps until the earliest deadline or the next event. */
 import type { Common, State } from "./state.ts";
 import type { Config, Membership, Millis, NodeId } from "./types.ts";
 import { priorityWaitMs, readOnlyPolicy } from "./priority.ts";
@@ -6,7 +6,7 @@ import { spread } from "./prng.ts";
 import { othersCanElect, quorum, voters } from "./quorum.ts";
 import { divergedBy } from "./errant.ts";
 
-/** When this node wants its next tick, in its own monotonic milliseconds. */
+/** The monotonic time of the next tick. */
 export function nextDeadline(config: Config, state: State): Millis {
   return Math.min(
     roleDeadline(config, state),
@@ -19,24 +19,24 @@ function pauseDeadline({ paused, durable: { pause }, dateAhead }: State): Millis
   return paused && pause !== null ? pause.until - dateAhead : Infinity;
 }
 
-/** A fence that has taken the virtual address down is told as such, also before it is over. */
+/** Whether the virtual IP is released. A fence reports this before it completes. */
 export function released(state: State): boolean {
   return state.role !== "fencing" || state.released;
 }
 
-/** How long a resigned leader waits for all voters to say what they hold. */
+/** How long a resigned leader waits for the voters' GTID sets. */
 export function successionMs(config: Config): Millis {
   return Math.max(config.electionMs / 5, 50);
 }
 
-/** The longest that it takes to name a successor, from the resignation on. */
+/** The maximum time from a resignation to the naming of a successor. */
 export function successionMaxMs(config: Config): Millis {
   return successionMs(config) + addressWaitMs(config);
 }
 
 /**
- * When a resigned leader names its successor at the latest. It waits a little longer for its virtual
- * address: a successor that does not know it free must wait for the whole lease of the address.
+ * The deadline for naming a successor. It is extended while the virtual IP is being removed: a
+ * successor that does not know the address is free must wait for its whole lease.
  */
 export function successionDeadline(config: Config, state: State): Millis {
   if (state.succession === null) return Infinity;
@@ -66,12 +66,12 @@ function roleDeadline(config: Config, state: State): Millis {
   }
 }
 
-/** No server applies a transaction in less. */
+/** A lower bound for the time to apply one transaction. */
 const applyMs = 0.1;
 
 /**
- * A full election timeout from now, and up to a quarter of one more. Two that stand at the same time settle
- * it between themselves before anything is promised, so the spread can be small.
+ * One election timeout plus a random delay of up to a quarter of it. The spread can be small
+ * because the pre-vote resolves simultaneous campaigns.
  */
 export function electionTimer(config: Config, state: Common, at: Millis): [number, Millis] {
   const [seed, wait] = spread(state.seed, config.electionMs, config.electionMs / 4);
@@ -79,31 +79,32 @@ export function electionTimer(config: Config, state: Common, at: Millis): [numbe
 }
 
 /**
- * The wait after a lost round. Short, because pre-votes protect a live leader, but wide against the
- * time of a round, so that two candidates do not collide again.
+ * The delay after a lost election. It can be short because pre-votes protect a live leader. Its
+ * spread exceeds the duration of an election, so that two candidates do not collide again.
  */
 export function retryTimer(config: Config, state: Common, at: Millis): [number, Millis] {
   const [seed, wait] = spread(state.seed, config.electionMs / 8, config.electionMs / 4);
   return [seed, at + wait + deferenceMs(config, state)];
 }
 
-/** How long a node leaves the first word to others that may be the better leaders. */
+/** How long a node delays its campaign in favor of better candidates. */
 function deferenceMs(config: Config, { durable, server, second }: Common): Millis {
   const { uncertain, lastLeader } = durable;
-  // An uncertain node is elected by all or by nobody, while its vote counts fully for the leader that it
-  // followed last. Standing first, it would take from that one what it needs: whoever votes for another
-  // does not know any more whom its receiver follows.
+  // An uncertain node needs all votes, whereas its own vote counts fully for the leader that it
+  // last followed. If it campaigned first, that leader would lose this advantage, because a node
+  // that votes for another candidate clears `lastLeader`.
   if (uncertain !== null && lastLeader?.id !== config.id) return config.electionMs;
-  // Elected, it only keeps the place for one that takes writes.
+  // This node could only be an interim leader.
   if ((divergedBy(config, server) ?? readOnlyPolicy(config)) !== null) return config.electionMs;
-  // Elected, it would have to apply all that before it opens. It loses nothing, as it applies meanwhile.
+  // The backlog must be applied before a promotion. Waiting costs nothing, because the applier
+  // keeps running.
   const applyingMs = Math.min(server.unapplied * applyMs, config.electionMs / 2);
   return Math.max(applyingMs, priorityWaitMs(config), second ? config.electionMs / 2 : 0);
 }
 
 /**
- * When the lease of a leader ends: `leaseMs` after the *sending* of the last round that a quorum
- * answered (the leader itself counts as always answering). Infinity where no lease is needed.
+ * The end of the leader's lease: `leaseMs` after the sending of the last heartbeat that a quorum
+ * answered, counting the leader itself. Infinity if no lease is needed.
  */
 export function leaseEnd(
   config: Config,

@@ -1,6 +1,7 @@
 /**
- * A planned hand-over. Until the consent is sent every failure leaves the old leader writable; the
- * sending of the consent is the point of no return, and it comes after the durable resignation.
+ * Leadership transfer for a switchover. Any failure before the transfer grant is sent leaves the
+ * old primary writable. Sending the grant is the point of no return, and follows the persisted
+ * resignation.
  */
 import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
@@ -25,7 +26,7 @@ import { reasonMessage } from "./reason_messages.ts";
 import { hasMarker } from "./stage.ts";
 import { isSame, storedBy } from "./list_version.ts";
 
-/** Begins a hand-over to `candidate`, or says why not. `takeover` is the exchange to answer. */
+/** Starts a switchover to `candidate`, or refuses. `takeover` is the request to answer. */
 export function beginTransfer(
   config: Config,
   state: Leader,
@@ -37,21 +38,22 @@ export function beginTransfer(
   const handover: LeaderTransfer = {
     candidate,
     stage: "pointing",
-    // Whoever does not acknowledge yet is no reason to take an acknowledgement from the leader.
+    // Replicas are repointed early only if the candidate is caught up, so that commits are still
+    // acknowledged.
     repointed: ready(config, state, candidate) ? repointable(config, state, { candidate, at }) : [],
     giveUpAt: at + config.handoverMs,
     closeOp: 0,
     takeover,
   };
   const next: Leader = { ...state, handover };
-  const said = { kind: "log", sentence: `switching over to ${candidate}` } as const;
+  const logged = { kind: "log", sentence: `switching over to ${candidate}` } as const;
   const [after, effects] = transferOnView(config, next, at);
-  return [after, [said, ...heartbeats(config, next, at), ...effects]];
+  return [after, [logged, ...heartbeats(config, next, at), ...effects]];
 }
 
 /**
- * The best successor of a leader, or what keeps everybody from being one. Of several, one that is in step,
- * then one that replicates, then one without a trouble, then the preferred one (`priority.ts`), then the lowest id.
+ * The best successor, or why there is none. Candidates are ranked by: caught up, replicating, no
+ * health warning, preference (`priority.ts`), lowest id.
  */
 export function transferCandidate(
   config: Config,
@@ -76,27 +78,27 @@ export function bySuitability(config: Config, state: Leader): readonly NodeId[] 
   const others = membership === null
     ? []
     : ackers(membership).map(({ id }) => id).filter((id) => id !== config.id);
-  const told = (id: NodeId) => state.replies[id] ?? { unapplied: 0 };
-  const troubled = (id: NodeId) => state.replies[id]?.trouble ? 1 : 0;
+  const reported = (id: NodeId) => state.replies[id] ?? { unapplied: 0 };
+  const hasWarning = (id: NodeId) => state.replies[id]?.trouble ? 1 : 0;
   const rank = (id: NodeId) => ready(config, state, id) ? 0 : replicates(config, state, id) ? 1 : 2;
   return others.toSorted((one, other) =>
-    rank(one) - rank(other) || troubled(one) - troubled(other) ||
-    comparePreference(told(one), told(other), config.zone)
+    rank(one) - rank(other) || hasWarning(one) - hasWarning(other) ||
+    comparePreference(reported(one), reported(other), config.zone)
   );
 }
 
-/** A node that might take over, and why a hand-over to it would be refused or given up now. */
+/** A possible successor, and why a switchover to it would be refused or aborted now. */
 export interface Successor {
   readonly id: NodeId;
   readonly refused: Reason | null;
-  /** Transactions that it would apply first. */
+  /** Number of transactions that it must apply first. */
   readonly unapplied: number;
   readonly unappliedMs: Millis;
   readonly priority: number;
   readonly zone: string;
 }
 
-/** What a hand-over would meet, without beginning one; the best successor first. */
+/** Evaluates every successor without starting a switchover, best first. */
 export function successorsOf(config: Config, state: Leader, at: Millis): readonly Successor[] {
   return bySuitability(config, state).map((id) => ({
     id,
@@ -108,7 +110,7 @@ export function successorsOf(config: Config, state: Leader, at: Millis): readonl
   }));
 }
 
-/** Why a hand-over to this node is not even begun; null when it would be. */
+/** Why a switchover to this node cannot start, or null. */
 export function transferRefusal(
   config: Config,
   state: Leader,
@@ -128,7 +130,7 @@ export function transferRefusal(
   if (reply === undefined || !hasAnswered(config, state, { id: node, at })) {
     return { name: "successor_silent", node, before: false };
   }
-  // With an older list it would be elected by fewer votes than the present one asks for.
+  // Under an older list it could be elected with fewer votes than the current list requires.
   if (membership === null || !isSame(storedBy(reply), membership)) {
     return { name: "successor_list_outdated", node };
   }
@@ -148,12 +150,12 @@ export function transferRefusal(
   return errant(config, state, node) ?? votesLacking(config, state, at);
 }
 
-/** Does it replicate, and has it read what was in the log when that was last looked up? */
+/** Whether the candidate replicates from the primary and has caught up. */
 function ready(config: Config, state: Leader, candidate: NodeId): boolean {
   return replicates(config, state, candidate) && state.replies[candidate]?.inStep === true;
 }
 
-/** Nobody is pointed at a node that has transactions of its own. */
+/** Refuses a candidate with errant transactions, which would spread to its replicas. */
 function errant(config: Config, state: Leader, candidate: NodeId): Reason | null {
   const { positions } = config;
   const held = state.replies[candidate]?.held ?? EMPTY_POSITION;
@@ -166,17 +168,21 @@ function errant(config: Config, state: Leader, candidate: NodeId): Reason | null
     : { name: "successor_errant", node: candidate, transactions: extra };
 }
 
-/** So many followers are moved early that k others, the candidate among them, still read from the leader. */
+/**
+ * Replicas that can be repointed early while k voters, including the candidate, still replicate
+ * from the primary.
+ */
 function repointable(
   config: Config,
   state: Leader,
   { candidate, at }: { readonly candidate: NodeId; readonly at: Millis },
 ): readonly NodeId[] {
   const { membership } = state.durable;
-  // If the hand-over is given up, they would hold what nobody is known to have.
+  // After an aborted switchover they would keep the candidate's errant transactions.
   if (membership === null || state.replies[candidate]?.errant !== false) return [];
   const { k, q } = quorum(membership);
-  // Their votes would stop these receivers again, and MySQL listens to the dead connections alone for a second.
+  // Their votes would stop these receivers again, and MySQL would poll only the dead connections
+  // for a second.
   if (q > 2) return [];
   const others = ackers(membership).map((member) => member.id).filter((id) =>
     id !== config.id && id !== candidate && acknowledges(config, state, id) &&
@@ -186,18 +192,20 @@ function repointable(
 }
 
 /**
- * More than this the candidate should not have to apply with the server closed: a few milliseconds' worth.
- * A candidate that cannot get there is taken up to `Config.lagMsMax`.
+ * The apply backlog to aim for before the demotion: a few milliseconds of work. A candidate that
+ * cannot reach it is accepted up to `Config.lagMsMax`.
  */
 const unappliedMax = 200;
-/** So long each is taken to need at least, as a candidate may not know its pace yet. */
+/**
+ * The minimum time assumed per transaction, because a candidate may not know its apply rate yet.
+ */
 const transactionMsMin = 0.15;
-/** A transaction that takes longer to apply may take any time. */
+/** A transaction that has been applying for longer than this may take arbitrarily long. */
 const applyingMsMax = 500;
 
 /**
- * Does the candidate replicate, are all followers that move early connected to it, and has it applied
- * nearly all? Then the server is closed. Both are waited for in half of the time and no longer.
+ * Demotes the primary once the candidate is caught up, its backlog is small, and the repointed
+ * replicas have connected to it. The last two conditions are relaxed after half of the timeout.
  */
 export function transferOnView(config: Config, state: Leader, at: Millis): Step {
   const { handover } = state;
@@ -209,11 +217,11 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   if (!hasAnswered(config, state, { id: candidate, at })) return [state, []];
   const late = isLate(config, handover, at);
   if (late ? isFarBehind(config, state, candidate) : unapplied > unappliedMax) return [state, []];
-  // Whether one that has only just begun takes long is seen after that time.
+  // It takes this long to see whether a transaction that has just started is a large one.
   const begunAt = handover.giveUpAt - config.handoverMs;
   if (unapplied > 0 && at < begunAt + applyingMsMax) return [state, []];
-  if (appliesLong(state, candidate) && !(late && leaves(state))) return [state, []];
-  // Moving early only saves time, and the leader has its acknowledgements without those who move.
+  if (appliesLong(state, candidate) && !(late && isStopping(state))) return [state, []];
+  // Repointing early only saves time; the primary gets its acknowledgements without those replicas.
   const moved = repointed.every((id) =>
     state.replies[id]?.receivingFrom === addressOf(source) ||
     !hasAnswered(config, state, { id, at })
@@ -224,33 +232,33 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   return [{ ...state, op, handover: closing }, [{ kind: "close", op }]];
 }
 
-/** Half of the time is over: what only makes a hand-over shorter is no longer waited for. */
+/** After half of the timeout, conditions that only shorten the downtime are dropped. */
 function isLate(config: Config, { giveUpAt }: LeaderTransfer, at: Millis): boolean {
   return at >= giveUpAt - config.handoverMs / 2;
 }
 
 /**
- * A hand-over that does not get ready in time is given up; nothing has been stopped yet. A candidate that
- * does not replicate, or is far behind, has half of the time.
+ * Aborts a switchover that is not ready in time; writes have not been stopped yet. A candidate that
+ * is not replicating or lags far behind gets half of the timeout.
  */
 export function transferTick(config: Config, state: Leader, at: Millis): Step {
   const { handover } = state;
   if (handover === null || handover.stage !== "pointing") return [state, []];
-  const because = hopeless(config, { ...state, handover }, at);
+  const because = abortReason(config, { ...state, handover }, at);
   return because === null ? [state, []] : cancel(config, state, { at, because });
 }
 
 /**
- * Would nobody write for long until this candidate has applied all? An agent that stops closes its server in any
- * case, so a successor far behind is better than none.
+ * Whether the candidate's backlog would cause a long write downtime. A stopping agent fences its
+ * server anyway, so it prefers a lagging successor to none.
  */
 function isFarBehind(config: Config, state: Leader, candidate: NodeId): boolean {
   const { unapplied = 0, unappliedMs = 0 } = state.replies[candidate] ?? {};
   const lagMs = Math.max(unappliedMs, unapplied * transactionMsMin);
-  return !leaves(state) && unapplied > unappliedMax && lagMs > config.lagMsMax;
+  return !isStopping(state) && unapplied > unappliedMax && lagMs > config.lagMsMax;
 }
 
-function leaves({ wish }: Leader): boolean {
+function isStopping({ wish }: Leader): boolean {
   return wish?.kind === "leave";
 }
 
@@ -258,14 +266,14 @@ function appliesLong({ replies }: Leader, candidate: NodeId): boolean {
   return (replies[candidate]?.applyingMs ?? 0) > applyingMsMax;
 }
 
-function hopeless(
+function abortReason(
   config: Config,
   state: Leader & { readonly handover: LeaderTransfer },
   at: Millis,
 ): Reason | null {
   const { candidate: node, giveUpAt } = state.handover;
   const silent = !hasAnswered(config, state, { id: node, at });
-  // The server of an agent that stops is closed then, so it may answer again until the end.
+  // A stopping agent would fence its server after an abort, so it waits until the deadline.
   if (silent && (state.wish?.kind !== "leave" || at >= giveUpAt)) {
     return { name: "successor_silent", node, before: true };
   }
@@ -275,19 +283,22 @@ function hopeless(
   return at < giveUpAt ? null : { name: "successor_not_in_step", node };
 }
 
-/** What a hand-over waits for, and not for long. */
+/** Conditions that a switchover waits for only briefly. */
 function unready(config: Config, state: Leader, node: NodeId): Reason | null {
   if (!replicates(config, state, node)) return { name: "successor_unconnected", node };
   if (isFarBehind(config, state, node)) {
     const unapplied = state.replies[node]?.unapplied ?? 0;
     return { name: "successor_behind", node, unapplied };
   }
-  if (!appliesLong(state, node) || leaves(state)) return null;
+  if (!appliesLong(state, node) || isStopping(state)) return null;
   const seconds = Math.ceil((state.replies[node]?.applyingMs ?? 0) / 1000);
   return { name: "successor_applying", node, seconds };
 }
 
-/** The server is closed and everything in it acknowledged: resign durably, then send the consent. */
+/**
+ * The server is read-only and all commits are acknowledged: persist the resignation, then send the
+ * grant.
+ */
 export function transferDemoted(config: Config, state: Leader, event: OperationDone): Step {
   const { handover } = state;
   if (handover === null || handover.stage !== "closing") return [state, []];
@@ -306,7 +317,8 @@ export function transferDemoted(config: Config, state: Leader, event: OperationD
   };
   const why = { name: "handed_over", node: candidate } as const;
   const vote = ownVote(durable, event.held);
-  // Without it an interim leader could not wait until the last leader's host had lost it.
+  // An interim leader without a configured virtual IP cannot have waited for the previous holder's
+  // lease.
   const released = config.knowsAddress;
   const message = { kind: "consent", term, until: event.held, vote, released } as const;
   return [toFollower(config, closed, { at: event.at, why }), [
@@ -317,7 +329,7 @@ export function transferDemoted(config: Config, state: Leader, event: OperationD
   ]];
 }
 
-/** Resigned for good, and the next term's vote given: one record for both. */
+/** Records the resignation and the vote for the next term in one write. */
 function votedFor(
   config: Config,
   state: Leader,
@@ -347,7 +359,10 @@ function ownVote(durable: Durable, held: Position): VoteReply {
   };
 }
 
-/** Nobody takes over from an agent that is told to stop: its server does not stay open without it. */
+/**
+ * A stopping agent has no successor. It resigns, because MySQL must not stay writable without an
+ * agent.
+ */
 export function leaveDemoted(
   config: Config,
   state: Leader,
@@ -364,8 +379,8 @@ function cancel(
   const takeover = state.handover?.takeover ?? null;
   const refused = { name: "handover_given_up", because: how.because } as const;
   if (state.wish?.kind === "leave") return leaveDemoted(config, state, how);
-  const given: Leader = { ...state, handover: null, why: refused };
-  const [next, answers] = finishRequest(given, { kind: "disable", refused });
+  const aborted: Leader = { ...state, handover: null, why: refused };
+  const [next, answers] = finishRequest(aborted, { kind: "disable", refused });
   return [next, [
     ...heartbeats(config, next, how.at),
     ...answers,

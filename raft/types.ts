@@ -1,6 +1,6 @@
 /**
- * Names and values that the whole protocol shares. Nothing here knows MySQL: a data position is an
- * opaque text, and the few questions about positions come in as functions.
+ * Types shared by the whole protocol. The core does not depend on MySQL: a GTID set is an opaque
+ * `Position`, and the operations on it are passed in as functions.
  */
 
 import type { Errants } from "./errant.ts";
@@ -12,133 +12,141 @@ export type NodeId = string & { readonly brand: "NodeId" };
 /** Monotonic milliseconds of one process. Values of two processes are never compared. */
 export type Millis = number;
 
-/** A set of transactions. Sets are only partly ordered, so positions are never compared with `<`. */
+/**
+ * A set of transactions (a GTID set). Sets are only partially ordered, so never compare them with
+ * `<`.
+ */
 export type Position = string & { readonly brand: "Position" };
 
-/** Position without a single transaction. */
+/** The empty set. */
 export const EMPTY_POSITION = "" as Position;
 
-/** The questions that the protocol asks about positions. All of them are pure. */
+/** Pure operations on positions. */
 export interface Positions {
-  /** Is every transaction of `part` also in `whole`? */
+  /** Whether every transaction in `part` is also in `whole`. */
   contains(whole: Position, part: Position): boolean;
   union(left: Position, right: Position): Position;
-  /** What `whole` has and `part` lacks; empty when nothing. Shown to operators. */
+  /** Transactions in `whole` but not in `part`. The result is shown to operators. */
   subtract(whole: Position, part: Position): Position;
-  /** Number of the highest term marker of `cluster` in the position; 0 when it holds none. */
+  /** The highest term marker of `cluster` in the position, or 0. */
   markerTerm(position: Position, cluster: string): number;
-  /** Leaves out everything that `origin` (a server) or the cluster's markers created. */
+  /** Removes the transactions of the server `origin` and the cluster's term markers. */
   withoutOrigin(position: Position, origin: string, cluster: string): Position;
-  /** Only what `origin` (a server) created. */
+  /** Keeps only the transactions of the server `origin`. */
   ofOrigin(position: Position, origin: string): Position;
 }
 
 /**
- * What a member is allowed to do.
- * voter: votes, stands, acknowledges. witness: votes only, has no MySQL. leaving: still votes, but
- * no longer acknowledges, because its removal has begun. learner and idle: replicate only.
+ * voter: votes, campaigns and acknowledges. witness: only votes, and has no MySQL. leaving: is
+ * being removed; still votes but no longer acknowledges. learner and idle: only replicate.
  */
 export type MemberKind = "voter" | "witness" | "leaving" | "learner" | "idle";
 
 export interface Member {
   readonly id: NodeId;
-  /** Drawn when the state file was created: a node that lost its file is another member. */
+  /** A random id from the state file. A node that has lost the file is a different member. */
   readonly member: string;
   readonly kind: MemberKind;
-  /** Number of the list that made it a member; left out for those of the founding. See `Replica`. */
+  /** Number of the list that added the member. Omitted for bootstrap members. See `Replica`. */
   readonly since?: number;
 }
 
 /**
- * One membership of a node, as the servers know it: the replication account is made for it and ends
- * with it, so that nobody gets in with what he knew of an earlier one.
+ * One membership of a node. Each membership has its own replication account, so the credentials of
+ * a removed member do not work again.
  */
 export interface Replica {
   readonly id: NodeId;
-  /** 0 for the founding. */
+  /** 0 for bootstrap members. */
   readonly since: number;
 }
 
-/** The member list. A newer one (`list_version.ts`) replaces an older one, never the other way round. */
+/** The member list. It is only ever replaced by a newer one (`list_version.ts`). */
 export interface Membership {
   /** UUID of the cluster; term markers are `CLUSTER:TERM`. */
   readonly cluster: string;
-  /** Of the leader that wrote it; left out for the founding. */
+  /** The term of the leader that wrote the list. Omitted for the bootstrap list. */
   readonly term?: number;
-  /** 1 for the founding; every change adds one. */
+  /** 1 for the bootstrap list; every change adds one. */
   readonly epoch: number;
   /** Sorted by id. */
   readonly members: readonly Member[];
   /**
-   * Somebody got or lost a vote by it, and its leader has not yet seen enough voters store it: one may
-   * still be elected, and acknowledge, under the list before. Left out once it is settled.
+   * The list changes the voters, and its leader has not yet seen enough voters store it. A leader
+   * can still be elected, and commit, under the previous list. Omitted once the list is settled.
    */
   readonly unsettled?: boolean;
   /**
-   * Who got its vote by a list that is not settled. It acknowledges nothing before: an election under the
-   * list before need not meet it.
+   * The node that gets its vote from an unsettled list. It does not acknowledge yet, because an
+   * election under the previous list need not include it.
    */
   readonly newVoter?: NodeId;
-  /** An operator gave a lost majority up. Every later list keeps it. */
+  /** The last forced failover. Every later list keeps it. */
   readonly override?: Override;
   /** The node whose running primary was adopted, see `adoption.ts`. Every later list keeps it. */
   readonly adoptedPrimary?: NodeId;
   /**
-   * The members never shared one replication account, as those of version 0.1.0 did: an account with the
-   * configured name belongs to the operator. Every later list keeps it.
+   * The members never shared one replication account, as those of version 0.1.0 did, so an account
+   * with the configured name belongs to the operator. Every later list keeps it.
    */
   readonly ownAccounts?: true;
 }
 
-/** The last time that a cluster went on without a majority of its voters, see `forced_quorum.ts`. */
+/** A forced failover; see `forced_quorum.ts`. */
 export interface Override {
-  /** Of the list that left them out. What servers have of earlier leaders may have been promised to clients. */
+  /**
+   * The term of the forced list. Clients may have seen transactions of earlier terms that the
+   * cluster lacks.
+   */
   readonly term: number;
-  /** The memberships that ended with it. */
+  /** The evicted memberships. */
   readonly former: readonly Replica[];
-  /** So many of these, from the first on, are shut out of the leader's server for good. */
+  /** How many entries of `former`, from the start, have had their access to the primary revoked. */
   readonly shut: number;
 }
 
-/** Where a leader's data can be replicated from. */
+/** The replication address of a node's MySQL. */
 export interface Source {
   readonly id: NodeId;
   readonly host: string;
   readonly port: number;
 }
 
-/** `host:port` of a server, as `ServerView.receivingFrom` spells it. */
+/** `host:port` of a server, in the format of `ServerView.receivingFrom`. */
 export function addressOf(source: { readonly host: string; readonly port: number }): string {
   return `${source.host}:${source.port}`;
 }
 
-/** Settings of one node. Relations between them are checked when the configuration is loaded. */
+/** Settings of one node. Their constraints are checked when the configuration is loaded. */
 export interface Config {
   readonly id: NodeId;
-  /** Where others replicate from when this node leads. */
+  /** The replication address of this node's MySQL. */
   readonly source: Source;
   readonly heartbeatMs: Millis;
-  /** Election timers are drawn from [electionMs, 1.5 * electionMs). */
+  /** The base election timeout; `timing.ts` adds a random spread and any deliberate delay. */
   readonly electionMs: Millis;
-  /** A leader that no quorum answered for this long closes its server; leaseMs < electionMs - fenceMs. */
+  /**
+   * A leader fences its server if no quorum has answered for this long. leaseMs < electionMs -
+   * fenceMs.
+   */
   readonly leaseMs: Millis;
-  /** A handover that takes longer than this is given up, and the old leader goes on. */
+  /** A switchover that takes longer is aborted, and the old leader continues. */
   readonly handoverMs: Millis;
-  /** Nothing is handed over to a node that needs longer to apply what it has received. */
+  /** A switchover is refused if the target needs longer than this to apply its backlog. */
   readonly lagMsMax: Millis;
   readonly witness: boolean;
   /** From 0 to 100; see priority.ts. */
   readonly priority: number;
-  /** Set to stay idle: as a voter it takes no writes, as with priority 0. */
+  /** As a voter the node stays read-only, as with priority 0. */
   readonly superIdle: boolean;
-  /** The virtual address is in its configuration. A node that takes no writes may do without, where others have it. */
+  /** A virtual IP is configured here. A read-only node may lack it although the others have one. */
   readonly knowsAddress: boolean;
-  /** The site or room that it stands in; empty for none. */
+  /** The node's site or availability zone; empty for none. */
   readonly zone: string;
   readonly positions: Positions;
 }
 
-/** One run of one server process; promises are only comparable within one. */
+/** Identifies one mysqld process. A frozen GTID set is valid only within one process. */
 export interface Incarnation {
   /** Boot id of the host. */
   readonly boot: string;
@@ -146,138 +154,175 @@ export interface Incarnation {
   readonly process: string;
 }
 
-/** What the agent last saw of the MySQL beside it, reduced to what the protocol needs. */
+/** The last poll of the local MySQL, reduced to what the protocol needs. */
 export interface ServerView {
-  /** blocked: commits wait for acknowledgements; hung: no answer although the process exists. */
+  /** blocked: commits wait for acknowledgements. hung: the process exists but does not respond. */
   readonly health: "unknown" | "alive" | "blocked" | "hung" | "dead";
-  /** It counts as hung only because it took too long: nobody stopped it. */
+  /** The server counts as hung because of a timeout, not because it was stopped. */
   readonly slow?: boolean;
   readonly incarnation: Incarnation | null;
-  /** executed ∪ received, without known errant transactions. True only while nobody commits here. */
+  /**
+   * Executed and received transactions, without known errant ones. Exact only while nothing commits
+   * here.
+   */
   readonly held: Position;
-  /** Of `held`, nothing beyond this was acknowledged or applied; left out unless replication is held. See held.ts. */
+  /**
+   * Upper bound of what a held replica has acknowledged or applied. Omitted otherwise. See held.ts.
+   */
   readonly acknowledged?: Position;
-  /** There are errant transactions, which `held` leaves out; whoever replicates from here gets them. */
+  /**
+   * There are errant transactions. `held` excludes them, but a replica of this server would get
+   * them.
+   */
   readonly errant: boolean;
-  /** Left out if there never were any. */
+  /** Omitted if there never were any. */
   readonly errants?: Errants;
-  /** UUID of the server: its own transactions carry it. */
+  /** The server_uuid. */
   readonly origin: string;
-  /** What its binary log does not have, or not any more: nobody gets it by replicating from here. */
+  /** Executed transactions that are not in the binary log, so no replica can get them from here. */
   readonly purged: Position;
-  /** Somebody could commit here: super_read_only is off. */
+  /** super_read_only is off, so at least privileged users can commit. */
   readonly open: boolean;
-  /** Every client could: read_only and offline_mode are off too. */
+  /** read_only and offline_mode are off too, so every client can commit. */
   readonly writable: boolean;
-  /** Acknowledgements that every commit waits for, by its verified semi-sync settings. */
+  /** Acknowledgements that every commit waits for, according to the verified semi-sync settings. */
   readonly waitsFor?: number;
-  /** Why this server could not lead now; null when it could. */
+  /** Why this server cannot become the primary now, or null. */
   readonly unfit: Cause | null;
-  /** Source whose transactions the running receiver gets, as `host:port` of its MySQL; null when none. */
+  /** `host:port` of the running receiver's source, or null. */
   readonly receivingFrom: string | null;
-  /** End of the own binary log, opaque; null when unknown. Followers compare what they received. */
+  /**
+   * End of the server's binary log, opaque; null if unknown. Replicas compare their position with
+   * it.
+   */
   readonly logEnd: string | null;
-  /** When that was looked up, or earlier. */
+  /** A time at or before the reading of `logEnd`. */
   readonly logEndAt: Millis;
-  /** The receiver got everything up to the leader's binary log end, read after it reconnected. */
+  /**
+   * The receiver has reached an end of the primary's binary log that was read after it connected.
+   */
   readonly inStep: boolean;
-  /** Transactions that were received and are not applied yet: a new leader applies them first. */
+  /** Number of transactions received but not yet applied. A new leader applies them first. */
   readonly unapplied: number;
-  /** How long that takes at the pace of the last seconds, as far as the agent knows. */
+  /** Estimated time to apply them at the recent rate. */
   readonly unappliedMs?: Millis;
-  /** The next of them and since when the applier has been at it; null when nothing is left. */
+  /** The next of them, and when the applier started it; null if there is none. */
   readonly applying: { readonly transaction: string; readonly since: Millis } | null;
   /**
-   * The short name of what would keep this server from acknowledging or leading within seconds; null when
-   * nothing is known. Such a one is the last choice among equals, and may vote and lead all the same.
+   * The name of a health warning that could soon stop this server from acknowledging or leading, or
+   * null. Such a node ranks last among equals, but may still vote and lead.
    */
   readonly trouble: string | null;
-  /** What the receiver got in this run; it only grows, unless somebody empties the relay log. */
+  /**
+   * Transactions received by this mysqld process. The set only grows unless the relay log is
+   * purged.
+   */
   readonly received: Position;
-  /** The log that it writes; null when this server replicates from nobody. */
+  /** The current relay log; null if no source is configured. */
   readonly relayLog: RelayLog | null;
-  /** Why the server cannot read what it received any more; null when it can. */
+  /** Why the server cannot read its relay log, or null. */
   readonly relayLogLost: string | null;
-  /** Why the start of this run threw received transactions away; null when it kept them. */
+  /** Why the start of this process discarded received transactions, or null. */
   readonly startForgot: string | null;
-  /** Why the end of this process, as it is set now, would lose received transactions; null when not. */
+  /**
+   * Why a restart of mysqld with the current settings would lose received transactions, or null.
+   */
   readonly processRestartForgets: string | null;
-  /** The same for an end of the host. */
+  /** The same for a host crash. */
   readonly hostRestartForgets: string | null;
 }
 
-/** Where the log of received transactions stands. One that does not go on from there may have lost some. */
+/**
+ * The position of the relay log. A log that does not continue from it may have lost transactions.
+ */
 export interface RelayLog {
-  /** Another name is another log. */
+  /** A different name means a different log. */
   readonly name: string;
-  /** Number of the file that is applied now; it only grows, unless somebody empties the log. */
+  /** Number of the file being applied. It only grows unless the log is purged. */
   readonly file: number;
 }
 
-/** What a restart of the server costs, of its process alone or with its host; null: nothing. */
+/**
+ * Why a restart of mysqld, or of its host, would lose received transactions; null if it would not.
+ */
 export interface Forgets {
   readonly process: string | null;
   readonly host: string | null;
 }
 
-/** What must survive a crash: written before any word that depends on it is spoken. */
+/**
+ * State that must survive a crash. It is persisted before any message that depends on it is sent.
+ */
 export interface Durable {
   readonly term: number;
   readonly votedFor: NodeId | null;
   readonly membership: Membership | null;
-  /** Drawn once, with the state file. */
+  /** A random id, created with the state file. */
   readonly member: string;
-  /** Everything that this node's server may have acknowledged; shrinks only through a rebuild. */
+  /**
+   * Every transaction that this server may have acknowledged. Shrinks only after a rebuild or
+   * rewind.
+   */
   readonly promised: Position;
-  /** What was committed under this node's last leadership, or a record that it lacks; see committed.ts. */
+  /**
+   * The commit record of this node's last leadership, or a record that it lacks; see committed.ts.
+   */
   readonly committed?: Position;
-  /** The leader that the receiver was last pointed at for its term; null while that is ambiguous. */
+  /** The leader that the receiver last followed; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
-  /** The last leaders that were seen to lack nothing of this server, the newest last; see `diverged.ts`. */
+  /**
+   * Recent leaders that were verified to have all of this server's transactions, newest last; see
+   * `diverged.ts`.
+   */
   readonly checked: readonly Leadership[];
-  /** The last term in which this node led and gave up for good. */
+  /** The last term from which this node resigned. */
   readonly resigned: number;
-  /** Switched off by an operator: neither votes nor acknowledges. */
+  /** Disabled by an operator: the node neither votes nor acknowledges. */
   readonly disabled: boolean;
-  /** The last word of an operator about a pause of failovers; null before the first. */
+  /** The latest pause or resume command; null before the first. */
   readonly pause: Pause | null;
-  /** Why received transactions may be missing here; null when certain. */
+  /** Why received transactions may be missing here; null if the node is certain. */
   readonly uncertain: string | null;
   readonly incarnation: Incarnation | null;
-  /** What its next restart costs, as it was seen at its loosest since its process or its host began. */
+  /** The risks of the next restart, from the least safe settings seen in this process or boot. */
   readonly forgets: Forgets;
-  /** Where the relay log was seen last; null while nothing is received that is not promised. */
+  /** The last seen relay log position. Null while everything received is in `promised`. */
   readonly relayLog: RelayLog | null;
-  /** UUID of the server that the promise is about; another one means that its data was replaced. */
+  /**
+   * The server_uuid that `promised` refers to. A different one means that the data was replaced.
+   */
   readonly origin: string;
-  /** A founding that this fresh node promised itself to. */
+  /** The bootstrap for which this new node is reserved. */
   readonly founding: Bootstrap | null;
 }
 
-/** Who led a term, and the UUID that its transactions carry. */
+/** The leader of a term, and the server_uuid of its transactions. */
 export interface Leadership {
   readonly term: number;
   readonly id: NodeId;
   readonly origin: string;
 }
 
-/** Until then no node takes the leadership over by itself. */
+/** A period without automatic failover. */
 export interface Pause {
-  /** Later words have higher ones. */
+  /** Increases with each pause or resume command. */
   readonly number: number;
-  /** By the wall clock of this host, so that it survives a restart. In the past: it is over. */
+  /**
+   * Wall-clock time on this host, so that it survives a restart. A past time means that the pause
+   * has ended.
+   */
   readonly until: Millis;
   readonly reason: string;
 }
 
-/** A founding in progress: one list of members, one cluster UUID, one node that carries it out. */
+/** A bootstrap in progress: its cluster UUID, its coordinator and its members. */
 export interface Bootstrap {
   readonly cluster: string;
   readonly founder: NodeId;
   readonly members: readonly NodeId[];
 }
 
-/** State of a node that was never started before. `member` must be unique in the world. */
+/** The state of a node that has never run. `member` must be globally unique. */
 export function freshDurable(member: string): Durable {
   return {
     term: 0,
@@ -299,10 +344,10 @@ export function freshDurable(member: string): Durable {
   };
 }
 
-/** A leader's heartbeat tells no end of its binary log that was looked up longer ago. */
+/** A heartbeat omits the end of the binary log if it was read longer ago than this. */
 export const LOG_END_MS = 1_000;
 
-/** The view before the first look at the server. */
+/** The view before the first poll. */
 export const UNSEEN_SERVER: ServerView = {
   health: "unknown",
   incarnation: null,

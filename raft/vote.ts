@@ -1,4 +1,4 @@
-/** May this node vote for that one? */
+/** The rules for granting a vote. */
 import type { Vote } from "./message.ts";
 import type { Common, Follower } from "./state.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
@@ -7,9 +7,9 @@ import type { Reason } from "./reason.ts";
 import { isNewer, type ListVersion } from "./list_version.ts";
 
 /**
- * Compares data by the marker rule: a higher term marker wins; with equal markers the candidate must
- * hold everything that the voter may have acknowledged. Superset votes alone can block each other
- * for ever; the marker, which only an opened leader can have spread, breaks the tie safely.
+ * The term marker rule: the higher marker wins, and with equal markers the candidate must have
+ * everything that the voter may have acknowledged. Requiring a superset alone could deadlock. The
+ * marker breaks the tie safely, because only an elected leader can have written it.
  */
 export function dataRefusal(
   config: Pick<Config, "positions">,
@@ -26,7 +26,7 @@ export function dataRefusal(
   return { name: "candidate_lacks", transactions };
 }
 
-/** Why this node has no vote to give at all; null when it has one. */
+/** Why this node cannot vote at all, or null. */
 export function voterRefusal(config: Config, durable: Durable): Reason | null {
   if (durable.membership === null) return { name: "no_cluster" };
   const mine = memberOf(durable.membership, config.id);
@@ -40,7 +40,7 @@ export function voterRefusal(config: Config, durable: Durable): Reason | null {
   return null;
 }
 
-/** Why the asker cannot be voted for; null when it can. */
+/** Why the candidate is ineligible under the member list, or null. */
 export function candidateRefusal(
   durable: Durable,
   candidate: { readonly id: NodeId; readonly member: string; readonly list: ListVersion },
@@ -57,7 +57,10 @@ export function candidateRefusal(
   return null;
 }
 
-/** Does a live leader stand in the way of an election? Elapsed time and refused connections decide. */
+/**
+ * Refuses an election while a leader was heard within the timeout and has not refused a connection
+ * since.
+ */
 export function liveLeader(config: Config, state: Common, at: Millis): Reason | null {
   const leader = (state as Partial<Follower>).leader;
   if (!leader || state.leaderHeardAt === null) return null;
@@ -69,9 +72,9 @@ export function liveLeader(config: Config, state: Common, at: Millis): Reason | 
 }
 
 /**
- * What this voter's grant is worth. A voter whose relay log may have lost acknowledged transactions
- * votes fully only for the leader it last followed, if that one knows of no later leader; any other
- * grant of it counts only when all voters granted.
+ * The strength of this node's vote. An uncertain voter's relay log may have lost acknowledged
+ * transactions. Its vote counts fully only for the leader that it last followed, and only if that
+ * node knows no later leader. Otherwise it counts only if all voters grant their votes.
  */
 export function grantOf(durable: Durable, candidate: NodeId, vote: Vote): "yes" | "conditional" {
   if (durable.uncertain === null) return "yes";

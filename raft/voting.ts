@@ -1,4 +1,7 @@
-/** Giving a vote: pre-vote, the durable term, the frozen server, the comparison, the durable vote. */
+/**
+ * The voter's side of an election: answer the pre-vote, persist the term, stop the receiver,
+ * compare data, persist the vote.
+ */
 import type { Effect } from "./effect.ts";
 import type { Envelope, PreVote, Vote } from "./message.ts";
 import type { Ballot, Follower, State } from "./state.ts";
@@ -21,7 +24,7 @@ import { electionTimer } from "./timing.ts";
 import { candidateRefusal, grantOf, liveLeader, voterRefusal } from "./vote.ts";
 import { isNewer } from "./list_version.ts";
 
-/** Answers a pre-vote: stops nothing, promises nothing. */
+/** Answers a pre-vote without stopping the receiver or persisting anything. */
 export function answerPreVote(
   config: Config,
   state: State,
@@ -43,8 +46,8 @@ export function answerPreVote(
 }
 
 /**
- * The newer of two member lists decides who has a vote: a node may hear of its own vote only from the
- * candidate that needs it. The list is stored with the vote.
+ * The newer member list decides who can vote: a node may learn of its own vote only from the
+ * candidate that needs it. The list is persisted with the vote.
  */
 function withList(durable: Durable, theirs: Membership): Durable {
   const mine = durable.membership;
@@ -52,7 +55,7 @@ function withList(durable: Durable, theirs: Membership): Durable {
   return newer ? { ...durable, membership: theirs } : durable;
 }
 
-/** A vote is asked for. The term is written down first, then the server is frozen, then it is compared. */
+/** Handles a vote request: persists the term, stops the receiver, then compares the data. */
 export function followerVote(
   config: Config,
   state: Follower,
@@ -92,7 +95,7 @@ export function followerVote(
   });
 }
 
-/** Whoever asks lacks what this follower has: it must stand itself, and soon. */
+/** If this follower has more data than the candidate, it starts its own election at once. */
 export function campaignSoonIfAhead(
   config: Config,
   state: State,
@@ -126,20 +129,22 @@ function voteRefusal(
   const candidate = { id: envelope.from, member: envelope.member, list: vote.membership };
   return voterRefusal(config, durable) ??
     candidateRefusal(durable, candidate) ??
-    (handedOver(state, vote) ? null : liveLeader(config, state, at)) ??
-    // Known already to be hopeless: do not freeze for it.
+    (hasTransferGrant(state, vote) ? null : liveLeader(config, state, at)) ??
+    // Do not stop the receiver for a candidate that is already known to lack data.
     divergedRefusal(config, envelope.cluster ?? "", {
       candidate: vote,
       voter: asVoter(config, durable, state.server.held),
     });
 }
 
-/** The leader that is still heard closed its server and named this successor: nobody is disturbed. */
-function handedOver({ leader }: Follower, vote: Vote): boolean {
+/**
+ * Whether the current leader named this candidate, so that the election disrupts no live leader.
+ */
+function hasTransferGrant({ leader }: Follower, vote: Vote): boolean {
   return vote.consented && vote.term === (leader?.term ?? 0) + 1;
 }
 
-/** Compares, writes the vote down, says it, and points the receiver at the likely winner. */
+/** Compares the data, persists the vote, replies, and points the receiver at the likely winner. */
 export function decideVote(
   config: Config,
   state: Follower,
@@ -152,7 +157,7 @@ export function decideVote(
 ): Step {
   const { vote, from, request, at } = ask;
   const { positions } = config;
-  // Switched off, or taken out, while the server was being frozen.
+  // The node may have been disabled or removed while the receiver was stopping.
   const noVote = voterRefusal(config, withList(state.durable, vote.membership));
   if (noVote !== null) {
     return [state, [refuseVote(state, { request, term: vote.term, refused: noVote })]];
@@ -171,10 +176,10 @@ export function decideVote(
   const { cluster } = vote.membership;
   const voter = { ...termed, promised, held: promised };
   const refused = divergedRefusal(config, cluster, { candidate: vote, voter });
-  const stray = isDiverged(config, cluster, { copy: voter, sound: vote });
+  const diverged = isDiverged(config, cluster, { copy: voter, sound: vote });
   const [seed, electionAt] = electionTimer(config, state, at);
   if (refused !== null) {
-    const ahead = !stray && positions.contains(promised, vote.held);
+    const ahead = !diverged && positions.contains(promised, vote.held);
     const durable: Durable = { ...termed, promised };
     const next: Follower = { ...state, durable, seed, electionAt, leader: null, why: refused };
     const effects: Effect[] = [
@@ -182,7 +187,7 @@ export function decideVote(
       refuseVote(next, { request, term: vote.term, refused }),
     ];
     if (!ahead) return [next, effects];
-    // Strictly ahead: the vote is not given away, so this node must stand itself, at once.
+    // This node has strictly more data and kept its vote, so it campaigns at once.
     const [after, more] = campaign(config, next, { at, ask: false });
     return [after, [...effects, ...more]];
   }
@@ -191,7 +196,7 @@ export function decideVote(
     durable: termed,
     promised,
     held,
-    stray,
+    diverged,
   });
 }
 
@@ -206,18 +211,22 @@ function grant(
     readonly durable: Durable;
     readonly promised: Durable["promised"];
     readonly held: Durable["promised"];
-    /** Its receiver stays where it is, which its next vote needs to know. */
-    readonly stray: boolean;
+    /**
+     * The voter has diverged. Its receiver is not repointed, so `lastLeader` stays valid for its
+     * next vote.
+     */
+    readonly diverged: boolean;
   },
 ): Step {
-  const { vote, from, request, at, held, stray } = ask;
+  const { vote, from, request, at, held, diverged } = ask;
   const granted = grantOf(ask.durable, from, vote);
   const durable: Durable = {
     ...withList(ask.durable, vote.membership),
     votedFor: from,
     promised: ask.promised,
-    // The receiver may follow the candidate from now on: until a leader speaks, this is ambiguous.
-    lastLeader: stray ? ask.durable.lastLeader : null,
+    // The receiver may now follow the candidate, so the last leader is ambiguous until the next
+    // heartbeat.
+    lastLeader: diverged ? ask.durable.lastLeader : null,
   };
   const leaderSilentMs = state.leaderHeardAt === null ? null : silence(state, at);
   const message = {
@@ -238,11 +247,11 @@ function grant(
     why: { name: "voted", node: from },
   };
   const effects: Effect[] = [persisting(durable), { kind: "reply", request, message }];
-  // What a candidate should not have must not spread before it has won.
-  const doubtful = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
-  const early = !stray && !doubtful && config.positions.contains(vote.held, held);
+  // A candidate's errant or diverged transactions must not spread before it has won.
+  const suspect = vote.errant || isUnchecked(config, vote.membership.cluster, vote);
+  const early = !diverged && !suspect && config.positions.contains(vote.held, held);
   if (config.witness || !early) return [voted, effects];
-  // Begun now, the connection is up before the winner needs its first acknowledgement.
+  // Connect now, so that the winner does not have to wait for its first acknowledgement.
   const [pointed, more] = pointAt(config, voted, { source: vote.source, term: vote.term });
   return [pointed, [...effects, ...more]];
 }

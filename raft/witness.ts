@@ -1,25 +1,28 @@
 /**
- * Witnesses that join a running cluster. Like everybody else they begin as learners, so that the voters know
- * early that more acknowledgements are coming. What such a learner is, its answers say.
+ * Witnesses that join a running cluster. Like other nodes they start as learners, so that the
+ * voters know early that k will rise. The leader recognizes a witness by its heartbeat replies.
  */
 import type { Leader } from "./state.ts";
 import type { Config, Member, Membership, Millis, NodeId } from "./types.ts";
 import { hasAnswered } from "./peer_status.ts";
 
-/** Is this a witness that waits for its vote? It has nothing to catch up with, and need only answer. */
+/**
+ * Whether this learner is a witness that can get its vote. It has no data, so it only needs to be
+ * reachable.
+ */
 export function isWitnessToBe(
   config: Config,
   state: Leader,
   who: { readonly member: Member; readonly at: Millis },
 ): boolean {
   const { member: { id, kind }, at } = who;
-  const says = state.replies[id]?.unfitName;
-  return kind === "learner" && says === "witness" && hasAnswered(config, state, { id, at });
+  const reason = state.replies[id]?.unfitName;
+  return kind === "learner" && reason === "witness" && hasAnswered(config, state, { id, at });
 }
 
 /**
- * The witness whose place a later one has taken; null while there is only one. Two at once keep every
- * promise. With more votes than servers could acknowledge for, though, one lost server would stop all writes.
+ * The witness that a newer one replaces, or null. Two witnesses are safe, but they raise k so far
+ * that the loss of one server would stop all writes.
  */
 export function replacedWitness({ members }: Membership): NodeId | null {
   const witnesses = members.filter(({ kind }) => kind === "witness");
