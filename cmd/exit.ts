@@ -2,6 +2,7 @@
  * Exit codes and error output. A failed command prints one line on stderr with the problem and the
  * next step. Details, such as config errors, are printed above it, one per line.
  */
+import { Refusal } from "../agent/cluster/refusal.ts";
 
 export const exitCodes = {
   ok: 0,
@@ -51,8 +52,13 @@ const detailsMax = 100;
 /** Turns anything thrown by a command into its outcome. */
 export function explain(error: unknown): Outcome {
   if (error instanceof CommandError) {
-    return failure(error.code, `${withCauses(error)}; next: ${error.next}`, error.details);
+    return failure(
+      error.code,
+      `${withCauses(error).replace(/\.$/, "")}; next: ${error.next}`,
+      error.details,
+    );
   }
+  if (error instanceof Refusal) return explain(new CommandError(error.message, error));
   const message = error instanceof Error ? withCauses(error) : String(error);
   const next = "next: check the usage with --help, or see the agent's log";
   return failure(exitCodes.failed, `${message}; ${next}`);

@@ -1,8 +1,8 @@
-/** How fast a server receives and applies, by what it had at each look of the last seconds. */
+/** How fast a server receives and applies transactions, from the polls of the last seconds. */
 import { count, parse } from "../../mysql/gtid.ts";
 import type { Millis } from "../../raft/types.ts";
 
-/** What a look tells: a set of transactions, and how many of them are not applied. */
+/** The executed plus retrieved GTID set, and how many of its transactions are not applied. */
 export interface RateSample {
   readonly held: string;
   readonly unapplied: number;
@@ -16,15 +16,14 @@ interface Sample {
 }
 
 const windowMs = 5_000;
-/** A shorter time tells no pace. */
+/** A shorter period gives no reliable rate. */
 const knownMsMin = 1_000;
-/** Nobody knows more of a server that stands still: the longest time that is worth a number. */
+/** The upper bound of an estimate, used for a server that makes no progress. */
 export const longestMs = 3_600_000;
 
-/** One for each server. */
 export class ApplyRate {
   #samples: readonly Sample[] = [];
-  /** Texts are long, and change seldom on an idle server. */
+  /** GTID sets are long, and rarely change on an idle server. */
   #counted = { text: "", count: 0 };
 
   seen({ held: text, unapplied }: RateSample, at: Millis): void {
@@ -34,24 +33,24 @@ export class ApplyRate {
     this.#samples = [...kept, { at, held, applied: held - unapplied }];
   }
 
-  /** When it was looked at last; null for never. */
+  /** The time of the last sample. */
   get seenAt(): Millis | null {
     return this.#samples.at(-1)?.at ?? null;
   }
 
-  /** How many transactions it had at that time, or at the last look before. */
+  /** The number of transactions in the last sample up to that time. */
   heldAt(at: Millis): number {
     return this.#samples.findLast((one) => one.at <= at)?.held ?? 0;
   }
 
-  /** How long it takes to receive so many at the pace of the last seconds. */
+  /** How long it takes to receive `left` transactions. */
   receivingMs(left: number): Millis {
     const [first, last] = [this.#samples[0], this.#samples.at(-1)];
     if (first === undefined || last === undefined) return 0;
     return timeFor(left, { done: last.held - first.held, ms: last.at - first.at });
   }
 
-  /** How long it takes to apply what is left: only while something was left it showed its pace. */
+  /** How long it takes to apply the backlog. Only periods with a backlog show the apply rate. */
   applyingMs(): Millis {
     let [done, ms] = [0, 0];
     for (const [index, next] of this.#samples.entries()) {
@@ -65,7 +64,7 @@ export class ApplyRate {
   }
 }
 
-/** What has only just begun is taken for quick until its pace is known. */
+/** Zero until the rate is known. */
 function timeFor(left: number, by: { readonly done: number; readonly ms: Millis }): Millis {
   if (left === 0 || by.ms < knownMsMin) return 0;
   return by.done <= 0 ? longestMs : Math.min(longestMs, left * by.ms / by.done);

@@ -1,4 +1,4 @@
-/** Counts for operators: role changes and messages since the start of the agent. */
+/** Counts role changes and Raft messages since the agent started. */
 import type { Role } from "./wire_status.ts";
 
 type Counts = Record<
@@ -11,7 +11,6 @@ type Counts = Record<
   number
 >;
 
-/** The counters of one agent. */
 export class Counters {
   readonly #counts: Counts = {
     leaderPromotes: 0,
@@ -27,7 +26,7 @@ export class Counters {
     return this.#counts;
   }
 
-  /** Notes the present role; true when it is another one than before. */
+  /** Records the current role, and returns true if it changed. */
   enter(role: Role): boolean {
     const before = this.#role;
     if (role === before) return false;
@@ -39,7 +38,7 @@ export class Counters {
     return true;
   }
 
-  /** Notes a message that came in while this node had a role. */
+  /** Counts a message that arrived while the node had `role`. */
   heard(kind: string, role: string): void {
     if (role !== "leader") return;
     if (kind === "heartbeat") this.#counts.leaderGetHeartbeats++;

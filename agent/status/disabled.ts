@@ -1,4 +1,4 @@
-/** What it means for the cluster that this node was switched off by "raft disable". */
+/** Describes how `raft disable` on this node affects the cluster. */
 import { ackers, counted, memberOf, quorum } from "../../raft/quorum.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import type { State } from "../../raft/state.ts";
@@ -13,19 +13,19 @@ export interface DisabledOptions {
   readonly state: State;
   readonly peers: Peers;
   readonly clock: Clock;
-  /** Null: until somebody switches it on. */
+  /** Null means until an operator enables it. */
   readonly forMs: number | null;
 }
 
-/** Agents answer from memory. */
+/** Agents respond from memory. */
 const statusMs = 2_000;
-/** Right after a hand-over receivers are still on their way to the new leader. */
+/** Right after a switchover, the replicas are still connecting to the new primary. */
 const roundsMax = 3;
 const pauseMs = 1_000;
 
 /**
- * The sentences for the operator, after asking the others, again where too few of them acknowledge.
- * Takes at most 8 seconds and never rejects.
+ * Polls the other members again while too few of them acknowledge. Takes at most 8 seconds and
+ * never rejects.
  */
 export async function disabledMessages(options: DisabledOptions): Promise<readonly string[]> {
   const { config, state, clock, forMs } = options;
@@ -43,7 +43,7 @@ export async function disabledMessages(options: DisabledOptions): Promise<readon
   return [said, ...consequences(config, state, left)];
 }
 
-/** How many acknowledge now, by what they say themselves; without this node and the leader. */
+/** How many replicas other than this node report that they acknowledge. */
 async function acknowledging({ config, state, peers }: DisabledOptions): Promise<number> {
   const { membership } = state.durable;
   if (membership === null) return 0;
@@ -53,7 +53,7 @@ async function acknowledging({ config, state, peers }: DisabledOptions): Promise
   return answers.filter((yes) => yes).length;
 }
 
-/** One that does not answer may be dead: nobody can count on it. */
+/** An unreachable node does not count. */
 async function acknowledges(peers: Peers, id: NodeId): Promise<boolean> {
   const answer = await callPeer(peers, id, {
     method: "node.status",
@@ -66,14 +66,17 @@ async function acknowledges(peers: Peers, id: NodeId): Promise<boolean> {
     mysql.semiSync.replica;
 }
 
-/** `left` others acknowledge now. An idle node or a witness gave no acknowledgement before either. */
+/**
+ * `left` other replicas acknowledge now. An idle member or a witness did not acknowledge before
+ * either.
+ */
 function consequences(config: Config, state: State, left: number): readonly string[] {
   const { membership } = state.durable;
   if (membership === null) return [];
   const { n, q, k } = quorum(membership);
-  const stays = `n=${n} stays: an election needs ${q} of the other voters`;
+  const stays = `The cluster still has ${n} voters: an election needs ${q} of the others`;
   if (k <= left || memberOf(membership, config.id)?.kind !== "voter") return [stays];
   const needed = counted(k, "acknowledgement");
-  const others = `${counted(left, "other node gives", "other nodes give")} one now`;
-  return [stays, `Writes wait: they need ${needed} and ${others}`];
+  const others = `${counted(left, "other replica")} can acknowledge now`;
+  return [stays, `Writes are blocked: commits need ${needed}, and ${others}`];
 }

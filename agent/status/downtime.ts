@@ -1,8 +1,8 @@
 /**
- * How long nobody could write if the leader's host died now: an election, and before its winner opens it applies
- * what it has received, while another one still receives what it lacks. Both are counted, and their pace is the
- * one of the last seconds. A node that never takes writes may alone hold the last one, and hands it on only when it has
- * applied all: every one of them counts.
+ * Predicts the write downtime if the primary's host failed now: the election, then the time for the
+ * winner to apply its relay log and for other replicas to receive what they lack, at the rates of
+ * the last seconds. A node that is never writable counts too: it may be the only one with the last
+ * transaction, and passes that on only after applying everything.
  */
 import { acknowledges, isNeverPrimary, unreplicableSet } from "../../raft/peer_status.ts";
 import { answering } from "../../raft/describe.ts";
@@ -17,20 +17,23 @@ export interface PredictedDowntime {
   readonly sentence: string;
 }
 
-/** An answer is as old as the look before it, so it is compared with what the leader had then. */
+/** A reply is as old as the poll before it, so it is compared with what the primary had then. */
 const answerAgeMs = 500;
-/** From the vote to the first write where nothing is left to apply: statements, a marker, an address. */
+/**
+ * From the vote to the first write if nothing is left to apply: the promotion, the term marker and
+ * the virtual IP.
+ */
 const openingMs = 200;
-/** What is left to do may take so long before anybody is told of it. */
-const untoldMs = 500;
+/** A backlog shorter than this is not mentioned. */
+const unreportedMs = 500;
 
 export class DowntimeEstimator {
   readonly #paces = new Map<NodeId, ApplyRate>();
   readonly #own = new ApplyRate();
 
   /**
-   * Takes in what the own server has, and what a leader's followers had when theirs were looked at last. Gives how
-   * long the own server will need for what it has received.
+   * Records a sample of the local server and, on the leader, of each replica. Returns how long the
+   * local server needs to apply its relay log.
    */
   seen(state: State, own: RateSample, at: Millis): Millis {
     this.#own.seen(own, at);
@@ -39,14 +42,14 @@ export class DowntimeEstimator {
       return Math.round(this.#own.applyingMs());
     }
     for (const [id, reply] of Object.entries(state.replies)) {
-      const pace = this.#paces.get(id as NodeId) ?? new ApplyRate();
-      this.#paces.set(id as NodeId, pace);
-      pace.seen(reply, at);
+      const rate = this.#paces.get(id as NodeId) ?? new ApplyRate();
+      this.#paces.set(id as NodeId, rate);
+      rate.seen(reply, at);
     }
     return 0;
   }
 
-  /** Null while nobody could take over, or nobody leads. */
+  /** Null if there is no writable primary, or no replica could take over. */
   now(config: Config, state: State): PredictedDowntime | null {
     const { membership } = state.durable;
     if (!acceptsWrites(state) || membership === null) return null;
@@ -59,52 +62,52 @@ export class DowntimeEstimator {
       return null;
     }
     const applying = able.map((id) => this.#applying(id, state)).toSorted(byMs)[0] ?? idle;
-    // The winner has everything; so many others must have it too before the first write is confirmed.
+    // The winner has everything; k others must have it too before the first write is acknowledged.
     const receiving = able.map((id) => this.#receiving(id)).toSorted(byMs)[k] ?? idle;
-    const handing = others.filter((id) => handsOn(config, state, id))
+    const handing = others.filter((id) => relaysOnly(config, state, id))
       .map((id) => this.#handing(id, state));
     const rest = [receiving, applying, ...handing].toSorted(byMs).at(-1) ?? idle;
-    // The first of the timers, which are spread over a quarter of it.
+    // The earliest election timer; they are spread over a quarter of the timeout.
     const electionMs = 1.1 * config.electionMs;
     const ms = Math.max(electionMs, rest.ms) + openingMs;
-    const because = rest.ms > electionMs + untoldMs ? `: ${rest.what}` : "";
+    const because = rest.ms > electionMs + unreportedMs ? `: ${rest.what}` : "";
     return { ms: Math.round(ms), sentence: `${durationOf(ms)}${because}` };
   }
 
-  #applying(id: NodeId, state: Leader): Rest {
+  #applying(id: NodeId, state: Leader): Backlog {
     const left = state.replies[id]?.unapplied ?? 0;
     const ms = this.#paces.get(id)?.applyingMs() ?? 0;
     return { ms, what: `${id} has ${left} received transactions to apply` };
   }
 
-  #handing(id: NodeId, state: Leader): Rest {
+  #handing(id: NodeId, state: Leader): Backlog {
     const { ms, what } = this.#applying(id, state);
-    return { ms, what: `${what} before it can hand on what only it may hold` };
+    return { ms, what: `${what} before it can pass on transactions that only it may have` };
   }
 
-  #receiving(id: NodeId): Rest {
-    const pace = this.#paces.get(id);
-    const seenAt = pace?.seenAt ?? 0;
+  #receiving(id: NodeId): Backlog {
+    const rate = this.#paces.get(id);
+    const seenAt = rate?.seenAt ?? 0;
     const left = Math.max(
       0,
-      this.#own.heldAt(seenAt - answerAgeMs) - (pace?.heldAt(seenAt) ?? 0),
+      this.#own.heldAt(seenAt - answerAgeMs) - (rate?.heldAt(seenAt) ?? 0),
     );
     return {
-      ms: pace?.receivingMs(left) ?? 0,
+      ms: rate?.receivingMs(left) ?? 0,
       what: `${id} has ${left} transactions to receive`,
     };
   }
 }
 
-/** What one server still has to do. */
-interface Rest {
+/** The backlog of one server. */
+interface Backlog {
   readonly ms: number;
   readonly what: string;
 }
 
-const idle: Rest = { ms: 0, what: "" };
+const idle: Backlog = { ms: 0, what: "" };
 
-function byMs(left: Rest, right: Rest): number {
+function byMs(left: Backlog, right: Backlog): number {
   return left.ms - right.ms;
 }
 
@@ -112,8 +115,8 @@ function couldLead(config: Config, state: Leader, id: NodeId): boolean {
   return state.replies[id]?.unfit === null && isInReach(config, state, id);
 }
 
-/** Might it be elected to hand over only? */
-function handsOn(config: Config, state: Leader, id: NodeId): boolean {
+/** True if it might be elected only to pass on its transactions. */
+function relaysOnly(config: Config, state: Leader, id: NodeId): boolean {
   return isNeverPrimary(state, id) && isInReach(config, state, id);
 }
 

@@ -1,4 +1,4 @@
-/** What an operator switched off or stopped, said with every status: nothing of it may be forgotten. */
+/** Reminders in every status message of what an operator has disabled, stopped or scheduled. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isHeld } from "../../raft/held.ts";
 import { isManaged } from "../../raft/managed.ts";
@@ -18,13 +18,13 @@ export interface NotesContext {
   readonly memory: NodeMemory;
   readonly state: State;
   readonly facts: ServerFacts | null;
-  /** Why binary logs are kept that could go; null when nothing is in the way. */
+  /** Why binary logs cannot be purged; null if nothing blocks it. */
   readonly purgeHeld: string | null;
-  /** The server does not run, and the monitor that would start it is off. */
+  /** The server is down, and automatic restart is off. */
   readonly leftDown: boolean;
 }
 
-/** One sentence each, the most urgent first. */
+/** The most urgent first. */
 export function notesOf(
   { memory, state, facts, purgeHeld, leftDown }: NotesContext,
 ): readonly string[] {
@@ -36,17 +36,19 @@ export function notesOf(
   else if (leftDown && isManaged(state.durable)) notes.push(leftDownNote);
   notes.push(...heldNotes(state, facts));
   if (memory.disabledUntil !== null && state.durable.disabled) {
-    notes.push(`it is switched on again at ${new Date(memory.disabledUntil).toISOString()}`);
+    notes.push(`it will be enabled again at ${new Date(memory.disabledUntil).toISOString()}`);
   }
   if (memory.switchover !== null && state.role === "leader") {
-    notes.push(`${wordsOf(memory.switchover)} ("xenon cluster switchover --cancel" ends that)`);
+    notes.push(
+      `${wordsOf(memory.switchover)} (cancel it with "xenon cluster switchover --cancel")`,
+    );
   }
   if (memory.errant !== "") notes.push(errantNote(memory.errant));
   if (purgeHeld !== null) notes.push(`binary logs are kept: ${purgeHeld}`);
   return notes;
 }
 
-/** Why an open leader's commits are confirmed too early; null while semi-sync is as it must be. */
+/** Why a writable primary confirms commits too early; null if semi-sync is set correctly. */
 export function looseSemiSync(state: State, facts: ServerFacts | null): string | null {
   const { membership } = state.durable;
   if (!acceptsWrites(state)) return null;
@@ -75,16 +77,16 @@ function heldNotes(state: State, facts: ServerFacts | null): readonly string[] {
   }
   const release = `xenon mysql release${delay === null ? "" : " --clear-delay"}`;
   return [
-    // The reason for not running for election says the same.
+    // The reason for not campaigning already contains these notes.
     ...state.why?.name === "not_standing" && isHeld(state.server) ? [] : notes,
     `if only this replica has the last acknowledged writes, no member is promoted until the ` +
     `former primary returns or "${release}" is run on this host`,
   ];
 }
 
-const uncheckedNote = "semi-sync is not checked here: an operator switched that off";
+const uncheckedNote = "an operator disabled the semi-sync check on this node";
 
-const leftDownNote = 'the monitor is off, so nothing starts MySQL: "xenon mysql start" does';
+const leftDownNote = 'automatic restart of MySQL is off: start it with "xenon mysql start"';
 
 function errantNote(errant: string): string {
   return `the primary lacks the errant transactions ${errant}: see "xenon errant list"`;
@@ -92,6 +94,6 @@ function errantNote(errant: string): string {
 
 function stoppedNote(answers: boolean): string {
   return answers
-    ? 'an operator stopped MySQL and somebody started it: say "xenon mysql start" to let it lead again'
-    : 'an operator stopped MySQL: "xenon mysql start" starts it';
+    ? 'MySQL was stopped by an operator and then started outside xenon: run "xenon mysql start" to make it eligible again'
+    : 'an operator stopped MySQL: start it with "xenon mysql start"';
 }

@@ -1,4 +1,4 @@
-/** The latest facts and the protocol's state as the record that operators and other agents read. */
+/** Builds the node's status record from the last poll of MySQL and the Raft state. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { describe, reasonOf } from "../../raft/describe.ts";
 import { pauseRefusal } from "../../raft/pause.ts";
@@ -24,15 +24,15 @@ export interface SnapshotContext {
   readonly state: State;
   readonly facts: ServerFacts | null;
   readonly factsAgeMs: number;
-  /** The present time by the clock of the protocol. */
+  /** The monotonic time. */
   readonly now: number;
   /** `host:port` of the server. */
   readonly mysqlEndpoint: string;
   readonly serverRuns: boolean;
-  /** It is being started again, and its host was not. */
+  /** MySQL is restarting, and the host has not rebooted. */
   readonly serverIsRestarting: boolean;
   readonly monitor: boolean;
-  /** Sentences that stand behind the protocol's own. */
+  /** Appended to the status message. */
   readonly notes: readonly string[];
   readonly troubles: readonly Finding[];
   readonly memory: Pick<NodeMemory, "errant" | "stopped" | "switchover" | "readers">;
@@ -46,7 +46,7 @@ export interface SnapshotContext {
   readonly counters: Omit<NodeStatus["counters"], "stateUptimeSeconds">;
 }
 
-/** Never asks the server anything: a stuck one cannot stall a status. */
+/** Never queries the server, so a hung server cannot delay a status. */
 export function snapshot(context: SnapshotContext): NodeStatus {
   const { config, state } = context;
   const { membership, term } = state.durable;
@@ -56,7 +56,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     version: 1,
     id: config.id,
     cluster: membership?.cluster ?? null,
-    // A server that a job works on learns; it is no voter until it is in step again.
+    // While a job controls the server, the node does not vote until it has caught up again.
     role: context.jobs.apart === null ? roleOf(config, state) : "LEARNER",
     term,
     epoch: membership?.epoch ?? 0,
@@ -67,7 +67,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     members: members.map(({ id }) => id),
     quorum: sizes,
     margin: failureTolerance(context),
-    // In a pause that is for the operators to say.
+    // During a pause there is no automatic failover to predict.
     away: state.paused ? null : context.away,
     priority: config.priority,
     zone: config.zone,
@@ -85,7 +85,11 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     unfit: unfitOf(config, state),
     switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
     errant: context.memory.errant,
-    troubles: context.troubles.map(({ name, sentence }) => ({ name, sentence })),
+    troubles: context.troubles.map(({ name, sentence, fix }) => ({
+      name,
+      sentence,
+      ...fix && { fix },
+    })),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
@@ -101,7 +105,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     mysql: mysqlOf(context),
     uptimeSeconds: context.uptimeSeconds,
     counters: { ...context.counters, stateUptimeSeconds: context.stateUptimeSeconds },
-    // A witness has no server to look at.
+    // A witness has no server to poll.
     ageMs: Number.isFinite(context.factsAgeMs) ? Math.max(0, context.factsAgeMs) : 0,
     agentVersion: context.agentVersion,
     promotion: state.role === "leader" && state.stage === "promoting" ? "WaitUntilAfterGTID" : "",
@@ -109,7 +113,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
   };
 }
 
-/** The state in the operator's words. */
+/** The role that operators see. */
 export function roleOf(config: Config, state: State): Role {
   const kind = memberOf(state.durable.membership, config.id)?.kind;
   if (state.role === "leader") return "LEADER";
@@ -133,7 +137,7 @@ export function sourceOf(config: Config, state: State, id: NodeId): Source | nul
   return state.role === "follower" && state.leader?.id === id ? state.leader.source : null;
 }
 
-/** The cycle's sentence, with the server's state where that is the news. */
+/** The Raft status message, plus the server's state if it is down. */
 export function statusMessage(config: Config, state: State): string {
   const { health, unfit } = state.server;
   const sentence = describe(config, state);
@@ -176,7 +180,7 @@ function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
     option,
     executed: facts.executed,
     received: facts.received,
-    // The original shows a leader's threads as running; scripts rely on it.
+    // radondb/xenon shows a primary's threads as running; scripts rely on it.
     receiverRunning: leading || replication?.receiver === "running",
     applierRunning: leading || replication?.applier === "running",
     secondsBehind: leading ? "0" : String(replication?.secondsBehind ?? ""),

@@ -1,12 +1,12 @@
 /**
- * The one record in which an agent tells operators and other agents how its node is, and its
- * decoder. A command sees this record and never the state of the protocol.
+ * The status record of a node, as commands, the API and other agents receive it. The keys are
+ * public. Optional keys are missing from older agents.
  */
 import * as v from "valibot";
 import { RPC_TEXT_CHARACTERS_MAX } from "../rpc/wire_rpc.ts";
 import { readerSchema } from "./readers.ts";
 
-/** What an agent's own loop is, in the operator's words. */
+/** The Raft roles as `cluster status` shows them. */
 export const roles = [
   "LEADER",
   "FOLLOWER",
@@ -19,10 +19,8 @@ export const roles = [
 
 export type Role = typeof roles[number];
 
-/** The server process as its supervisor sees it. */
 const mysqldStates = ["RUNNING", "NOTRUNNING"] as const;
 
-/** Longest list of nodes a record may carry. */
 export const membersMax = 64;
 const nameLengthMax = 300;
 
@@ -33,18 +31,20 @@ const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const seconds = v.pipe(v.number(), v.finite(), v.minValue(0));
 
 const troublesMax = 64;
-/** Names are texts: a newer agent may know more of them. */
+/** The names are not an enumeration, because a newer agent may know more. */
 const troubles = v.pipe(
-  v.array(v.object({ name, sentence: text })),
+  v.array(v.object({ name, sentence: text, fix: v.exactOptional(text) })),
   v.maxLength(troublesMax),
   v.readonly(),
 );
 
 const reasonsMax = 64;
-/** Each has facts of its own. */
+/** Each reason has its own further keys. */
 const reasons = v.pipe(v.array(v.looseObject({ name })), v.maxLength(reasonsMax), v.readonly());
 
-/** `node` is the voter that could not help in a failover; null where it is about the whole. */
+/**
+ * `node` is the voter that could not help in a failover; null if the reason is about the cluster.
+ */
 const marginReasons = v.pipe(
   v.array(v.object({ name, node: v.nullable(name) })),
   v.maxLength(reasonsMax),
@@ -60,14 +60,14 @@ const settings = v.pipe(
 
 const mysqlSchema = v.object({
   state: v.picklist(["ALIVE", "DEAD"]),
-  /** What the server is now, not what xenon last asked for; empty while unknown. */
+  /** The observed state, not the desired one; empty while unknown. */
   option: v.picklist(["READONLY", "READWRITE", ""]),
   /** GTID sets in MySQL's text form. */
   executed: text,
   received: text,
   receiverRunning: v.boolean(),
   applierRunning: v.boolean(),
-  /** Whole seconds in text, empty while unknown, as SHOW REPLICA STATUS gives it. */
+  /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
   secondsBehind: name,
   lastError: text,
   sourceLogFile: name,
@@ -105,73 +105,76 @@ export const nodeStatusSchema = v.object({
   witness: v.nullable(name),
   /** Every member in the stored order, which is the row order of all tables. */
   members: names,
-  /** n voters, q heard by an election, k acknowledgements a commit waits for. */
+  /** n voters, a quorum of q, and k acknowledgements for each commit. */
   quorum: v.object({ n: count, q: count, k: count }),
-  /** How many more losses leave a lossless failover possible, the sentence that says so, and why not more. */
+  /** The failure tolerance, and the reasons why it is not higher. */
   margin: v.object({ losses: count, sentence: text, reasons: v.optional(marginReasons, []) }),
-  /** How long writes would be away if the leader's host died now; null where nobody knows. */
+  /** The predicted write downtime if the primary's host failed now; null if unknown. */
   away: v.optional(v.nullable(v.object({ ms: seconds, sentence: text })), null),
-  /** What the node did in its last cycle and why not more. */
+  /** The status message. */
   sentence: text,
-  /** What stands behind it, the outermost reason first; agents before it do not say. See `reason.ts`. */
+  /** The reasons behind the message, the outermost first. See `raft/reason.ts`. */
   reasons: v.optional(reasons, []),
-  /** `[raft] priority`; agents before it do not say. */
+  /** `[raft] priority`. */
   priority: v.optional(count, 100),
-  /** `[raft] zone`, empty for none; agents before it do not say. */
+  /** `[raft] zone`; empty for none. */
   zone: v.optional(name, ""),
-  /** The last word about a pause of failovers, null before the first; agents before it do not say. */
+  /** The last pause of failovers; null before the first. */
   pause: v.exactOptional(v.nullable(v.object({
-    /** Later words have higher ones. */
+    /** A later pause or resume has a higher number. */
     number: count,
-    /** 0 when it is over. */
+    /** 0 once it has ended. */
     leftMs: seconds,
     /** By the clock of that host. */
     until: name,
     reason: text,
   }))),
-  /** Patience of a leader with its server, see `cooldown.ts`; null on others, and agents before it do not say. */
+  /** On the leader, the longer timeout for its server after a failover; see `cooldown.ts`. */
   cooldown: v.exactOptional(v.nullable(v.object({
     leftMs: seconds,
     until: name,
     patienceMs: seconds,
     sentence: text,
   }))),
-  /** What the leader was ordered to do, and why it did not; agents before it do not say. */
+  /** On the leader, a scheduled switchover, and why it failed. */
   switchover: v.exactOptional(v.nullable(v.object({
     at: name,
     /** Null leaves the choice to the leader. */
     to: v.nullable(name),
     refused: v.nullable(text),
   }))),
-  /** Why this node could not lead now; null where it could, and from agents before it. */
+  /** Why this node cannot be promoted now; null if it can. */
   unfit: v.optional(v.nullable(v.object({ sentence: text, reasons })), null),
-  /** Transactions that only this server has, and that comparisons leave out. */
+  /** Errant transactions, which elections ignore. */
   errant: v.optional(text, ""),
-  /** What would spoil the next failover here; agents before it do not know. See `trouble.ts`. */
+  /** Health warnings: problems that would affect the next failover. */
   troubles: v.optional(troubles, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
   mysqld: v.object({
     running: v.picklist(mysqldStates),
     monitor: v.picklist(["ON", "OFF"]),
-    /** It starts again, and votes as before when it answers; agents before it do not say. */
+    /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v.exactOptional(v.boolean()),
   }),
   backup: v.object({
     state: name,
     lastError: text,
-    /** The newest verified backup on this host: when and what. Agents before it do not say. */
+    /** The newest verified backup on this host. */
     last: v.optional(v.nullable(v.object({ endedAt: name, sentence: text })), null),
   }),
   mysql: mysqlSchema,
   uptimeSeconds: seconds,
   counters: countersSchema,
-  /** Age of the facts about MySQL when the record was made, in milliseconds. */
+  /** Milliseconds since the last poll of MySQL. */
   ageMs: seconds,
   agentVersion: name,
-  /** What a new leader waits for before it opens, in the original's words; empty otherwise. */
+  /**
+   * What a new primary waits for before it becomes writable, as radondb/xenon names it; otherwise
+   * empty.
+   */
   promotion: v.optional(name, ""),
-  /** Settings of the agent that operators compare; empty from an older agent. */
+  /** The settings that `cluster xenon` lists. */
   settings: v.optional(settings, []),
 });
 
@@ -185,8 +188,8 @@ export type DecodedStatus =
   | { readonly kind: "refused"; readonly because: string };
 
 /**
- * Turns what an agent answered to `node.status` into a NodeStatus. Unknown keys are dropped, so an
- * older command understands a newer agent as long as the record's version is 1.
+ * Unknown keys are dropped, so an older command can read a newer agent while the record's version
+ * is 1.
  */
 export function decodeNodeStatus(value: unknown): DecodedStatus {
   const result = v.safeParse(nodeStatusSchema, value);
@@ -196,6 +199,6 @@ export function decodeNodeStatus(value: unknown): DecodedStatus {
   const wanted = issue.expected ?? "something else";
   return {
     kind: "refused",
-    because: `Cannot read node status as "${path}" is ${issue.received}: wanted is ${wanted}`,
+    because: `Cannot read the node status: "${path}" is ${issue.received}, expected ${wanted}`,
   };
 }

@@ -1,4 +1,4 @@
-/** One wish to the agent of this host, and its answer in sentences. */
+/** Sends one request to the local agent and prints its report. */
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
 import { unreachableAgent } from "./gather.ts";
@@ -6,13 +6,13 @@ import type { Cluster } from "../ports.ts";
 import type { MethodName, Report, ReportingMethod, Result } from "../../agent/rpc/methods.ts";
 
 export interface Wish<M extends MethodName> extends AgentCall<M> {
-  /** Behind "Cannot": "change the account". */
+  /** Completes "Cannot ...", for example "change the account". */
   readonly what: string;
-  /** The operator's next step when it is refused. */
+  /** What to do if the agent refuses. */
   readonly next: string;
 }
 
-/** What the agent answered; throws when it is silent or refuses. */
+/** Throws if the agent is unreachable or refuses. */
 export async function askAgent<M extends MethodName>(
   cluster: Cluster,
   { what, next, ...call }: Wish<M>,
@@ -20,11 +20,11 @@ export async function askAgent<M extends MethodName>(
   const answer = await callAgent(cluster, cluster.local, call);
   if (answer.kind === "answered") return answer.result;
   if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
-  const said = answer.because.startsWith(`Cannot ${what}`);
-  throw new CommandError(said ? answer.because : `Cannot ${what}: ${answer.because}`, { next });
+  const complete = answer.because.startsWith(`Cannot ${what}`);
+  throw new CommandError(complete ? answer.because : `Cannot ${what}: ${answer.because}`, { next });
 }
 
-/** Lets the agent do something and prints what it did. */
+/** Requests a change and prints what the agent did. */
 export async function requestChange<M extends ReportingMethod>(
   cluster: Cluster,
   wish: Wish<M>,
@@ -32,7 +32,7 @@ export async function requestChange<M extends ReportingMethod>(
   return printReport(await askAgent(cluster, wish));
 }
 
-/** An agent says one sentence a node, and a few about the whole. */
+/** A report has one line for each node, and a few more. */
 const sentencesMax = 100;
 const sentenceCharactersMax = 1000;
 
@@ -50,14 +50,13 @@ export interface SwitchRequest {
   readonly deadlineMs: number;
 }
 
-/** Turns a switch and says what that means. */
 export async function setSwitch(cluster: Cluster, wish: SwitchRequest): Promise<Outcome> {
   const { name, on, deadlineMs } = wish;
   return await requestChange(cluster, {
     method: "node.switch",
     params: { name, on },
     deadlineMs,
-    what: "turn this switch",
-    next: "run it on the node whose server it is about",
+    what: "change this setting",
+    next: "run it on the host of that MySQL server",
   });
 }

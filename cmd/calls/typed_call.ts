@@ -1,4 +1,4 @@
-/** Calls to any agent whose answers are decoded, for commands that change several nodes in turn. */
+/** Collects the results and failures of calls, for commands that change several nodes in turn. */
 import type { ChangeReport } from "../../agent/adoption/wire_release.ts";
 import type { Cluster } from "../ports.ts";
 import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";

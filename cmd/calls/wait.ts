@@ -1,20 +1,21 @@
-/** `--wait`: asks again and again until a condition holds or the time is over. */
-import type { Condition } from "./conditions.ts";
+/** `--wait`: polls the cluster until a condition holds or the time is up. */
+import type { Condition } from "../../agent/cluster/conditions.ts";
 import { CommandError, explain, type Outcome } from "../exit.ts";
-import { gather, type Gathered } from "./gather.ts";
+import { gather } from "./gather.ts";
+import type { Gathered } from "../../agent/cluster/gather.ts";
 import type { Cluster, World } from "../ports.ts";
 
 export interface Wait {
   readonly condition: Condition;
-  /** What holds then, for the sentence about a wait in vain: "a healthy cluster". */
+  /** Completes "Timed out waiting for ...", for example "a healthy cluster". */
   readonly wanted: string;
   /** For the whole wait. */
   readonly limitMs: number;
-  /** For one round of questions. */
+  /** For one round of status calls. */
   readonly deadlineMs: number;
 }
 
-/** The last answers and, where the wait was in vain, the error that says so. */
+/** The last status and, after a timeout, the error. */
 export interface Waited {
   readonly gathered: Gathered | null;
   readonly failed: CommandError | null;
@@ -22,10 +23,10 @@ export interface Waited {
 }
 
 const pauseMs = 250;
-/** The shortest round that a far agent can still answer in. */
+/** A distant agent needs this long to respond. */
 const deadlineMsMin = 100;
 
-/** Never rejects: an agent that does not answer may be about to start. */
+/** Never rejects: an unreachable agent may be about to start. */
 export async function waitUntil(
   cluster: Cluster,
   { condition, wanted, limitMs, deadlineMs }: Wait,
@@ -43,15 +44,15 @@ export async function waitUntil(
     if (missing === null) return { gathered, failed: null, tookMs };
     if (tookMs + pauseMs >= limitMs) {
       const seconds = Math.round(limitMs / 100) / 10;
-      const message = `Cannot see ${wanted} within ${seconds} s: ${missing}`;
-      const next = "see why with xenon cluster status, or wait longer with --timeout SECONDS";
+      const message = `Timed out after ${seconds} s waiting for ${wanted}: ${missing}`;
+      const next = "run xenon why, or wait longer with --timeout SECONDS";
       return { gathered, failed: new CommandError(message, { next }), tookMs };
     }
     await world.sleep(pauseMs);
   }
 }
 
-/** Facts that were printed keep standing above the error of a wait in vain. */
+/** Keeps the output, and adds the error and its exit code. */
 export function withFailure(outcome: Outcome, failed: CommandError | null): Outcome {
   if (failed === null) return outcome;
   const { code, stderr } = explain(failed);

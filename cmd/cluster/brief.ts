@@ -1,9 +1,10 @@
 /** `cluster status` for a narrow terminal: the verdict, then a line a node, and who needs help with it. */
-import { unhealthy } from "../calls/conditions.ts";
-import type { Gathered, NodeAnswer, Unanswered } from "../calls/gather.ts";
-import { readerLines, sentenceOf } from "./node_json.ts";
-import { oneLine, secondsBehind } from "./node_tables.ts";
-import { verdictOf } from "./verdict.ts";
+import { unhealthy } from "../../agent/cluster/conditions.ts";
+import type { Gathered, NodeAnswer, Unanswered } from "../../agent/cluster/gather.ts";
+import { readerLines } from "./node_json.ts";
+import { oneLine, sentenceOf } from "../../agent/cluster/text.ts";
+import { secondsBehind } from "./node_tables.ts";
+import { verdictOf } from "../../agent/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 
 /** Older facts are told with their age: the server or its agent may stand still. */

@@ -1,5 +1,10 @@
 /** What changes the cluster: `cluster add`, `addidle`, `remove` and `removeidle`. */
-import { type Condition, nodesAreGone, nodesAreIdle, nodesVote } from "../calls/conditions.ts";
+import {
+  type Condition,
+  nodesAreGone,
+  nodesAreIdle,
+  nodesVote,
+} from "../../agent/cluster/conditions.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";

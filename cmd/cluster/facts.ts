@@ -1,20 +1,21 @@
 /** What the `cluster` commands show of every node. */
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
-import { gather, type Gathered, type NodeAnswer } from "../calls/gather.ts";
-import { extraKeys, gtidJson, readerLines, sentenceOf, statusJson } from "./node_json.ts";
+import { gather } from "../calls/gather.ts";
+import type { Gathered, NodeAnswer } from "../../agent/cluster/gather.ts";
+import { extraKeys, gtidJson, readerLines, statusJson } from "./node_json.ts";
+import { oneLine, sentenceOf } from "../../agent/cluster/text.ts";
 import {
   gtidColumns,
   mysqlColumns,
-  oneLine,
   raftColumns,
   statusColumns,
   tableOf,
   xenonColumns,
 } from "./node_tables.ts";
 import type { Cluster } from "../ports.ts";
-import { pauseOf, verdictOf } from "./verdict.ts";
 import { askObserved, withObserved } from "./observed.ts";
+import { pauseOf, verdictOf } from "../../agent/cluster/verdict.ts";
 
 /** `cluster status`: the table, its row count, the arithmetic, and one sentence a node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {

@@ -5,24 +5,19 @@
 import { seconds } from "../../agent/history/changes.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
-import { primaryIsWritable } from "../calls/conditions.ts";
-import {
-  gatherAnywhere,
-  type Gathered,
-  refusedBy,
-  type Unanswered,
-  unreachableAgent,
-} from "../calls/gather.ts";
+import { primaryIsWritable } from "../../agent/cluster/conditions.ts";
+import { gatherAnywhere, refusedBy, unreachableAgent } from "../calls/gather.ts";
+import type { Gathered, Unanswered } from "../../agent/cluster/gather.ts";
 import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Cluster, Programs, Surroundings, World } from "../ports.ts";
-import { nextLeader } from "../why/next_leader.ts";
-import { type Line, renderSections, type Section } from "../why/sections.ts";
-import { oneLine } from "./node_tables.ts";
+import { nextLeader } from "../../agent/cluster/next_leader.ts";
+import { type Line, listed, oneLine, type Section } from "../../agent/cluster/text.ts";
+import { renderSections } from "../why/sections.ts";
 import { startServers } from "./survivors.ts";
-import { assessCluster, listed, pauseOf } from "./verdict.ts";
+import { assessCluster, pauseOf } from "../../agent/cluster/verdict.ts";
 import type { MethodCall } from "../../agent/rpc/methods.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 

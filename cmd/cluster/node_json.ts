@@ -1,16 +1,10 @@
 /** The JSON texts about nodes that scripts were written against, J1 to J3, and what is added to them. */
 import { readerName } from "../../agent/status/readers.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import type { NodeAnswer } from "../calls/gather.ts";
-import {
-  applierRuns,
-  backupCell,
-  mysqlCell,
-  oneLine,
-  receiverRuns,
-  secondsBehind,
-  threadsCell,
-} from "./node_tables.ts";
+import type { NodeAnswer } from "../../agent/cluster/gather.ts";
+import { applierRuns, receiverRuns } from "../../agent/cluster/conditions.ts";
+import { backupCell, mysqlCell, secondsBehind, threadsCell } from "./node_tables.ts";
+import { sentenceOf } from "../../agent/cluster/text.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -74,12 +68,6 @@ export function extraKeys(node: NodeAnswer): Json {
     reasons: status.reasons,
     ...status.readers === undefined ? {} : { readers: status.readers },
   };
-}
-
-/** What a node says about itself, or why it says nothing; on one line. */
-export function sentenceOf(node: NodeAnswer): string {
-  if (node.kind === "missing") return `no facts: ${oneLine(node.because)}`;
-  return oneLine(node.status.sentence) || "has nothing to say";
 }
 
 /** One line for each replica or other reader outside the cluster. */

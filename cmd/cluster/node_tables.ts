@@ -4,8 +4,10 @@
  * them out of the text.
  */
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import type { NodeAnswer } from "../calls/gather.ts";
+import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
+import { oneLine } from "../../agent/cluster/text.ts";
+import { applierRuns, receiverRuns } from "../../agent/cluster/conditions.ts";
 
 /** What a cell says when its node did not answer; the original's spelling. */
 export const unknown = "UNKNOW";
@@ -136,24 +138,9 @@ export function threadsCell(status: NodeStatus): string {
   return `[${receiverRuns(status)}/${applierRuns(status)}]`;
 }
 
-/** A leader replicates from nobody, which scripts read as healthy. */
-export function receiverRuns(status: NodeStatus): boolean {
-  return status.mysql.state === "ALIVE" && (leadsAlive(status) || status.mysql.receiverRunning);
-}
-
-/** As `receiverRuns`, for the applier. */
-export function applierRuns(status: NodeStatus): boolean {
-  return status.mysql.state === "ALIVE" && (leadsAlive(status) || status.mysql.applierRunning);
-}
-
 /** Seconds behind the leader; empty while unknown. */
 export function secondsBehind(status: NodeStatus): string {
   return leadsAlive(status) ? "0" : status.mysql.secondsBehind;
-}
-
-/** The text on one line. */
-export function oneLine(text: string): string {
-  return text.replace(/\s+/g, " ").trim();
 }
 
 function leadsAlive(status: NodeStatus): boolean {

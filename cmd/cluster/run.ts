@@ -8,7 +8,7 @@ import {
   statusFacts,
 } from "./facts.ts";
 import type { LogRequest } from "./log.ts";
-import { clusterIsHealthy, primaryIsWritable } from "../calls/conditions.ts";
+import { clusterIsHealthy, primaryIsWritable } from "../../agent/cluster/conditions.ts";
 import { type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { watch } from "../output/watch.ts";

@@ -3,12 +3,11 @@ import type { SuccessorsAnswer } from "../../agent/rpc/wire_cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
-import { timeOf } from "../history/show.ts";
+import { oneLine, timeOf } from "../../agent/cluster/text.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { printFacts } from "../output/facts.ts";
 import type { Answer, Cluster, World } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
-import { oneLine } from "./node_tables.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
 interface How {

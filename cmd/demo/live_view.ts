@@ -2,7 +2,7 @@
  * The demo's output. On a terminal, progress lines scroll above a status table that is refreshed in
  * place. Otherwise only lines are printed.
  */
-import type { NodeAnswer } from "../calls/gather.ts";
+import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import { statusBrief } from "../cluster/brief.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Ledger } from "../../lab/ledger.ts";

@@ -7,8 +7,12 @@ import { gatherAnywhere, type NodeAnswer } from "../calls/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, World } from "../ports.ts";
-import { adviceFor } from "../why/advice.ts";
 import type { NodeFinding } from "./show.ts";
+import type { Answer } from "../ports.ts";
+import { adviceFor } from "../../agent/cluster/advice.ts";
+import type { Found } from "./show.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
 
 interface LocalHost {
   /** Null if the configuration is invalid. */

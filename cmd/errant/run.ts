@@ -1,6 +1,7 @@
 /** Runs `xenon errant ...`, from any member. */
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
-import { gather, type Gathered } from "../calls/gather.ts";
+import { gather } from "../calls/gather.ts";
+import type { Gathered } from "../../agent/cluster/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { submitJob } from "../jobs/run.ts";

@@ -5,8 +5,9 @@ import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import type { Surroundings } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
-import { askHistory, type ClusterHistory } from "./ask.ts";
-import { changesBrief, changeSections, changesTable, describeChange } from "./show.ts";
+import { askHistory, type ClusterHistory } from "../../agent/cluster/history.ts";
+import { changesBrief, changeSections, changesTable } from "./show.ts";
+import { describeChange } from "../../agent/cluster/text.ts";
 import type { HistoryCommand } from "./command.ts";
 
 /** The runner of the group. */

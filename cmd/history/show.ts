@@ -1,11 +1,10 @@
 /** How changes of leadership are shown. */
-import { type Change, seconds } from "../../agent/history/changes.ts";
+import type { Change } from "../../agent/history/changes.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Table } from "../output/table.ts";
-import { oneLine } from "../cluster/node_tables.ts";
-import type { Section } from "../why/sections.ts";
+import { downtimeOf, oneLine, type Section, timeOf } from "../../agent/cluster/text.ts";
 
 /** The list. */
 export function changesTable(changes: readonly Change[]): Table {
@@ -16,7 +15,7 @@ export function changesTable(changes: readonly Change[]): Table {
       timeOf(change.at),
       change.leader,
       change.before ?? "",
-      awayOf(change),
+      downtimeOf(change),
       oneLine(change.cause.sentence),
     ]),
   };
@@ -25,22 +24,11 @@ export function changesTable(changes: readonly Change[]): Table {
 /** The same for a narrow terminal. */
 export function changesBrief(changes: readonly Change[], columns: number): string {
   return changes.flatMap((change) => {
-    const away = awayOf(change);
+    const away = downtimeOf(change);
     const first = `${change.term}  ${timeOf(change.at)}  ${change.leader}`;
     const rest = [oneLine(change.cause.sentence), ...away === "" ? [] : [`writes away: ${away}`]];
     return [first, ...wrap(rest.join("; "), columns, "    ")];
   }).map((line) => `${line}\n`).join("");
-}
-
-/** "10.0.0.2:8801 took over in term 12 at ...": one change in a sentence. */
-export function describeChange(change: Change): string {
-  const { term, at, leader, cause, opened } = change;
-  const away = awayOf(change);
-  const did = opened ? "took over" : "was elected, and did not open,";
-  const writes = away === "" ? "" : `; writes were away for ${away}`;
-  return `${leader} ${did} in term ${term} at ${timeOf(at)}, as ${
-    oneLine(cause.sentence)
-  }${writes}`;
 }
 
 /** What stands behind it. */
@@ -77,14 +65,4 @@ function voteWords(
   return lacking === 0n
     ? `${word}, holding ${held || "nothing"}`
     : `${word}, holding ${plural(lacking, "transaction")} less than another voter: ${held}`;
-}
-
-/** "2026-12-22 03:12:44Z", as log lines have it but for the fraction. */
-export function timeOf(iso: string): string {
-  return iso.replace("T", " ").replace(/\.\d+Z$/, "Z");
-}
-
-function awayOf({ writesAway }: Change): string {
-  if (writesAway === null) return "";
-  return `${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
 }

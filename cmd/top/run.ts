@@ -3,7 +3,7 @@ import type { Change } from "../../agent/history/changes.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { type Outcome, success } from "../exit.ts";
-import { askHistory } from "../history/ask.ts";
+import { askHistory } from "../../agent/cluster/history.ts";
 import { watch } from "../output/watch.ts";
 import type { Surroundings } from "../ports.ts";
 import { TopView } from "./view.ts";

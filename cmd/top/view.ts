@@ -1,11 +1,9 @@
 /** The page of `xenon top`: the verdict, a line a node, the last change, and what the nodes said meanwhile. */
 import type { Change } from "../../agent/history/changes.ts";
-import type { Gathered, Unanswered } from "../calls/gather.ts";
+import type { Gathered, Unanswered } from "../../agent/cluster/gather.ts";
 import { nodeLines } from "../cluster/brief.ts";
-import { sentenceOf } from "../cluster/node_json.ts";
-import { oneLine } from "../cluster/node_tables.ts";
-import { assessCluster } from "../cluster/verdict.ts";
-import { describeChange } from "../history/show.ts";
+import { describeChange, oneLine, sentenceOf } from "../../agent/cluster/text.ts";
+import { assessCluster } from "../../agent/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 
 /** With three nodes everything fits 24 rows. */

@@ -1,4 +1,4 @@
-/** The words of `xenon why`. */
+/** The command definition of `xenon why`. */
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   commonOf,
@@ -11,17 +11,16 @@ import {
 
 export interface WhyCommand {
   readonly group: "why";
-  /** The node it is about; undefined for the whole cluster. */
+  /** Undefined for the whole cluster. */
   readonly node: string | undefined;
   readonly form: FactsForm;
   readonly common: CommonOptions;
 }
 
-/** Adds `why`. */
 export function addWhy(tree: Tree, found: Found<WhyCommand>): void {
   tree.command("why")
-    .description("Why nobody leads, who would lead next, what the next loss means, what to do")
-    .argument("[node]", "Only about this node", parseNode)
+    .description("Explain the cluster's state, the next failover, and what to do")
+    .argument("[node]", "Explain only this node", parseNode)
     .addOption(outputOption())
     .addHelpText("after", examples("xenon why", "xenon why 10.0.0.2", "xenon why -o json"))
     .action((node, { output }, self) =>

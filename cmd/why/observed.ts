@@ -1,11 +1,11 @@
 /** `xenon why` for an agent outside a cluster. */
 import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
 import { adoptionHint, observedLines, observedTitle } from "../cluster/observed.ts";
-import type { Explained } from "./cluster.ts";
+import type { Explained } from "../../agent/cluster/explain_cluster.ts";
 
 /** The usual advice is for members, and would ask for changes that an adoption makes online. */
 export function explainObserved(
-  { verdict, sections: [said], value }: Explained,
+  { verdict, sections: [statuses], value }: Explained,
   node: NodeReplication,
 ): Explained {
   const { id, server } = node;
@@ -30,7 +30,7 @@ export function explainObserved(
   return {
     verdict,
     sections: [
-      ...said === undefined ? [] : [said],
+      ...statuses === undefined ? [] : [statuses],
       { title: observedTitle, lines: lines(observedLines(node)) },
       { title: "What to do", lines: lines(advice.map(({ sentence }) => sentence)) },
     ],

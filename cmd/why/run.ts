@@ -1,27 +1,27 @@
-/** Runs `xenon why`: from any member, also where its own agent is dead or a majority is gone. */
-import { askLocal, gatherAnywhere, type Gathered, type Unanswered } from "../calls/gather.ts";
+/** Runs `xenon why`. It also works if the local agent is down or the quorum is lost. */
+import { askLocal, gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { askObserved } from "../cluster/observed.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
-import { askHistory } from "../history/ask.ts";
+import { askHistory } from "../../agent/cluster/history.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
-import { explainCluster } from "./cluster.ts";
-import { explainNode } from "./node.ts";
+import { explainCluster } from "../../agent/cluster/explain_cluster.ts";
+import { explainNode } from "../../agent/cluster/explain_node.ts";
 import { explainObserved } from "./observed.ts";
 import { renderSections } from "./sections.ts";
 import type { WhyCommand } from "./command.ts";
+import type { ClusterView } from "../../agent/cluster/gather.ts";
 
-/** The runner of the command. */
 export async function runWhy(command: WhyCommand, around: Surroundings): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(command.common, around);
   const deadlineMs = factsDeadlineMs(command.common);
-  const seen = await withOwn(cluster, await gatherAnywhere(cluster, deadlineMs), deadlineMs);
+  const seen = await withLocalNode(cluster, await gatherAnywhere(cluster, deadlineMs), deadlineMs);
   const { changes } = await askHistory(cluster, seen, deadlineMs);
   const node = seen.nodes.find(({ id }) => id === command.node);
   if (command.node !== undefined && node === undefined) {
-    throw new CommandError(`Cannot tell why, as "${command.node}" is no member`, {
+    throw new CommandError(`"${command.node}" is not a member of the cluster`, {
       code: exitCodes.usage,
       next: `name one of ${seen.nodes.map(({ id }) => id).join(", ")}`,
     });
@@ -47,12 +47,12 @@ export async function runWhy(command: WhyCommand, around: Surroundings): Promise
   }, { form: command.form, world });
 }
 
-/** Whoever asks on a host that is no member any more wonders about that one. */
-async function withOwn(
+/** On a host that is no longer a member, the operator wants to know about that host too. */
+async function withLocalNode(
   cluster: Cluster,
-  seen: Gathered | Unanswered,
+  seen: ClusterView,
   deadlineMs: number,
-): Promise<Gathered | Unanswered> {
+): Promise<ClusterView> {
   const id = cluster.local;
   if (seen.view === null || seen.nodes.some((node) => node.id === id)) return seen;
   const status = await askLocal(cluster, deadlineMs).catch(() => null);

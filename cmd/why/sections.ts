@@ -1,21 +1,11 @@
-/** Questions with their answers, a line a node, for people. */
+/** Prints a summary followed by titled sections, with one line for each node. */
 import { displayWidth } from "../output/table.ts";
 import { wrap } from "../output/blocks.ts";
-
-export interface Line {
-  /** The node that it is about, or when it was; empty for the whole. */
-  readonly node: string;
-  readonly sentence: string;
-}
-
-export interface Section {
-  readonly title: string;
-  readonly lines: readonly Line[];
-}
+import type { Line, Section } from "../../agent/cluster/text.ts";
 
 const indent = "  ";
 
-/** The sentence, then what stands behind it. Without columns nothing is wrapped, for who reads it line by line. */
+/** With null `columns` nothing is wrapped, so that scripts can read it line by line. */
 export function renderSections(
   sentence: string,
   sections: readonly Section[],

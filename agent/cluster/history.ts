@@ -1,35 +1,35 @@
-/** The history as all members that answer remember it together. */
+/** The failover history, merged from all reachable members. */
 import { type Change, changesOf } from "../../agent/history/changes.ts";
 import { joinParts, type Part } from "../../agent/history/part.ts";
-import type { Gathered, Unanswered } from "../calls/gather.ts";
-import type { Cluster } from "../ports.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
+import type { Cluster } from "./agents.ts";
+import type { ClusterView } from "./gather.ts";
 
 export interface ClusterHistory {
   readonly changes: readonly Change[];
-  /** Who answered and told none. */
+  /** Members that reported their status but no history. */
   readonly silent: readonly string[];
 }
 
-/** Asks everybody who answered before; the file of this host tells too, as its agent may be dead. */
+/** Includes this host's history file, because its agent may be down. */
 export async function askHistory(
   cluster: Cluster,
-  { nodes, view }: Gathered | Unanswered,
+  { nodes, view }: ClusterView,
   deadlineMs: number,
 ): Promise<ClusterHistory> {
   const answered = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
 
-  const told = await Promise.all(answered.map(async (id) => {
+  const replies = await Promise.all(answered.map(async (id) => {
     const answer = await callAgent(cluster, id, { method: "node.history", params: {}, deadlineMs });
     return { id, parts: answer.kind === "answered" ? answer.result.parts : null };
   }));
-  const kept = await cluster.history?.() ?? [];
-  const parts = [kept, ...told.map((one) => one.parts ?? [])].reduce<readonly Part[]>(
+  const stored = await cluster.history?.() ?? [];
+  const parts = [stored, ...replies.map((one) => one.parts ?? [])].reduce<readonly Part[]>(
     joinParts,
     [],
   );
   return {
     changes: changesOf(parts, view?.cluster ?? parts[0]?.cluster ?? ""),
-    silent: told.filter((one) => one.parts === null).map(({ id }) => id),
+    silent: replies.filter((one) => one.parts === null).map(({ id }) => id),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * Who would be elected now, and why not the others. Counted as voters count: what an answering voter holds,
- * a winner must hold too. Pure.
+ * Predicts which node would be elected now, and why the others would not. It applies the voters' rule: a
+ * candidate must have every transaction that its voters have.
  */
 import { gtidPositions, position } from "../../agent/positions.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
@@ -9,45 +9,45 @@ import { plural } from "../../lib/plural.ts";
 import type { Position } from "../../raft/types.ts";
 import { comparePreference, type Preference, PRIORITY_MAX } from "../../raft/priority.ts";
 import { dataRefusal } from "../../raft/vote.ts";
-import type { Gathered, NodeAnswer } from "../calls/gather.ts";
-import { oneLine } from "../cluster/node_tables.ts";
+import type { Gathered, NodeAnswer } from "./gather.ts";
+import { oneLine } from "./text.ts";
 
-/** Why a node would not be elected: a name for scripts, a sentence for people. */
+/** Why a node would not be elected. */
 export interface Blocker {
   readonly name: string;
   readonly sentence: string;
 }
 
-/** One voter with data. */
+/** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook {
   readonly id: string;
-  /** Null for one that could lead. */
+  /** Null if it is eligible. */
   readonly hindrance: Blocker | null;
   readonly priority: number;
   readonly zone: string;
 }
 
-/** What an election would come to. */
+/** The predicted result of an election. */
 export interface Outlook {
   readonly winner: string | null;
-  /** The winner first, then who could lead as well, then the others. */
+  /** The winner first, then the other eligible nodes, then the rest. */
   readonly chances: readonly CandidateOutlook[];
-  /** Voters that would answer, and how many it takes. */
+  /** The available votes, and the quorum. */
   readonly votes: number;
   readonly needed: number;
 }
 
 type Answered = NodeAnswer & { readonly kind: "answered" };
 
-/** Behind what a node could do: its priority where that is not the usual one, and its zone. */
+/** A suffix with the node's zone and, unless it is the default, its priority. */
 export function describePolicy(
   { priority, zone }: Pick<CandidateOutlook, "priority" | "zone">,
 ): string {
-  const said = [
+  const parts = [
     ...priority === PRIORITY_MAX ? [] : [`with priority ${priority}`],
     ...zone === "" ? [] : [`in zone ${zone}`],
   ];
-  return said.length === 0 ? "" : `, ${said.join(", ")}`;
+  return parts.length === 0 ? "" : `, ${parts.join(", ")}`;
 }
 
 /** The election that would follow if these nodes were lost. */
@@ -57,14 +57,14 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
   const voting = others.filter((node) => node.kind === "answered").filter(hasVote);
   const chances = others.filter(({ id }) => id !== witness).map((node) => ({
     node,
-    hindrance: hindranceOf(node, { voting, view }),
+    hindrance: blockerOf(node, { voting, view }),
   }));
   const zone = view.role === "LEADER" ? view.zone : "";
   const order = ({ node, hindrance }: typeof chances[number]) => {
     if (node.kind === "missing") return [2, 0];
     return [Number(hindrance !== null), Number(node.status.troubles.length > 0)];
   };
-  // Equal ones stay in the stored order, as elections have it.
+  // Ties keep the order of the member list, as in a real election.
   chances.sort((one, other) => {
     const [left, right] = [order(one), order(other)];
     const at = left.findIndex((rank, index) => rank !== right[index]);
@@ -84,7 +84,7 @@ export function nextLeader({ nodes, view }: Gathered, lost: readonly string[] = 
   };
 }
 
-/** A dead server cannot vote, as nobody can say what it holds. */
+/** A node cannot vote while its server is down, because its GTID set is unknown. */
 function hasVote({ id, status }: Answered): boolean {
   if (status.unfit?.reasons[0]?.name === "disabled" || status.role === "IDLE") return false;
   return status.witness === id || status.role === "WITNESS" || status.mysql.state === "ALIVE";
@@ -95,27 +95,27 @@ interface Others {
   readonly view: NodeStatus;
 }
 
-function hindranceOf(node: NodeAnswer, { voting, view }: Others): Blocker | null {
-  if (node.kind === "missing") return { name: "silent", sentence: "it does not answer" };
+function blockerOf(node: NodeAnswer, { voting, view }: Others): Blocker | null {
+  if (node.kind === "missing") return { name: "silent", sentence: "it is unreachable" };
   const { unfit, role, mysql } = node.status;
   if (mysql.state !== "ALIVE") return { name: "server_unavailable", sentence: "its MySQL is down" };
   if (unfit !== null) {
     return { name: unfit.reasons[0]?.name ?? "server_unfit", sentence: oneLine(unfit.sentence) };
   }
-  // An agent of an earlier version does not say why.
+  // An older agent does not report a reason.
   if (role !== "LEADER" && role !== "FOLLOWER" && role !== "CANDIDATE") {
     return { name: "server_unfit", sentence: `it is ${role}` };
   }
-  // Who replicates from a living leader is behind by what is on its way.
+  // A replica of a running primary lacks only the transactions in transit.
   if (view.role === "LEADER" && mysql.receiverRunning) return null;
-  return lackingOf(node, { voting, view });
+  return missingTransactions(node, { voting, view });
 }
 
-function lackingOf({ id, status }: Answered, { voting, view }: Others): Blocker | null {
+function missingTransactions({ id, status }: Answered, { voting, view }: Others): Blocker | null {
   const candidate = gtidPositions.union(heldBy(status), position(status.errant));
   const refusals = voting.flatMap((voter) => {
     if (voter.id === id) return [];
-    // A diverged voter passes on what only it has, and then hands over.
+    // A diverged voter first passes on the transactions that only it has, then transfers the leadership.
     if (voter.status.unfit?.reasons[0]?.name === "diverged") return [];
     const promised = heldBy(voter.status);
     const refused = dataRefusal({ positions: gtidPositions }, view.cluster ?? "", {
@@ -129,11 +129,11 @@ function lackingOf({ id, status }: Answered, { voting, view }: Others): Blocker 
   const lacking = Number(count(parse(gtidPositions.subtract(first.promised, candidate))));
   return {
     name: first.refused.name,
-    sentence: `it lacks ${plural(lacking, "transaction")} that ${first.voter} holds`,
+    sentence: `it lacks ${plural(lacking, "transaction")} that ${first.voter} has`,
   };
 }
 
-/** What voters compare: everything executed or received, but for what was never meant to be there. */
+/** The set that voters compare: executed plus retrieved, without errant transactions. */
 function heldBy({ mysql, errant }: NodeStatus): Position {
   const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
   return gtidPositions.subtract(all, position(errant));

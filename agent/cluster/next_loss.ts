@@ -1,18 +1,18 @@
-/** What the loss of one more node would mean for writes, told for each voter that answers. Pure. */
-import type { Gathered, NodeAnswer } from "../calls/gather.ts";
-import { primaryIsWritable } from "../calls/conditions.ts";
+/** Predicts, for each reachable voter, how its failure would affect writes. */
+import type { Gathered, NodeAnswer } from "./gather.ts";
+import { primaryIsWritable } from "./conditions.ts";
 import { nextLeader } from "./next_leader.ts";
 
 export interface Loss {
   readonly node: string;
-  /** The names are an interface: scripts find them in JSON. */
+  /** The keys and these values appear in JSON output and must not change. */
   readonly then: "writes_go_on" | "another_leads" | "writes_wait" | "writes_down";
   readonly successor: string | null;
-  /** The first trouble of that successor: it might not get there. */
+  /** The successor's first health warning, which might keep it from taking over. */
   readonly doubt?: string;
 }
 
-/** Nothing where writes are down already. */
+/** Empty if writes are down already. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
   const { nodes, view } = gathered;
   if (view.role !== "LEADER" || primaryIsWritable(gathered) !== null) return [];
@@ -34,7 +34,7 @@ export function nextLosses(gathered: Gathered): readonly Loss[] {
     });
 }
 
-/** Voters that are away already: the next loss is over as soon as one of them is back. */
+/** The number of voters that cannot vote now. */
 export function unavailableVoters(gathered: Gathered): number {
   return gathered.view.voters.length - nextLeader(gathered).votes;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
-import type { Gathered } from "../calls/gather.ts";
+import type { Gathered } from "./gather.ts";
 import { verdictOf } from "./verdict.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;

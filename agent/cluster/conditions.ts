@@ -1,0 +1,94 @@
+/** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
+import type { NodeStatus } from "../status/wire_status.ts";
+import { type Gathered, type NodeAnswer, statusesOf } from "./gather.ts";
+import { oneLine } from "./text.ts";
+
+export type Condition = (gathered: Gathered) => string | null;
+
+const noPrimary = "there is no primary";
+
+function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
+  return statusesOf(nodes).find(({ role }) => role === "LEADER");
+}
+
+export function primaryIsWritable(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered);
+  if (leader === undefined) return noPrimary;
+  const { mysql, promotion } = leader;
+  if (mysql.state === "ALIVE" && mysql.option === "READWRITE" && promotion === "") return null;
+  if (leader.reasons.some(({ name }) => name === "diverged")) {
+    return `${leader.id} has diverged, and stays read-only until another node can take over`;
+  }
+  return leader.reasons[0]?.name === "successor_awaited"
+    ? `${leader.id} is configured never to be writable, and keeps the data until another node takes over`
+    : `${leader.id} was elected, but its server is not writable yet`;
+}
+
+/** The primary is writable, every member replicates from it, and every voter could help in a failover. */
+export function clusterIsHealthy(gathered: Gathered): string | null {
+  const ids = gathered.nodes.map(({ id }) => id);
+  return primaryIsWritable(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered);
+}
+
+/** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */
+function fullTolerance(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered);
+  if (leader === undefined) return noPrimary;
+  const { margin, quorum } = leader;
+  return margin.losses >= quorum.n - quorum.q ? null : margin.sentence;
+}
+
+/** These nodes are voters, and replicate. */
+export function nodesVote(ids: readonly string[]): Condition {
+  return (gathered) => {
+    const { voters, witness } = gathered.view;
+    const without = ids.find((id) => !voters.includes(id) && id !== witness);
+    return without === undefined ? replicate(ids, gathered) : `${without} is not a voter yet`;
+  };
+}
+
+/** These nodes are idle members, and replicate. */
+export function nodesAreIdle(ids: readonly string[]): Condition {
+  return (gathered) => {
+    const without = ids.find((id) => !gathered.view.idle.includes(id));
+    return without === undefined ? replicate(ids, gathered) : `${without} is not idle yet`;
+  };
+}
+
+export function nodesAreGone(ids: readonly string[]): Condition {
+  return ({ view }) => {
+    const left = ids.find((id) => view.members.includes(id));
+    return left === undefined ? null : `${left} is still a member`;
+  };
+}
+
+function replicate(ids: readonly string[], { nodes, view }: Gathered): string | null {
+  for (const node of nodes.filter(({ id }) => ids.includes(id))) {
+    const missing = unhealthy(node, view);
+    if (missing !== null) return missing;
+  }
+  return null;
+}
+
+/** Why a member is not healthy under the leader that `view` names; null if it is. */
+export function unhealthy(node: NodeAnswer, view: NodeStatus): string | null {
+  if (node.kind === "missing") return `${node.id} is unreachable (${oneLine(node.because)})`;
+  const { id, status } = node;
+  const healthy: readonly NodeStatus["role"][] = ["LEADER", "FOLLOWER", "WITNESS"];
+  const idle = status.role === "IDLE" && view.idle.includes(id);
+  if (!healthy.includes(status.role) && !idle) return `${id} is ${status.role}: ${status.sentence}`;
+  if (status.leader !== view.leader) return `${id} does not follow ${view.leader} yet`;
+  if (status.role === "WITNESS") return null;
+  if (status.mysql.state !== "ALIVE") return `MySQL on ${id} is ${status.mysql.state}`;
+  return receiverRuns(status) && applierRuns(status) ? null : `${id} does not replicate yet`;
+}
+
+/** A running primary has no replication threads, but radondb/xenon reports them as running, and scripts rely on it. */
+export function receiverRuns({ role, mysql }: NodeStatus): boolean {
+  return mysql.state === "ALIVE" && (role === "LEADER" || mysql.receiverRunning);
+}
+
+/** See `receiverRuns`. */
+export function applierRuns({ role, mysql }: NodeStatus): boolean {
+  return mysql.state === "ALIVE" && (role === "LEADER" || mysql.applierRunning);
+}

@@ -1,0 +1,51 @@
+/** Text helpers for the cluster view, shared by the commands and the HTTP API. */
+import { type Change, seconds } from "../history/changes.ts";
+import type { NodeAnswer } from "./gather.ts";
+
+export interface Line {
+  /** The node or time that the line is about; empty for the whole cluster. */
+  readonly node: string;
+  readonly sentence: string;
+}
+
+export interface Section {
+  readonly title: string;
+  readonly lines: readonly Line[];
+}
+
+export function oneLine(text: string): string {
+  return text.replace(/\s+/g, " ").trim();
+}
+
+/** "a, b and c". */
+export function listed(names: readonly string[], word: "and" | "or"): string {
+  const last = names.at(-1) ?? "";
+  return names.length < 2 ? last : `${names.slice(0, -1).join(", ")} ${word} ${last}`;
+}
+
+/** "2026-12-22 03:12:44Z". */
+export function timeOf(iso: string): string {
+  return iso.replace("T", " ").replace(/\.\d+Z$/, "Z");
+}
+
+/** A node's status message, or why there is none. */
+export function sentenceOf(node: NodeAnswer): string {
+  if (node.kind === "missing") return `no status: ${oneLine(node.because)}`;
+  return oneLine(node.status.sentence) || "no status message";
+}
+
+/** The write downtime of a failover; empty if it is unknown. */
+export function downtimeOf({ writesAway }: Change): string {
+  if (writesAway === null) return "";
+  return `${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
+}
+
+/** One failover or switchover on one line. */
+export function describeChange(change: Change): string {
+  const { term, at, leader, cause, opened } = change;
+  const what = opened ? "became the primary" : "was elected but did not become writable";
+  const downtime = change.writesAway === null ? "" : `. Write downtime: ${downtimeOf(change)}`;
+  return `${leader} ${what} in term ${term} at ${timeOf(at)}. Cause: ${
+    oneLine(cause.sentence)
+  }${downtime}`;
+}
