@@ -118,7 +118,7 @@ Deno.test("run() pings in silence within a second, and fails when nobody is ther
   const { programs } = programsOf(hanging);
   const { result } = await hanging.finish(run(["ping"], { world, programs }));
   assert.equal(result.code, exitCodes.failed);
-  assert.match(result.stderr, /Cannot reach the agent.*next: see whether .* frozen or overloaded/);
+  assert.match(result.stderr, /Cannot reach the agent.*next: check that .* frozen or overloaded/);
   const nobody = { ...createFakeCluster({}), local };
   const refused = await run(["ping"], { world, programs: programsOf(nobody).programs });
   assert.match(

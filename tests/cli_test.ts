@@ -20,7 +20,7 @@ Deno.test("xenon cluster status does not hang on a host that accepts and never a
     const { code, stdout } = await xenon(words);
     assert.equal(code, 3);
     assert.match(stdout, /\| UNKNOW /);
-    assert.match(stdout, new RegExp(`\n${second}: no facts: .*did not answer within 500 ms\n`));
+    assert.match(stdout, new RegExp(`\n${second}: no status: .*did not answer within 500 ms\n`));
     assert.ok(performance.now() - startedAt < 20_000, "far less than any network gives up after");
   });
 });
@@ -33,7 +33,7 @@ Deno.test("a member with another secret is named with its own sentence by every 
       "differs or is not set, or another program uses the port";
     const status = await xenon(["cluster", "status", "--config", config]);
     assert.equal(status.code, 3);
-    assert.ok(status.stdout.includes(`\n${other}: no facts: ${because}\n`), status.stdout);
+    assert.ok(status.stdout.includes(`\n${other}: no status: ${because}\n`), status.stdout);
     const log = await xenon(["cluster", "log", "--config", config]);
     assert.equal(log.code, 3);
     assert.ok(log.stderr.includes(`xenon: ${other}: no lines: ${because}\n`), log.stderr);
@@ -62,7 +62,7 @@ Deno.test("xenon shows in one line that its secret is not the agents'", async ()
     await writeSecret(`${folder}/secret`, "quite another secret");
     const { code, stdout, stderr } = await xenon(["raft", "nodes", "--config", config]);
     assert.deepEqual([code, stdout], [1, ""]);
-    assert.match(stderr, /^xenon: Cannot go on as the agent at .* refused: .*\n$/);
+    assert.match(stderr, /^xenon: The agent at .* refused the request: .*\n$/);
     assert.ok(!stderr.includes("another secret"), "a secret is never printed");
   });
 });

@@ -82,7 +82,7 @@ Deno.test("cluster status says what to bring back where a majority is lost", asy
   const status = statusOf(first, {
     leader: "",
     sentence,
-    margin: { losses: 0, sentence: "the leader knows the margin", reasons: [] },
+    margin: { losses: 0, sentence: "only the leader knows the failure tolerance", reasons: [] },
     away: null,
     mysql: { ...mysql, receiverRunning: false },
   });

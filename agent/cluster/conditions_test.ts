@@ -12,7 +12,7 @@ import type { Gathered, NodeAnswer } from "./gather.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
-/** The guide's three nodes, but for these changes; null for a node that does not answer. */
+/** The guide's three nodes, but for these changes; null for a node that is unreachable. */
 function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> = {}): Gathered {
   const nodes = guideNodes.map((id): NodeAnswer => {
     const change = id in changes ? changes[id] : {};
@@ -26,9 +26,9 @@ function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> 
 
 Deno.test("leaderIsOpen() wants a leader whose server takes writes, whoever else is missing", () => {
   assert.equal(primaryIsWritable(gathered({ [first]: null, [second]: null })), null);
-  assert.equal(primaryIsWritable(gathered({ [leader]: null })), "nobody leads");
+  assert.equal(primaryIsWritable(gathered({ [leader]: null })), "there is no primary");
   const { mysql } = statusOf(leader);
-  const closed = `${leader} leads, but its server is not open for writes yet`;
+  const closed = `${leader} was elected, but its server is not writable yet`;
   const shut = gathered({ [leader]: { mysql: { ...mysql, option: "READONLY" } } });
   assert.equal(primaryIsWritable(shut), closed);
   const promoting = gathered({ [leader]: { promotion: "WaitUntilAfterGTID" } });
@@ -39,11 +39,11 @@ Deno.test("clusterIsHealthy() names the first thing that is not well", () => {
   assert.equal(clusterIsHealthy(gathered()), null);
   const { mysql } = statusOf(second);
   const cases: readonly (readonly [Partial<NodeStatus> | null, RegExp])[] = [
-    [null, /154:8801 does not answer \(no answer within 1\.5 s\)/],
+    [null, /154:8801 is unreachable \(no answer within 1\.5 s\)/],
     [{ role: "LEARNER", sentence: "catching up" }, /154:8801 is LEARNER: catching up/],
     [{ role: "IDLE" }, /154:8801 is IDLE/],
-    [{ leader: "" }, /154:8801 does not know 192\.168\.0\.155:8801 as leader yet/],
-    [{ mysql: { ...mysql, state: "DEAD" } }, /the server of 192\.168\.0\.154:8801 is DEAD/],
+    [{ leader: "" }, /154:8801 does not follow 192\.168\.0\.155:8801 yet/],
+    [{ mysql: { ...mysql, state: "DEAD" } }, /MySQL on 192\.168\.0\.154:8801 is DEAD/],
     [{ mysql: { ...mysql, applierRunning: false } }, /154:8801 does not replicate yet/],
   ];
   for (const [change, pattern] of cases) {
@@ -57,8 +57,8 @@ Deno.test("clusterIsHealthy() names the first thing that is not well", () => {
 Deno.test("changes of members are complete in the leader's own record", () => {
   assert.equal(nodesVote([second])(gathered()), null);
   const joining = gathered({ [leader]: { voters: [first, leader], idle: [second] } });
-  assert.equal(nodesVote([second])(joining), `${second} has no vote yet`);
-  assert.match(nodesVote([second])(gathered({ [second]: null })) ?? "", /does not answer/);
+  assert.equal(nodesVote([second])(joining), `${second} is not a voter yet`);
+  assert.match(nodesVote([second])(gathered({ [second]: null })) ?? "", /is unreachable/);
   assert.equal(nodesAreIdle([second])(gathered()), `${second} is not idle yet`);
   const idle = gathered({ [leader]: { idle: [second] }, [second]: { role: "IDLE" } });
   assert.equal(nodesAreIdle([second])(idle), null);

@@ -29,17 +29,26 @@ function seen(
 }
 
 Deno.test("verdictOf() says who leads, and whether writes go through", () => {
-  assert.match(verdictOf(seen([])), new RegExp(`^${leader} leads, writes are open: one more loss`));
+  assert.match(
+    verdictOf(seen([])),
+    new RegExp(`^${leader} is the primary and writable. 3/3 voters healthy`),
+  );
   const { mysql } = statusOf(leader);
   const alone = { ...mysql, semiSync: { ...mysql.semiSync, clients: 0 } };
-  assert.match(verdictOf(seen([], { mysql: alone })), /leads, WRITES WAIT until more nodes ack/);
+  assert.match(
+    verdictOf(seen([], { mysql: alone })),
+    /primary, but WRITES ARE BLOCKED until more replicas/,
+  );
   const troubles = [{ name: "disk_nearly_full", sentence: "free some space" }];
-  assert.match(verdictOf(seen([], { troubles })), /writes are open BUT MAY FAIL, as its disk is/);
+  assert.match(verdictOf(seen([], { troubles })), /writable, but WRITES MAY FAIL because its disk/);
   const closed = { ...mysql, option: "READONLY" } as const;
-  assert.match(verdictOf(seen([], { mysql: closed })), /^Writes are not possible yet: .* not open/);
+  assert.match(
+    verdictOf(seen([], { mysql: closed })),
+    /^Writes are not possible yet: .* not writable/,
+  );
   const reasons = [{ name: "successor_awaited" }];
   const interim = verdictOf(seen([], { mysql: closed, reasons }));
-  assert.match(interim, /only keeps the data for the next leader, as it never takes writes$/);
+  assert.match(interim, /never to be writable, and keeps the data until another node/);
   assert.match(
     verdictOf(seen([], { cluster: null })),
     /is in no cluster: its agent only observes/,
@@ -49,13 +58,13 @@ Deno.test("verdictOf() says who leads, and whether writes go through", () => {
 Deno.test("verdictOf() tells what the leader was ordered to do, and why it did not", () => {
   const order = { at: "2026-07-31T02:00:00.000Z", to: first, refused: null };
   const hands = new RegExp(
-    `; ${leader} hands over to ${first} at 2026-07-31 02:00:00Z, as ordered$`,
+    `. A switchover to ${first} is scheduled for 2026-07-31 02:00:00Z.$`,
   );
   assert.match(verdictOf(seen([], { switchover: order })), hands);
   const refused = { ...order, to: null, refused: "month end runs" };
   assert.match(
     verdictOf(seen([], { switchover: refused })),
-    /; the switch over ordered for 2026-07-31 02:00:00Z did not happen: month end runs$/,
+    /\. The switchover scheduled for 2026-07-31 02:00:00Z failed: month end runs\.$/,
   );
 });
 
@@ -63,20 +72,20 @@ Deno.test("verdictOf() calls no cluster leaderless whose leader others still hea
   const followed = seen([leader], { leader });
   assert.match(
     verdictOf(followed),
-    new RegExp(`^${leader} leads, as others say, and does not answer`),
+    new RegExp(`^Other members report ${leader} as the primary, but it is unreachable`),
   );
 });
 
 Deno.test("verdictOf() names whom to bring back, and no more than are needed", () => {
   assert.match(
     verdictOf(seen([leader, second])),
-    new RegExp(`1 of 3 voters answers; bring back ${second} or ${leader}$`),
+    new RegExp(`1/3 voters reachable; bring back ${second} or ${leader}.$`),
   );
   const five = [...guideNodes, "d:1", "e:1"];
   const four = seen([second, leader, "d:1", "e:1"], {}, five);
-  assert.match(verdictOf(four), new RegExp(`bring back 2 of ${second}, ${leader}, d:1 and e:1$`));
+  assert.match(verdictOf(four), new RegExp(`bring back 2 of ${second}, ${leader}, d:1 and e:1.$`));
   const two = seen([leader], {}, [first, leader]);
-  assert.match(verdictOf(two), new RegExp(`1 of 2 voters answers; bring back ${leader}$`));
+  assert.match(verdictOf(two), new RegExp(`1/2 voters reachable; bring back ${leader}.$`));
 });
 
 Deno.test("verdictOf() says that writes are down only where that is sure", () => {
@@ -90,11 +99,14 @@ Deno.test("verdictOf() says that writes are down only where that is sure", () =>
     );
     return { nodes, view };
   };
-  assert.match(verdictOf(lost("gone")), /^Writes are down: 1 of 3/);
+  assert.match(verdictOf(lost("gone")), /^No quorum: writes are down\. 1\/3/);
   // They may be a majority with a leader, which this host is cut off from.
-  assert.match(verdictOf(lost("late")), /^Writes are down as seen from here: 1 of 3/);
+  assert.match(verdictOf(lost("late")), /^No quorum: writes are down as seen from here\. 1\/3/);
   const receiving = { ...closed, receiverRunning: true };
-  assert.match(verdictOf(lost("gone", receiving)), /^Nobody leads, and .* may still take writes: /);
+  assert.match(
+    verdictOf(lost("gone", receiving)),
+    /^No quorum: the last primary may still accept writes/,
+  );
 });
 
 Deno.test("verdictOf() names the next leader where enough answer, or what is in its way", () => {
@@ -112,13 +124,13 @@ Deno.test("verdictOf() names the next leader where enough answer, or what is in 
   });
   assert.equal(
     verdictOf(asked({})),
-    `Writes are down: 2 of 3 voters answer, and ${first} should lead within seconds`,
+    `No primary: writes are down. 2/3 voters reachable; ${first} should be promoted within seconds.`,
   );
   const unfit = { sentence: "it is uncertain", reasons: [{ name: "transactions_uncertain" }] };
   assert.equal(
     verdictOf(asked({ unfit })),
-    `Writes are down: 2 of 3 voters answer, and none of them can lead: ${first}: it is uncertain`,
+    `No primary: writes are down. 2/3 voters reachable; none of them can be promoted: ${first}: it is uncertain.`,
   );
   const mysql = { ...stopped(first).mysql, state: "DEAD" } as const;
-  assert.match(verdictOf(asked({ mysql })), /and none of them can vote, as MySQL must run for/);
+  assert.match(verdictOf(asked({ mysql })), /none of them can vote, because voting needs/);
 });

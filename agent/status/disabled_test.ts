@@ -82,8 +82,9 @@ const deaf = followerWith({ replication: { receiver: "connecting" } });
 const silent = followerWith({
   semiSyncReplica: { ...healthy.semiSyncReplica, enabled: false },
 });
-const waits = "Writes wait: they need 1 acknowledgement and 0 other nodes give one now";
-const three = "n=3 stays: an election needs 2 of the other voters";
+const waits =
+  "Writes are blocked: commits need 1 acknowledgement, and 0 other replicas can acknowledge now";
+const three = "The cluster still has 3 voters: an election needs 2 of the others";
 
 Deno.test("raft disable warns where nobody alive is left to acknowledge", async () => {
   const ids = ["a", "b", "c"];
@@ -97,10 +98,11 @@ Deno.test("raft disable warns where nobody alive is left to acknowledge", async 
 Deno.test("raft disable counts all that are needed", async () => {
   const five = ["a", "b", "c", "d", "e"];
   const { sentence } = await warned(five, { c: [healthy] });
-  const because = "Writes wait: they need 2 acknowledgements and 1 other node gives one now";
+  const because =
+    "Writes are blocked: commits need 2 acknowledgements, and 1 other replica can acknowledge now";
   assert.equal(sentence, because);
   const more = await warned(five, { c: [healthy], e: [healthy] });
-  assert.equal(more.sentence, "n=5 stays: an election needs 3 of the other voters");
+  assert.equal(more.sentence, "The cluster still has 5 voters: an election needs 3 of the others");
 });
 
 Deno.test("raft disable waits for receivers that are on their way to a new leader", async () => {

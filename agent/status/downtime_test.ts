@@ -78,7 +78,7 @@ Deno.test("a node with priority 0 that lags is waited for, as it alone may hold 
   ];
   assert.equal(
     saidOf(behind),
-    "about 4.2 s: c:1 has 2000 received transactions to apply before it can hand on what only it may hold",
+    "about 4.2 s: c:1 has 2000 received transactions to apply before it can pass on transactions that only it may have",
   );
   const inStep = (second: number): [Had, Had] => {
     const held = 1_000 + 1_000 * second;

@@ -32,8 +32,11 @@ Deno.test("where nothing is switched off or stopped there is nothing to say", ()
 
 Deno.test("a stopped server, kept logs and an unchecked semi-sync are said with every status", () => {
   const stopped = { ...freshMemory, stopped: true };
-  assert.match(notesOf({ ...context, memory: stopped, facts: null })[0] ?? "", /starts it$/);
-  assert.match(notesOf({ ...context, memory: stopped })[0] ?? "", /somebody started it/);
+  assert.match(
+    notesOf({ ...context, memory: stopped, facts: null })[0] ?? "",
+    /xenon mysql start"$/,
+  );
+  assert.match(notesOf({ ...context, memory: stopped })[0] ?? "", /started outside xenon/);
   const held = notesOf({ ...context, purgeHeld: "nobody knows what b has" });
   assert.deepEqual(held, ["binary logs are kept: nobody knows what b has"]);
   const unchecked = { ...freshMemory, semiSyncCheck: false };
@@ -60,5 +63,5 @@ Deno.test("an open leader whose commits are confirmed too early says so in capit
 
 Deno.test("a server that died while the monitor is off is said to need a start", () => {
   const [note = ""] = notesOf({ ...context, facts: null, leftDown: true });
-  assert.match(note, /the monitor is off.*xenon mysql start/);
+  assert.match(note, /restart of MySQL is off.*xenon mysql start/);
 });

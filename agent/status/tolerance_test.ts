@@ -53,67 +53,67 @@ const unfit = { unfit: "it is uncertain" };
 const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
 
 const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
-  "all are well": [{ b: {}, c: {} }, 1, "3 of 3 voters healthy, 1 more loss can be survived (q=2)"],
+  "all are well": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
   "one does not answer, whatever it said last": [
     { b: {}, c: null },
     0,
-    "2 of 3 voters healthy, one more loss and no lossless failover is possible (q=2)",
+    "2/3 voters healthy; tolerates no further failure",
   ],
   "none could lead, and one of them acknowledges": [
     { b: unfit, c: null },
     0,
-    "1 of 3 voters healthy, no lossless failover is possible now (q=2)",
+    "1/3 voters healthy; no lossless failover is possible now",
   ],
   "one of those that follow has a trouble": [
     { b: { trouble: "applier_stopped" }, c: {} },
     0,
-    "2 of 3 voters healthy, one more loss and no lossless failover is possible (q=2)",
+    "2/3 voters healthy; tolerates no further failure",
   ],
   "too few of five could lead": [
     { b: {}, c: unfit, d: null, e: null },
     0,
-    "2 of 5 voters healthy, no lossless failover is possible now (q=3)",
+    "2/5 voters healthy; no lossless failover is possible now",
   ],
   "one of two does not answer": [
     { b: null },
     0,
-    "ASYNC: two voters cannot wait for each other; " +
-    "1 of 2 voters healthy, no lossless failover is possible now (q=2)",
+    "ASYNC: two voters replicate asynchronously; " +
+    "1/2 voters healthy; no lossless failover is possible now",
   ],
   "the only server of the others is dead, with the order to acknowledge": [
     { b: dead, c: { witness: true, unfit: "a witness holds no data", from: null, silent: true } },
     0,
-    "2 of 3 voters healthy, writes wait: they need 1 acknowledgement and 0 nodes can give one now (q=2)",
+    "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
   ],
   "one is dead and the receiver of the other is broken": [
     { b: dead, c: { from: null } },
     0,
-    "2 of 3 voters healthy, writes wait: they need 1 acknowledgement and 0 nodes can give one now (q=2)",
+    "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
   ],
   "one never takes writes, and another one does": [
     { b: closed, c: {} },
     1,
-    "3 of 3 voters healthy, 1 more loss can be survived (q=2)",
+    "3/3 voters healthy; tolerates 1 failure",
   ],
   "no other one takes writes": [
     { b: closed, c: closed },
     0,
-    "3 of 3 voters healthy, no other one takes writes (q=2)",
+    "3/3 voters healthy; no other node may become writable",
   ],
   "one other of five takes writes": [
     { b: closed, c: closed, d: closed, e: {} },
     1,
-    "5 of 5 voters healthy, 1 more loss can be survived (q=3)",
+    "5/5 voters healthy; tolerates 1 failure",
   ],
   "one reads from another server": [
     { b: { from: "z:3306" }, c: {}, d: {}, e: null },
     1,
-    "4 of 5 voters healthy, 1 more loss can be survived (q=3)",
+    "4/5 voters healthy; tolerates 1 failure",
   ],
   "one reads from another server, and too few are left": [
     { b: { from: "z:3306" }, c: {}, d: { silent: true }, e: null },
     0,
-    "4 of 5 voters healthy, writes wait: they need 2 acknowledgements and 1 node can give one now (q=3)",
+    "4/5 voters healthy; commits need 2 acknowledgements, and 1 replica can acknowledge now",
   ],
 };
 

@@ -63,7 +63,7 @@ Deno.test("waitUntil() gives up in time and says what was missing", async () => 
   const nodes = { ...healthy(), [leader]: { kind: "refusing", because: "no" } } as const;
   const { cluster, world } = changing(nodes, { after: {}, pauses: 1 });
   const { failed, tookMs } = await waitUntil(cluster, wait, world);
-  assert.match(failed?.message ?? "", /^Cannot see an open leader within 5 s: nobody leads$/);
+  assert.match(failed?.message ?? "", /^Timed out after 5 s waiting for .*: there is no primary$/);
   assert.ok(tookMs <= 5000, `${tookMs}`);
 });
 
@@ -80,7 +80,7 @@ Deno.test("cluster status --wait prints the last facts, and fails when the wait 
   assert.match(vain.stdout, /\(3 rows\)/);
   assert.match(
     vain.stderr,
-    /^xenon: Cannot see a healthy cluster within 2 s: 192\.168\.0\.109:8801 is LEARNER: copying; next: /,
+    /^xenon: Timed out after 2 s waiting for a healthy cluster: 192\.168\.0\.109:8801 is LEARNER: copying; next: /,
   );
   const leads = await run(["cluster", "status", "--wait-leader"], { world, programs });
   assert.deepEqual([leads.code, leads.stderr], [exitCodes.ok, ""]);
@@ -105,7 +105,7 @@ Deno.test("cluster add --wait and raft add --wait wait until the leader counts t
 Deno.test("a cluster is not healthy while its leader counts a voter that could not take over", async () => {
   const margin = {
     losses: 0,
-    sentence: "2 of 3 voters healthy: no loss can be survived",
+    sentence: "2/3 voters healthy; tolerates no further failure",
     reasons: [],
   };
   const short = { ...healthy(), [leader]: { kind: "up", status: { ...statusOf(leader), margin } } };

@@ -33,7 +33,7 @@ Deno.test("clusterStatus() ends with 0 when every member answered", async () => 
   assert.match(
     result.stdout,
     new RegExp(
-      "\\(3 rows\\)\\nn=3 q=2 k=1: one more loss and no lossless failover\\n" +
+      "\\(3 rows\\)\\nn=3 q=2 k=1: 3/3 voters healthy; tolerates 1 failure\\n" +
         `if ${leader} died now, writes would be away for about 1.4 s\\n` +
         `${first}: following ${leader}\\n${second}: following ${leader}\\n` +
         `${leader}: leading term 182: 3 of 3 voters answered\\n$`,
@@ -54,8 +54,11 @@ Deno.test("clusterStatus() waits one deadline for any number of dead hosts", asy
   assert.equal(elapsedMs, deadlineMs);
   assert.equal(result.code, exitCodes.partial);
   assert.match(result.stdout, new RegExp(`\\| ${leader} \\| UNKNOW {26}\\| UNKNOW  \\|`));
-  assert.match(result.stdout, /\nn=3 q=2 k=1 as 192\.168\.0\.109:8801 sees it: one more loss/);
-  assert.match(result.stdout, /192\.168\.0\.154:8801: no facts: no answer within 1\.5 s/);
+  assert.match(
+    result.stdout,
+    /\nn=3 q=2 k=1 as 192\.168\.0\.109:8801 sees it: 3\/3 voters healthy/,
+  );
+  assert.match(result.stdout, /192\.168\.0\.154:8801: no status: no answer within 1\.5 s/);
 });
 
 Deno.test("clusterStatus() says that the local agent is down and what to do", async () => {
@@ -78,7 +81,7 @@ Deno.test("clusterStatus() asks the others where the local agent is down and its
   const members = () => Promise.resolve({ members: guideNodes, voters: guideNodes });
   const { result } = await fake.finish(clusterStatus({ ...fake, local, members }, 1000));
   assert.equal(result.complete, false);
-  assert.match(result.below ?? "", /: one more loss/);
+  assert.match(result.below ?? "", /: 3\/3 voters healthy/);
 });
 
 Deno.test("clusterStatus() fails when the local agent refuses", async () => {
@@ -86,7 +89,7 @@ Deno.test("clusterStatus() fails when the local agent refuses", async () => {
   const cluster = createFakeCluster({ ...healthy(), [first]: { kind: "refusing", because } });
   await assert.rejects(
     print("table", clusterStatus(cluster, deadlineMs)),
-    /Cannot go on as the agent at "192\.168\.0\.109:8801" refused: the signature does not match/,
+    /The agent at "192\.168\.0\.109:8801" refused the request: the signature does not match/,
   );
   assert.equal(cluster.calls.length, 1);
 });
@@ -100,8 +103,8 @@ Deno.test("clusterStatus() shows a member that refuses or answers nonsense as un
   const cluster = createFakeCluster(nodes);
   const { result } = await cluster.finish(print("table", clusterStatus(cluster, deadlineMs)));
   assert.equal(result.code, exitCodes.partial);
-  assert.match(result.stdout, /154:8801: no facts: wrong cluster\n/);
-  assert.match(result.stdout, /155:8801: no facts: Cannot read node status/);
+  assert.match(result.stdout, /154:8801: no status: wrong cluster\n/);
+  assert.match(result.stdout, /155:8801: no status: Cannot read the result of node\.status/);
 });
 
 Deno.test("clusterStatus() of a node without a cluster is one row", async () => {

@@ -45,7 +45,7 @@ Deno.test("cluster pause tells every node, with a number above the last", async 
   const words = ["cluster", "pause", "--for", "2h", "--reason", "new  switches"];
   const { code, stdout, said } = await xenon(words, { pause });
   assert.equal(code, 0);
-  assert.match(stdout, /^Failovers are paused for 2 h, until 2026-12-23 03:00:00Z: \S+ goes on/);
+  assert.match(stdout, /^Failovers are paused for 2 h, until 2026-12-23 03:00:00Z: \S+ remains/);
   assert.deepEqual(said.map(({ endpoint }) => endpoint).sort(), [...guideNodes].sort());
   const params = { number: now + 6, forMs: 7_200_000, reason: "new switches" };
   for (const call of said) assert.deepEqual(call.params, params);
@@ -58,7 +58,7 @@ Deno.test("cluster pause lasts an hour unless it is said, and seven days at most
   assert.equal(until.said[0]?.params["forMs"], 1_800_000);
   for (
     const [words, because] of [
-      [["--for", "8d"], /the most is 7 days/],
+      [["--for", "8d"], /the limit is 7 days/],
       [["--until", "2026-12-22"], /that is over/],
       [["--for", "soon"], /a duration such as "30m"/],
       [["--for", "1h", "--until", "04:00"], /cannot be used with/],
@@ -72,16 +72,19 @@ Deno.test("cluster pause lasts an hour unless it is said, and seven days at most
 
 Deno.test("cluster pause is refused without a leader, and where an agent knows no pause", async () => {
   const leaderless = await xenon(["cluster", "pause"], { leaderless: true });
-  assert.match(leaderless.stderr, /^xenon: Cannot pause failovers as no open leader answers: /);
+  assert.match(leaderless.stderr, /^xenon: Cannot pause failovers without a writable primary\. /);
   const mixed = await xenon(["cluster", "pause"], { old: second });
-  assert.match(mixed.stderr, new RegExp(`${second} runs an earlier version of xenon`));
+  assert.match(mixed.stderr, new RegExp(`version on ${second} does not support it`));
   assert.deepEqual([leaderless.said, mixed.said], [[], []]);
 });
 
 Deno.test("a minority that is silent hears of the pause later, and is named", async () => {
   const { code, stdout } = await xenon(["cluster", "pause"], { silent: [second] });
   assert.equal(code, 0);
-  assert.match(stdout, new RegExp(`\n${second} did not answer, and hears of it from the leader\n`));
+  assert.match(
+    stdout,
+    new RegExp(`\n${second} did not respond, and will learn of it from the leader\n`),
+  );
 });
 
 Deno.test("cluster resume ends a pause also where nobody leads", async () => {
@@ -92,13 +95,13 @@ Deno.test("cluster resume ends a pause also where nobody leads", async () => {
     silent: [leader],
   });
   assert.deepEqual([code, said.map(({ params }) => params["forMs"])], [0, [0, 0]]);
-  assert.match(stdout, /^The pause is over: failovers happen again\n/);
+  assert.match(stdout, /^The pause has ended: automatic failover is on\n/);
   assert.equal((await xenon(["cluster", "resume"])).stdout, "Failovers were not paused\n");
 });
 
 Deno.test("a pause is the first thing that status and why say", async () => {
   const pause = { number: 7, leftMs: 60_000, until: "2026-12-23T01:01:00.000Z", reason: "disks" };
-  const sentence = "FAILOVERS ARE PAUSED until 2026-12-23 01:01:00Z (disks); ";
+  const sentence = "FAILOVERS ARE PAUSED until 2026-12-23 01:01:00Z (disks). ";
   for (const words of [["cluster", "status"], ["cluster", "status", "-o", "table"], ["why"]]) {
     const { stdout } = await xenon(words, { pause });
     assert.ok(stdout.replaceAll("\n", " ").startsWith(sentence), stdout.slice(0, 200));

@@ -67,13 +67,19 @@ async function switchover(words: string, place: Place = {}) {
 Deno.test("cluster switchover hands over to the best node, asked from any member", async () => {
   const { code, stdout, asked } = await switchover("--yes");
   assert.deepEqual([code, asked], [0, [first]]);
-  assert.equal(stdout, `${first} leads now\n`);
+  assert.equal(stdout, `Switchover complete: ${first} is the primary.\n`);
 });
 
 Deno.test("cluster switchover --dry-run names every reason and changes nothing", async () => {
   const { stdout, asked } = await switchover("--dry-run");
-  assert.match(stdout, new RegExp(`^${leader} would hand over to ${first}\\. Nothing was changed`));
-  assert.match(stdout, new RegExp(`${second}  no: ${second} has 30000 transactions to apply`));
+  assert.match(
+    stdout,
+    new RegExp(`^Dry run: ${first} would replace ${leader} as the primary\\. Nothing was changed`),
+  );
+  assert.match(
+    stdout,
+    new RegExp(`${second}  not eligible: ${second} has 30000 transactions to apply`),
+  );
   assert.deepEqual(asked, []);
 });
 
@@ -84,7 +90,7 @@ Deno.test("cluster switchover names lag in seconds, and beside it tables without
   const successors = [{ ...able(first), unapplied: 300, unappliedMs: 1_200 }];
   const { stdout } = await switchover("--dry-run", { findings, successors });
   assert.match(stdout, /300 transactions to apply first, about 1\.2 s\n/);
-  assert.ok(stdout.endsWith(`Worth a look before\n  ${first}  no key: a.b\n`), stdout);
+  assert.ok(stdout.endsWith(`Warnings\n  ${first}  no key: a.b\n`), stdout);
   assert.doesNotMatch((await switchover("--dry-run", { findings })).stdout, /no key/);
 });
 
@@ -94,7 +100,7 @@ Deno.test("cluster switchover refuses a host that could not take the virtual add
   ];
   const { code, stderr, asked } = await switchover("--yes", { findings });
   assert.deepEqual([code, asked], [1, []]);
-  assert.match(stderr, /as no eth1; next: mend it/);
+  assert.match(stderr, /: no eth1; next: mend it/);
 });
 
 Deno.test("cluster switchover refuses before anything stops, with the reason and who could", async () => {
@@ -102,17 +108,17 @@ Deno.test("cluster switchover refuses before anything stops, with the reason and
     [
       `--to ${second}`,
       {},
-      /as .* has 30000 transactions to apply; next: hand over to 192.168.0.109/,
+      /: .* has 30000 transactions to apply; next: switch over to 192.168.0.109/,
     ],
-    [`--to ${leader}`, {}, /leads already; next: name another node/],
-    ["--to 10.0.0.9", {}, /to 10.0.0.9:8801 as it is no voter with a server/],
-    ["", { successors: [behind] }, /as nobody could take over; next: mend what is named/],
+    [`--to ${leader}`, {}, /is already the primary; next: name another node/],
+    ["--to 10.0.0.9", {}, /to 10.0.0.9:8801: it is not a voter with a MySQL server/],
+    ["", { successors: [behind] }, /no replica is eligible; next: fix the cause/],
     [
       "",
       { leaderless: true },
-      /as no open leader answers: .*; next: see what to do with xenon why/,
+      /without a writable primary\. .*; next: run xenon why/,
     ],
-    ["", { typed: "no" }, /Nothing was changed: .* goes on leading/],
+    ["", { typed: "no" }, /Nothing was changed: .* remains the primary/],
   ];
   for (const [words, place, pattern] of cases) {
     const { code, stderr, asked } = await switchover(words, place);
@@ -124,7 +130,7 @@ Deno.test("cluster switchover refuses before anything stops, with the reason and
 Deno.test("cluster switchover says who leads after a hand-over that was given up", async () => {
   const { code, stderr } = await switchover("--yes", { refusal: "hand-over given up" });
   assert.equal(code, 1);
-  assert.match(stderr, new RegExp(`given up; now: ${leader} leads, writes are open`));
+  assert.match(stderr, new RegExp(`given up. Now: ${leader} is the primary and writable`));
 });
 
 Deno.test("cluster switchover --at gives the order to the leader, and says whose clock counts", async () => {
@@ -142,7 +148,7 @@ A change of leadership before that ends the order, and so does xenon cluster swi
   assert.deepEqual([past.code, past.asked], [2, []]);
   assert.match(
     past.stderr,
-    /at 2026-07-31 10:58:00Z, as that is over; next: .* it is 2026-07-31 15:58/,
+    /at 2026-07-31 10:58:00Z, in the past; next: .* it is 2026-07-31 15:58/,
   );
   assert.equal((await switchover("--cancel")).stdout, "No switch over was ordered\n");
 });

@@ -105,7 +105,7 @@ Deno.test("a wrong secret has a next step of its own, whatever the agent calls i
   const question = { method: "jobs.list", params: {}, deadlineMs: 1_000 } as const;
   const because = "no job has the signature 7";
   for (
-    const [denied, next] of [[true, /^check that rpc.secret-file/], [
+    const [denied, next] of [[true, /^check that this command and the agent use the same/], [
       false,
       /^see the jobs/,
     ]] as const

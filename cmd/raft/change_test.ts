@@ -19,7 +19,7 @@ Deno.test("raft trytoleader confirms, refuses with the reason, and never hangs",
   const hanging = createFakeCluster({ [local]: { kind: "hanging" } });
   await assert.rejects(
     hanging.finish(changeRole(hanging, "trytoleader", { deadlineMs })),
-    /Cannot reach the agent at "192\.168\.0\.109:8801" as it does not answer/,
+    /Cannot reach the agent at "192\.168\.0\.109:8801": /,
   );
 });
 

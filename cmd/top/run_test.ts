@@ -41,8 +41,8 @@ Deno.test("top shows who leads, and what a node says anew", async () => {
     before,
     `15:58:00Z  q ends
 
-${leader} leads, writes are open: one more loss and no lossless
-failover
+${leader} is the primary and writable. 3/3 voters healthy; tolerates 1
+failure.
 If ${leader} died now, writes would be away for about 1.4 s
 
   LEADER    ${leader}  takes writes

@@ -43,8 +43,8 @@ const well = { [first]: up(first), [second]: up(second), [leader]: up(leader) };
 Deno.test("xenon why answers also where its own agent is dead", async () => {
   const { code, stdout } = await why({ [second]: up(second), [leader]: up(leader) });
   assert.equal(code, 3);
-  assert.match(stdout, new RegExp(`^${leader} leads, writes are open`));
-  assert.match(stdout, new RegExp(`What to do\n  ${first}  bring back its host`));
+  assert.match(stdout, new RegExp(`^${leader} is the primary and writable`));
+  assert.match(stdout, new RegExp(`What to do\n  ${first}  restore its host`));
 });
 
 Deno.test("xenon why says who is missing where a majority is, from a dead host too", async () => {
@@ -53,16 +53,18 @@ Deno.test("xenon why says who is missing where a majority is, from a dead host t
     const others = guideNodes.filter((id) => id !== alive);
     assert.equal(
       stdout.split("\n")[0],
-      `Writes are down as seen from here: 1 of 3 voters answers; bring back ${others.join(" or ")}`,
+      `No quorum: writes are down as seen from here. 1/3 voters reachable; bring back ${
+        others.join(" or ")
+      }.`,
     );
-    assert.match(stdout, /Nobody: an election needs 2 votes, and 1 would be there/);
+    assert.match(stdout, /None: an election needs 2 votes, with only 1 available/);
   }
 });
 
 Deno.test("xenon why claims nothing where nobody answers, and fails where it knows nobody", async () => {
   const { code, stdout } = await why({});
   assert.equal(code, 3);
-  assert.match(stdout, /^No agent answers, so nobody here knows whether writes are open/);
+  assert.match(stdout, /^No agent is reachable, so the state of the primary is unknown/);
   const unknown = await why({}, "", null);
   assert.equal(unknown.code, 1);
   assert.match(unknown.stderr, /Cannot reach the agent/);
@@ -75,7 +77,7 @@ Deno.test("xenon why names a wrong secret, and does not take it for a dead agent
   for (const members of [null, known]) {
     const { code, stderr } = await why(all, "", members);
     assert.equal(code, 1);
-    assert.match(stderr, /refused: its rpc.secret-file differs; next: check that rpc.secret-file/);
+    assert.match(stderr, /refused the request: its rpc.secret-file differs; next: check that/);
   }
 });
 
@@ -87,14 +89,17 @@ Deno.test("xenon why lets the node win that holds what the others hold", async (
     return leaderless(id, { mysql: { ...mysql, executed: set, received: "" } });
   };
   const { stdout } = await why({ [first]: holding(first, 9), [second]: holding(second, 12) });
-  assert.match(stdout, new RegExp(`^Writes are down: 2 of 3 .* ${second} should lead within`));
-  assert.match(stdout, new RegExp(`${first}  +no: it lacks 3 transactions that ${second} holds`));
+  assert.match(stdout, new RegExp(`^No primary: .* 2/3 .* ${second} should be promoted`));
+  assert.match(
+    stdout,
+    new RegExp(`${first}  +not eligible: it lacks 3 transactions that ${second} has`),
+  );
 });
 
 Deno.test("xenon why knows the cure by the name of a reason", async () => {
   const unfit = { sentence: "it is disabled by an operator", reasons: [{ name: "disabled" }] };
   const { stdout } = await why({ ...well, [second]: up(second, { role: "IDLE", unfit }) });
-  assert.match(stdout, new RegExp(`What to do\n  ${second}  switch it on again`));
+  assert.match(stdout, new RegExp(`What to do\n  ${second}  enable it again`));
   const { stdout: json } = await why({ ...well, [second]: up(second, { unfit }) }, "-o json");
   const { verdict, advice, next, losses } = JSON.parse(json);
   assert.equal(verdict.name, "writes_open");
@@ -113,7 +118,7 @@ Deno.test("xenon why lets another node lead while the leader's disk is full", as
   const sentence = "the disk is nearly full: free some space there";
   const troubles = [{ name: "disk_nearly_full", sentence }];
   const full = (id: string) => why({ ...well, [id]: up(id, { troubles }) });
-  assert.match((await full(leader)).stdout, /may lead: xenon cluster switchover\n$/);
+  assert.match((await full(leader)).stdout, /move the primary: xenon cluster switchover\n$/);
   assert.doesNotMatch((await full(second)).stdout, /switchover/);
 });
 
@@ -121,7 +126,7 @@ Deno.test("xenon why promises no quick successor where all that are left have a 
   const troubles = [{ name: "agent_login_failed", sentence: "a new login fails: correct passwd" }];
   const troubled = { [first]: up(first, { troubles }), [second]: up(second, { troubles }) };
   const { stdout } = await why({ ...well, ...troubled });
-  assert.match(stdout, /may take over, but has a trouble: agent_login_failed\n/);
+  assert.match(stdout, /may take over, but has a health warning: agent_login_failed\n/);
   assert.match((await why({ ...well, [first]: up(first, { troubles }) })).stdout, /within seconds/);
 });
 
@@ -139,14 +144,20 @@ Deno.test("xenon why asks for hosts where one is left of a cluster, or two", asy
 Deno.test("xenon why NODE tells of one node, and refuses a stranger", async () => {
   assert.match(
     (await why(well, second)).stdout,
-    new RegExp(`^${second} follows ${leader}, and could`),
+    new RegExp(`^${second} is a replica of ${leader} and can be`),
   );
-  assert.match((await why(well, leader)).stdout, new RegExp(`^${leader} leads, writes are open`));
+  assert.match(
+    (await why(well, leader)).stdout,
+    new RegExp(`^${leader} is the primary and writable`),
+  );
   const { [second]: _gone, ...rest } = well;
-  assert.match((await why(rest, second)).stdout, new RegExp(`^${second} does not answer`));
+  assert.match((await why(rest, second)).stdout, new RegExp(`^${second} is unreachable`));
   const stranger = await why(well, "10.0.0.9");
   assert.equal(stranger.code, 2);
-  assert.match(stranger.stderr, /"10.0.0.9:8801" is no member; next: name one of 192/);
+  assert.match(
+    stranger.stderr,
+    /"10.0.0.9:8801" is not a member of the cluster; next: name one of 192/,
+  );
 });
 
 Deno.test("xenon why on a host that was left out says so, beside the cluster that went on", async () => {
@@ -154,7 +165,7 @@ Deno.test("xenon why on a host that was left out says so, beside the cluster tha
   const sentence = "Left out: the cluster went on without me";
   const out = up(first, { ...members, sentence, reasons: [{ name: "left_out" }] });
   const { stdout } = await why({ [first]: out, [leader]: up(leader, members) });
-  assert.match(stdout, new RegExp(`^${leader} leads, writes are open`));
+  assert.match(stdout, new RegExp(`^${leader} is the primary and writable`));
   assert.match(stdout, new RegExp(`${first}  ${sentence}`));
-  assert.match(stdout, new RegExp(`${first}  take it back as it says itself`));
+  assert.match(stdout, new RegExp(`${first}  readmit it as its status message`));
 });

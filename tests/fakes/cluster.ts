@@ -104,7 +104,7 @@ export function statusOf(id: string, changes: Partial<NodeStatus> = {}): NodeSta
     witness: null,
     members: guideNodes,
     quorum: { n: 3, q: 2, k: 1 },
-    margin: { losses: 1, sentence: "one more loss and no lossless failover", reasons: [] },
+    margin: { losses: 1, sentence: "3/3 voters healthy; tolerates 1 failure", reasons: [] },
     away: leads ? { ms: 1_450, sentence: "about 1.4 s" } : null,
     sentence: leads ? "leading term 182: 3 of 3 voters answered" : `following ${leader}`,
     reasons: [],

@@ -129,6 +129,6 @@ async function couldHandOver(leader: WardNode, nodes: readonly WardNode[]): Prom
   await leader.until((status) => status?.margin.losses === 1);
   for (const { id } of nodes.filter((node) => node !== leader)) {
     const words = ["cluster", "switchover", "--dry-run", "--to", id];
-    await until(async () => (await leader.xenon(...words)).stdoutTail.includes("would hand over"));
+    await until(async () => (await leader.xenon(...words)).stdoutTail.includes("would replace"));
   }
 }

@@ -76,7 +76,7 @@ async function showsCluster(lab: Lab, leader: LabNode): Promise<void> {
   await well("cluster status --wait");
   await well("cluster status --wait-leader");
   const table = await well("cluster status");
-  assert.match(table, /\(3 rows\)\nn=3 q=2 k=1: 3 of 3 voters healthy/);
+  assert.match(table, /\(3 rows\)\nn=3 q=2 k=1: 3\/3 voters healthy/);
   for (const { id } of lab.nodes) assert.ok(table.includes(`| ${id} `), table);
   assert.match(await well("cluster status -o yaml"), /^status:\n {2}- id: "127/);
   const exact = JSON.parse(await well("cluster status json"));
@@ -179,8 +179,11 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
       if (line !== "cluster log") assert.match(stdout, /UNKNOW/, line);
     }
     const status = await run(lab, leader, "cluster status --timeout 1");
-    assert.match(status.stdout, new RegExp(`${frozen.id}: no facts: .*did not answer within 1000`));
-    assert.match(status.stdout, new RegExp(`${dead.id}: no facts: .*no agent runs there`));
+    assert.match(
+      status.stdout,
+      new RegExp(`${frozen.id}: no status: .*did not answer within 1000`),
+    );
+    assert.match(status.stdout, new RegExp(`${dead.id}: no status: .*no agent runs there`));
 
     // Alone, the leader closes its server and steps down.
     await waitFor(async () => (await leader.status())?.role !== "LEADER");
@@ -189,9 +192,9 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
     const away = lab.nodes.filter((node) => node !== leader).map(({ id }) => id).sort().join(
       " or ",
     );
-    const verdict = `: 1 of 3 voters answers; bring back ${away}\n`;
+    const verdict = `: 1/3 voters reachable; bring back ${away}\n`;
     assert.ok(vain.stdout.includes(verdict), vain.stdout);
-    assert.match(vain.stderr, /^xenon: Cannot see an open leader within 2 s: .*; next: /m);
+    assert.match(vain.stderr, /^xenon: Timed out after 2 s waiting for .*: .*; next: /m);
     for (const line of ["cluster add 127.0.0.1:9", "raft trytoleader"]) {
       const { code, stdout, stderr } = await run(lab, leader, `${line} --timeout 20`);
       assert.deepEqual([code, stdout], [1, ""], `${line}: ${stdout}${stderr}`);

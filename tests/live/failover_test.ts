@@ -160,7 +160,7 @@ async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
     const [other] = others;
     assert.ok(other !== undefined);
     const shown = await lab.xenon(other, ["cluster", "status"]);
-    assert.match(shown.stdoutTail, /^FAILOVERS ARE PAUSED until .* \(new agents\); /);
+    assert.match(shown.stdoutTail, /^FAILOVERS ARE PAUSED until .* \(new agents\)\. /);
     const resumed = await lab.xenon(other, ["cluster", "resume"]);
     assert.ok(succeeded(resumed), describeResult(resumed));
   } finally {

@@ -52,7 +52,7 @@ await testWithHosts("a frozen disk costs no leader in a pause or a cooldown", as
     const leader = await settled();
     await leader.signalServer("SIGKILL");
     const next = await lab.leader(patienceMs, leader);
-    assert.match(await say(next, ["cluster", "resume"]), /^The cooldown is over/);
+    assert.match(await say(next, ["cluster", "resume"]), /^The cooldown has ended/);
     assert.equal((await next.status())?.cooldown, null);
   });
 }, await whyNoBreaking());

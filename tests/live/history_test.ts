@@ -67,8 +67,8 @@ Deno.test("each change of leadership is remembered by every member, with its cau
 
     // Also where no agent runs.
     const { stdoutTail } = await lab.xenon(first, ["why"]);
-    assert.match(stdoutTail, new RegExp(`^${next.id} leads, writes are open`));
-    assert.match(stdoutTail, new RegExp(`${next.id} took over in term ${change.term} at`));
+    assert.match(stdoutTail, new RegExp(`^${next.id} is the primary and writable`));
+    assert.match(stdoutTail, new RegExp(`${next.id} became the primary in term ${change.term} at`));
   });
 
   await t.step(
@@ -120,7 +120,7 @@ async function handedOver(lab: Lab, { first, second }: Pair): Promise<void> {
   const plan = await lab.xenon(third, [...words, "--dry-run"]);
   assert.match(
     plan.stdoutTail,
-    new RegExp(`^${second.id} would hand over to ${first.id}\\. Noth`),
+    new RegExp(`^Dry run: ${first.id} would replace ${second.id} as the primary`),
   );
   assert.equal((await leading(lab)).id, second.id);
   const { stdoutTail, stderrTail } = await lab.xenon(third, [
@@ -131,7 +131,7 @@ async function handedOver(lab: Lab, { first, second }: Pair): Promise<void> {
   ]);
   assert.match(
     stdoutTail,
-    new RegExp(`^${first.id} leads now, writes were away for`),
+    new RegExp(`^Switchover complete: ${first.id} is the primary. Write downtime:`),
     stderrTail,
   );
   const change = await remembered(

@@ -53,7 +53,7 @@ Deno.test("what would spoil the next failover is named while the leader lives", 
       const said = (await leader.status())?.margin;
       return said?.losses === 0 ? said.sentence : null;
     });
-    assert.match(margin ?? "", /^1 of 3 voters healthy, no lossless failover is possible now/);
+    assert.match(margin ?? "", /^1\/3 voters healthy; no lossless failover is possible now/);
   });
 
   await test.step("a password that is refused to new logins, while the receiver still runs", async () => {
