@@ -29,7 +29,8 @@ Deno.test("a member with another secret is named with its own sentence by every 
   const secrets = [secretText, "the secret of another cluster", secretText];
   await withAgents(async ({ members, config }) => {
     const [, other = ""] = members;
-    const because = `Node ${other} did not prove that it knows the cluster secret: its rpc.secret-file ` +
+    const because =
+      `Node ${other} did not prove that it knows the cluster secret: its rpc.secret-file ` +
       "differs or is not set, or another program uses the port";
     const status = await xenon(["cluster", "status", "--config", config]);
     assert.equal(status.code, 3);
@@ -51,7 +52,11 @@ Deno.test("every command says in one line that its own secret is not the agent's
     for (const line of [...lines, "mysql status", "raft trytoleader", "version --all"]) {
       const { code, stdout, stderr } = await xenon([...line.split(" "), "--config", config]);
       assert.deepEqual([code, stdout], [1, ""], line);
-      assert.match(stderr, /^xenon: Cannot .* did not prove that it knows the cluster secret: .*\n$/, line);
+      assert.match(
+        stderr,
+        /^xenon: Cannot .* did not prove that it knows the cluster secret: .*\n$/,
+        line,
+      );
       assert.match(stderr, /; next: .*\n$/, line);
     }
   });

@@ -40,7 +40,7 @@ Deno.test("a stopped server, kept logs and an unchecked semi-sync are said with 
   const held = notesOf({ ...context, purgeHeld: "nobody knows what b has" });
   assert.deepEqual(held, ["binary logs are kept: nobody knows what b has"]);
   const unchecked = { ...freshMemory, semiSyncCheck: false };
-  assert.match(notesOf({ ...context, memory: unchecked })[0] ?? "", /semi-sync is not checked/);
+  assert.match(notesOf({ ...context, memory: unchecked })[0] ?? "", /disabled the semi-sync check/);
 });
 
 Deno.test("transactions that only this server has are named", () => {

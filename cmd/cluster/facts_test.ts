@@ -68,9 +68,9 @@ Deno.test("clusterStatus() says that the local agent is down and what to do", as
   assert.deepEqual(explain(error), {
     code: exitCodes.failed,
     stdout: "",
-    stderr: `xenon: Cannot reach the agent at "${first}" as it does not answer (no answer within ` +
-      "1.5 s); next: see whether its host can be reached and whether its agent is frozen or " +
-      "overloaded, give it longer with --timeout, or run the command on another member\n",
+    stderr: `xenon: Cannot reach the agent at "${first}": no answer within 1.5 s; next: ` +
+      "check that its host is reachable and its agent is not frozen or overloaded, " +
+      "allow more time with --timeout, or run the command on another member\n",
   });
 });
 

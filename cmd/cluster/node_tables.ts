@@ -6,7 +6,6 @@
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
-import { oneLine } from "../../agent/cluster/text.ts";
 import { applierRuns, receiverRuns } from "../../agent/cluster/conditions.ts";
 
 /** What a cell says when its node did not answer; the original's spelling. */

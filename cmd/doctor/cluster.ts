@@ -3,16 +3,13 @@ import { compareCheckups, isTiming, type Member } from "../../agent/checks/membe
 import { type Finding, lastChoices, passed } from "../../agent/checks/registry.ts";
 import type { Checkup } from "../../agent/checks/wire_checkup.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
-import { gatherAnywhere, type NodeAnswer } from "../calls/gather.ts";
+import { gatherAnywhere } from "../calls/gather.ts";
+import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, World } from "../ports.ts";
-import type { NodeFinding } from "./show.ts";
-import type { Answer } from "../ports.ts";
 import { adviceFor } from "../../agent/cluster/advice.ts";
-import type { Found } from "./show.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
-import { callAgent } from "../../agent/cluster/agents.ts";
+import type { NodeFinding } from "./show.ts";
 
 interface LocalHost {
   /** Null if the configuration is invalid. */
