@@ -59,7 +59,7 @@ Deno.test("cluster pause lasts an hour unless it is said, and seven days at most
   for (
     const [words, because] of [
       [["--for", "8d"], /the limit is 7 days/],
-      [["--until", "2026-12-22"], /that is over/],
+      [["--until", "2026-12-22"], /in the past/],
       [["--for", "soon"], /a duration such as "30m"/],
       [["--for", "1h", "--until", "04:00"], /cannot be used with/],
     ] as const

@@ -148,7 +148,7 @@ A change of leadership before that ends the order, and so does xenon cluster swi
   assert.deepEqual([past.code, past.asked], [2, []]);
   assert.match(
     past.stderr,
-    /at 2026-07-31 10:58:00Z, in the past; next: .* it is 2026-07-31 15:58/,
+    /at 2026-07-31 10:58:00Z, as that is over; next: .* it is 2026-07-31 15:58/,
   );
   assert.equal((await switchover("--cancel")).stdout, "No switch over was ordered\n");
 });

@@ -280,7 +280,7 @@ async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
   await test.step("unchecked semi-sync is said loudly, and repaired when it is checked", async () => {
     const leader = await leaderOf(lab);
     await succeed(leader, ["raft", "disablechecksemisync"]);
-    await settled(leader, ({ sentence }) => /semi-sync is not checked here/.test(sentence));
+    await settled(leader, ({ sentence }) => /disabled the semi-sync check/.test(sentence));
     await using connection = await leader.root(5_000);
     const { semiSyncSource } = dialectOf(leader.sandbox.version);
     await connection.query(`SET GLOBAL ${semiSyncSource.enabled} = OFF`, quick);
