@@ -1,118 +1,111 @@
 /**
- * The port of a copy method: how the files of a running server, the donor, come into an empty folder
- * of this host, the joiner. A rebuild and a backup are the same plan over either method.
+ * The interface of a copy method (clone or xtrabackup): it copies the data of a running server, the
+ * donor, into an empty directory on this host, the recipient. Rebuilds and backups use it.
  *
- * A method writes below the folders that its wish names. Only a clone for a rebuild writes elsewhere:
- * external tablespaces, and the key of encrypted data. A method starts no server on the copy,
- * and moves or removes nothing of the joiner's own data: that is the rebuild's business.
+ * A method writes only below the directories in its request, except that a clone for a rebuild also
+ * writes external tablespaces and the encryption key. It never starts a server on the copy and
+ * never moves or removes the recipient's own data.
  */
 
-/** Every method there is, by the name that jobs and backups keep. */
+/** These names are stored in job journals and backup manifests. */
 export const copyMethodNames = ["clone", "xtrabackup"] as const;
 
 export type CopyMethodName = typeof copyMethodNames[number];
 
-/** What `--method` and a call take: a method, or the first that nothing speaks against. */
+/** The values of `--method`. "auto" selects the first usable method. */
 export const copyChoices = ["auto", ...copyMethodNames] as const;
 
 export type CopyChoice = typeof copyChoices[number];
 
-/** The server that is copied. */
 export interface CopyDonor {
-  /** `host:port` of its agent, which RPC calls go to. */
+  /** `host:port` of the donor's agent. */
   readonly id: string;
-  /** Where its MySQL listens for the joiner. */
+  /** The address at which the recipient reaches the donor's MySQL. */
   readonly mysql: { readonly host: string; readonly port: number };
-  /** As the server says it: "8.0.36". */
+  /** As the server reports it: "8.0.36". */
   readonly version: string;
-  /** How many bytes its data files have; null while that cannot be known. */
+  /** Size of the data files; null if unknown. */
   readonly dataBytes: number | null;
 }
 
-/** What is to be copied, and where to. The same wish goes to all calls of one copy. */
+/** Source and destination. Every call for one copy receives the same request. */
 export interface CopyRequest {
   readonly donor: CopyDonor;
-  /** Absolute path of the copy. It does not exist yet, its parent does; the method makes it. */
+  /** Absolute path of the copy. Its parent exists; the method creates it. */
   readonly target: string;
-  /** A folder for what the method needs besides. It exists and goes with all its content afterwards. */
+  /** An existing directory for temporary files, removed afterwards. */
   readonly workFolder: string;
-  /** Whom the files belong to: the user of the server that will run on them. */
+  /** The OS user of the server that will run on the copy. */
   readonly owner: { readonly uid: number; readonly gid: number };
   readonly limits: CopyLimits;
   /** True for a rebuild: the server of this host is stopped before `copy` and will run on the copy. */
   readonly inPlace?: boolean;
-  /** True if the old external tablespaces are aside, so that the copy may write to their directories. */
+  /**
+   * True if the old external tablespaces were moved away, so the copy may write to their
+   * directories.
+   */
   readonly externalTablespaces?: boolean;
 }
 
-/** How hard a copy may work. Methods use what they have a word for. */
+/** Resource limits. A method ignores those it does not support. */
 export interface CopyLimits {
   /** Threads or files at a time. */
   readonly parallel: number;
   readonly iopsMax: number;
-  /** Memory for the preparation, as xtrabackup takes it, such as "2GB". */
+  /** For xtrabackup --use-memory, such as "2GB". */
   readonly useMemory: string;
 }
 
-/** Where a copy stands. */
 export interface CopyProgress {
   readonly bytesDone: number;
-  /** Null while nobody knows. */
+  /** Null if unknown. */
   readonly bytesTotal: number | null;
 }
 
-/** What a running call reports to, and what ends it. */
+/** Progress reporting and cancellation for a running call. */
 export interface CopyControl {
-  /** As often as the method likes; the caller smooths. */
+  /** May be called at any rate. */
   readonly progress: (progress: CopyProgress) => void;
-  /** One sentence for the operator, without secrets. */
+  /** Prints a message for the operator. It must contain no secrets. */
   readonly say: (sentence: string) => void;
-  /** Aborted by a cancel and by the end of the agent: the call ends what it started and rejects. */
+  /** Aborted on cancel and on agent shutdown. The call then stops its processes and rejects. */
   readonly signal: AbortSignal;
 }
 
-/** What a copy that begins before its step waits for, and what ends it. */
+/** Controls a copy that starts early; see `CopyMethod.begin`. */
 export interface CopyStart {
-  /** Resolves when the donor is well and has what the copy must hold. */
+  /** Resolves when the donor is healthy and has the required transactions. */
   readonly donorReady: Promise<void>;
   readonly signal: AbortSignal;
 }
 
-/** What a finished copy is known to hold. */
+/** The result of a finished copy. */
 export interface Copied {
-  /**
-   * The GTIDs in the copy where a file of the method tells them; null where the server itself knows
-   * them once it is started on the copy.
-   */
+  /** The GTID set that the method recorded; null if only a server started on the copy knows it. */
   readonly gtids: string | null;
   readonly bytes: number;
 }
 
-/** One way to copy a server. Every call rejects with an Error whose message is a sentence. */
+/** Every call rejects with an Error whose message is meant for the operator. */
 export interface CopyMethod {
   readonly name: CopyMethodName;
   /**
-   * Everything that speaks against this copy: tools, versions, accounts, the way to the donor. All of
-   * it in one list of sentences with their next step; empty when nothing does. Changes nothing on the
-   * joiner, and on the donor only what the copy needs (a plugin, an account).
+   * Checks tools, versions, accounts and connectivity, and returns each problem with its remedy.
+   * Changes nothing on the recipient. On the donor it may install a plugin or create an account.
    */
   check(wish: CopyRequest, control: CopyControl): Promise<readonly string[]>;
   /**
-   * Begins the copy while the steps before it run: at once what it needs on this host and what takes its
-   * time, and the copying itself when the donor is ready. The wish's work folder exists then. A failure
-   * is told by `copy`; `abandon` ends what was begun.
+   * Starts early, in parallel with the preceding steps: local setup immediately, the transfer once
+   * the donor is ready. The work directory exists. `copy` reports any failure; `abandon` stops it.
    */
   readonly begin?: (wish: CopyRequest, start: CopyStart) => void;
-  /** Step S9: the copy itself. When it rejects, what it left below the wish's folders is no harm. */
+  /** Transfers the data. On failure it may leave files below the request's directories. */
   copy(wish: CopyRequest, control: CopyControl): Promise<Copied>;
-  /**
-   * Step S10: makes the copy startable, such as applying the log that was copied beside the data.
-   * Absent where the copy is startable as it is; the step is "not needed" then.
-   */
+  /** Makes the copy startable, for example by applying the redo log. Absent if not needed. */
   readonly prepare?: (wish: CopyRequest, control: CopyControl) => Promise<void>;
   /**
-   * Ends what a call of this or of an earlier agent may have left running on this host, such as a
-   * program that still writes below the wish's folders. Called before those are removed; never rejects for "nothing".
+   * Stops local processes that this or an earlier agent left writing below the request's
+   * directories. Called before those are removed. Succeeds if there are none.
    */
   readonly abandon?: (wish: CopyRequest) => Promise<void>;
 }

@@ -1,9 +1,9 @@
 /**
- * Which member is copied: a healthy follower that is least behind, never the leader while there is
- * another. Pure: what the members say of themselves comes in, a donor or all reasons go out.
+ * Selects the donor for a rebuild or a backup: the healthy replica with the least lag, or the
+ * primary if no replica qualifies.
  */
 
-/** What a member says of itself; null for one that does not answer. */
+/** A member and its status. `seen` is null if its agent did not respond. */
 export interface DonorCandidate {
   /** `host:port` of its agent. */
   readonly id: string;
@@ -12,7 +12,7 @@ export interface DonorCandidate {
     readonly alive: boolean;
     /** Both replication threads run. */
     readonly replicates: boolean;
-    /** It applies late on purpose, so it is a donor only on request. */
+    /** A delayed replica is used only on request. */
     readonly delayed?: boolean;
     /** Its agent knows no leader. */
     readonly unled?: boolean;
@@ -20,7 +20,7 @@ export interface DonorCandidate {
     readonly errant?: boolean;
     /** Null while unknown. */
     readonly secondsBehind: number | null;
-    /** The original's word of its backup state; a donor sends to one joiner at a time. */
+    /** Backup state, as in the status table. A donor serves one recipient at a time. */
     readonly backup: string;
     readonly mysql: { readonly host: string; readonly port: number };
     readonly version: string;
@@ -33,72 +33,79 @@ export type DonorChoice =
   | { readonly kind: "none"; readonly problems: readonly string[] };
 
 export interface DonorRequest {
-  /** Id of the node that is rebuilt. */
+  /** ID of the recipient. */
   readonly self: string;
-  /** Named by the operator; null leaves the choice to us. */
+  /** The donor that the operator named; null for automatic selection. */
   readonly from: string | null;
 }
 
-/** A copy from a donor that is further behind has all that to catch up with. */
+/** The recipient would inherit the donor's lag. */
 const secondsBehindMax = 3_600;
 
-/** Chooses the donor, or says of each member why it cannot be one. */
+/** Returns the donor, or for each member the reason why it does not qualify. */
 export function chooseDonor(
   candidates: readonly DonorCandidate[],
   { self, from }: DonorRequest,
 ): DonorChoice {
-  if (from === self) return none([`The node ${self} cannot be copied from itself: name another`]);
+  if (from === self) {
+    return none([`${self} cannot be its own donor: name another node with --from`]);
+  }
   const others = candidates.filter(({ id }) => id !== self && (from === null || id === from));
-  if (others.length === 0) return none([nobody(from)]);
+  if (others.length === 0) return none([noCandidateMessage(from)]);
   const judged = others.map((candidate) => ({
     candidate,
-    problem: problemOf(candidate) ?? unheard(candidate, candidates) ??
+    problem: problemOf(candidate) ?? leaderContactProblem(candidate, candidates) ??
       (from === null && candidate.seen?.delayed ? `${candidate.id} is a delayed replica` : null),
   }));
   const fit = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
   const followers = fit.filter(({ seen }) => seen?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);
   if (best !== undefined) {
-    return { kind: "donor", donor: best, why: from === null ? preferenceOf(best) : "as asked for" };
+    return { kind: "donor", donor: best, why: from === null ? preferenceOf(best) : "as requested" };
   }
   const leader = fit.find(({ seen }) => seen?.role === "LEADER");
   if (leader !== undefined) {
-    const why = from === null ? "the leader, as no follower can be copied" : "as asked for";
+    const why = from === null ? "the primary, because no replica qualifies" : "as requested";
     return { kind: "donor", donor: leader, why };
   }
   return none(judged.map(({ problem }) => problem ?? ""));
 }
 
-/** Why a member cannot be copied; null when it can. One that may be sending our copy may be busy. */
+/**
+ * Why a member cannot be the donor, or null. With `maySend` it may already be busy with this copy.
+ */
 export function problemOf(
   { id, seen }: DonorCandidate,
   { maySend }: { readonly maySend: boolean } = { maySend: false },
 ): string | null {
-  if (seen === null) return `${id} cannot be copied as its agent does not answer`;
-  const say = (why: string) => `${id} cannot be copied as ${why}`;
-  if (!seen.alive) return say("its MySQL does not answer");
-  if (seen.role === "WITNESS") return say("it is the witness, which has no data");
-  if (seen.role === "INVALID") return say("it is INVALID: it holds transactions of its own");
-  if (seen.errant) return say('it has errant transactions: see "xenon errant list"');
-  if (seen.backup !== "NONE" && !maySend) return say(`it is busy: backup state ${seen.backup}`);
+  if (seen === null) return `${id} cannot be the donor: its agent is not responding`;
+  const refuse = (why: string) => `${id} cannot be the donor: ${why}`;
+  if (!seen.alive) return refuse("its MySQL server is not responding");
+  if (seen.role === "WITNESS") return refuse("it is a witness and has no data");
+  if (seen.role === "INVALID") return refuse("it is INVALID (diverged from the primary)");
+  if (seen.errant) return refuse('it has errant transactions; see "xenon errant list"');
+  if (seen.backup !== "NONE" && !maySend) return refuse(`it is busy (backup state ${seen.backup})`);
   if (seen.role === "LEADER") return null;
-  // xtrabackup may have stopped the applier for our own copy.
+  // xtrabackup may have stopped the applier for this copy.
   if (!seen.replicates && !(maySend && seen.backup !== "NONE")) {
-    return say("it does not replicate now");
+    return refuse("it is not replicating");
   }
   const behind = seen.secondsBehind ?? 0;
-  return behind > secondsBehindMax ? say(`it is ${behind} s behind the leader`) : null;
+  return behind > secondsBehindMax ? refuse(`it is ${behind} s behind the primary`) : null;
 }
 
-/** Who has not heard the leader may hold what that one lacks, and not know that it is INVALID. */
-function unheard({ id, seen }: DonorCandidate, all: readonly DonorCandidate[]): string | null {
+/** A node without contact to the leader may have diverged without knowing it. */
+function leaderContactProblem(
+  { id, seen }: DonorCandidate,
+  all: readonly DonorCandidate[],
+): string | null {
   const led = all.some((one) => one.seen?.role === "LEADER");
   return led && seen?.unled === true
-    ? `${id} cannot be copied as it does not hear the leader`
+    ? `${id} cannot be the donor: it has no contact with the leader`
     : null;
 }
 
-/** Voters before idle ones and learners, then the least behind, then the first by name. */
+/** Voters before idle nodes and learners, then the least lag, then by name. */
 function byPreference(left: DonorCandidate, right: DonorCandidate): number {
   return rankOf(left) - rankOf(right) ||
     (left.seen?.secondsBehind ?? 0) - (right.seen?.secondsBehind ?? 0) ||
@@ -111,16 +118,16 @@ function rankOf({ seen }: DonorCandidate): number {
 
 function preferenceOf({ seen }: DonorCandidate): string {
   const behind = seen?.secondsBehind ?? null;
-  const words = seen?.role === "FOLLOWER" ? "a healthy follower" : `a healthy ${seen?.role} node`;
-  return behind === null ? words : `${words}, ${behind} s behind`;
+  const kind = seen?.role === "FOLLOWER" ? "healthy replica" : `healthy ${seen?.role} node`;
+  return behind === null ? kind : `${kind}, ${behind} s behind`;
 }
 
 function none(problems: readonly string[]): DonorChoice {
   return { kind: "none", problems };
 }
 
-function nobody(from: string | null): string {
+function noCandidateMessage(from: string | null): string {
   return from === null
-    ? "There is nobody to copy: name the agent of a healthy member with --from=HOST:PORT"
-    : `The donor ${from} does not answer: check --from, it is HOST:PORT of the donor's agent`;
+    ? "No donor is available: name the agent of a healthy member with --from=HOST:PORT"
+    : `The donor ${from} is not responding: --from must be the HOST:PORT of the donor's agent`;
 }

@@ -28,7 +28,7 @@ function chosen(candidates: readonly DonorCandidate[], from: string | null = nul
 
 const leader = member("l:1", { role: "LEADER", replicates: false });
 
-Deno.test("chooseDonor() takes the follower that is least behind", () => {
+Deno.test("chooseDonor() selects the replica with the least lag", () => {
   assert.equal(chosen([leader, member("b:1", { secondsBehind: 9 }), member("c:1", {})]), "c:1");
 });
 
@@ -37,13 +37,13 @@ Deno.test("chooseDonor() takes a delayed replica only on request", () => {
   assert.deepEqual([chosen(members), chosen(members, "d:1")], ["l:1", "d:1"]);
 });
 
-Deno.test("chooseDonor() takes a follower rather than an idle node that is nearer", () => {
+Deno.test("chooseDonor() prefers a voter to an idle node with less lag", () => {
   const idle = member("i:1", { role: "IDLE" });
   assert.equal(chosen([idle, member("b:1", { secondsBehind: 9 })]), "b:1");
   assert.equal(chosen([idle, leader]), "i:1", "but an idle node rather than the leader");
 });
 
-Deno.test("chooseDonor() takes the leader only where nobody else can be copied", () => {
+Deno.test("chooseDonor() selects the primary only if no replica qualifies", () => {
   const broken = [
     member("a:1", { alive: false }),
     member("b:1", { role: "INVALID" }),
@@ -56,29 +56,32 @@ Deno.test("chooseDonor() takes the leader only where nobody else can be copied",
   assert.equal(chosen([...broken, leader]), "l:1");
   const problems = chosen(broken);
   for (const id of ["a:1", "b:1", "c:1", "d:1", "e:1", "f:1", "w:1"]) {
-    assert.match(problems, new RegExp(`${id} cannot be copied as `));
+    assert.match(problems, new RegExp(`${id} cannot be the donor: `));
   }
 });
 
-Deno.test("chooseDonor() judges the donor that the operator names, and never takes another", () => {
+Deno.test("chooseDonor() checks a named donor and never substitutes another", () => {
   assert.equal(chosen([leader, member("b:1", {})], "l:1"), "l:1");
-  assert.match(chosen([leader, member("b:1", { alive: false })], "b:1"), /does not answer/);
-  assert.match(chosen([leader], "x:1"), /The donor x:1 does not answer/);
-  assert.match(chosen([leader], "me:1"), /from itself/);
-  assert.match(chosen([]), /nobody to copy/);
+  assert.match(chosen([leader, member("b:1", { alive: false })], "b:1"), /is not responding/);
+  assert.match(chosen([leader], "x:1"), /The donor x:1 is not responding/);
+  assert.match(chosen([leader], "me:1"), /its own donor/);
+  assert.match(chosen([]), /No donor is available/);
 });
 
-Deno.test("problemOf() takes a busy donor only where it may be busy with our copy", () => {
+Deno.test("problemOf() accepts a busy donor only if it may be sending this copy", () => {
   const busy = member("b:1", { backup: "BACKUPING" });
-  assert.match(problemOf(busy) ?? "", /b:1 cannot be copied as it is busy: backup state BACKUPING/);
+  assert.match(
+    problemOf(busy) ?? "",
+    /b:1 cannot be the donor: it is busy \(backup state BACKUPING/,
+  );
   assert.equal(problemOf(busy, { maySend: true }), null);
   const gone = member("b:1", { backup: "BACKUPING", alive: false });
-  assert.match(problemOf(gone, { maySend: true }) ?? "", /its MySQL does not answer/);
+  assert.match(problemOf(gone, { maySend: true }) ?? "", /its MySQL server is not responding/);
 });
 
-Deno.test("chooseDonor() passes over a follower that does not hear the leader, if there is one", () => {
-  const deaf = member("b:1", { unled: true });
-  assert.equal(chosen([leader, deaf]), "l:1");
-  assert.match(chosen([leader, deaf], "b:1"), /does not hear the leader/);
-  assert.equal(chosen([deaf]), "b:1");
+Deno.test("chooseDonor() skips a replica without contact to an existing leader", () => {
+  const isolated = member("b:1", { unled: true });
+  assert.equal(chosen([leader, isolated]), "l:1");
+  assert.match(chosen([leader, isolated], "b:1"), /no contact with the leader/);
+  assert.equal(chosen([isolated]), "b:1");
 });

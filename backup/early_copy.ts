@@ -1,20 +1,20 @@
-/** A copy that may begin before anybody follows it, for the methods that offer that. One for each job. */
+/** Lets a copy start before the job reaches its copy step; see `CopyMethod.begin`. One per job. */
 import type { Copied, CopyControl, CopyRequest, CopyStart } from "./copy_method.ts";
 
-/** The copying itself. It begins at once and waits for the donor where it needs it. */
+/** Performs the copy. It starts immediately and awaits `donorReady` before it needs the donor. */
 export type Copying = (
   asked: { readonly wish: CopyRequest; readonly donorReady: Promise<void> },
   control: CopyControl,
 ) => Promise<Copied>;
 
-/** Runs one copy: `begin` is optional, `follow` gives its outcome, `end` waits until it is over. */
+/** Runs one copy: `begin` is optional, `follow` returns the result, `end` aborts it. */
 export class EarlyCopy {
   readonly #copying: Copying;
   readonly #abort = new AbortController();
   #running: Promise<Copied> | null = null;
-  #follower: CopyControl | null = null;
-  /** What nobody has heard yet. */
-  #said: string | null = null;
+  #control: CopyControl | null = null;
+  /** The last message from before `follow` was called. */
+  #pendingMessage: string | null = null;
 
   constructor(copying: Copying) {
     this.#copying = copying;
@@ -28,34 +28,34 @@ export class EarlyCopy {
     this.#running = this.#copying({ wish, donorReady }, {
       signal: this.#abort.signal,
       say: (sentence) => this.#say(sentence),
-      progress: (progress) => this.#follower?.progress(progress),
+      progress: (progress) => this.#control?.progress(progress),
     });
-    // Whoever follows it hears why it failed; a rebuild that ends before its copy does not care.
+    // `follow` reports the failure. A rebuild that ends before its copy step ignores it.
     this.#running.catch(() => {});
     return this.#running;
   }
 
-  /** Follows the copy that was begun, or begins it with a donor that is ready. */
+  /** Attaches to the running copy, or starts it now. */
   follow(wish: CopyRequest, follower: CopyControl): Promise<Copied> {
-    this.#follower = follower;
-    if (this.#said !== null) follower.say(this.#said);
+    this.#control = follower;
+    if (this.#pendingMessage !== null) follower.say(this.#pendingMessage);
     const { signal } = follower;
     return this.#running ?? this.begin(wish, { donorReady: Promise.resolve(), signal });
   }
 
-  /** Ends a copy that runs, and waits for what it still cleans up. */
+  /** Aborts a running copy and waits for its cleanup. */
   async end(): Promise<void> {
     this.#abort.abort();
     await this.#running?.catch(() => {});
   }
 
   #say(sentence: string): void {
-    if (this.#follower === null) this.#said = sentence;
-    else this.#follower.say(sentence);
+    if (this.#control === null) this.#pendingMessage = sentence;
+    else this.#control.say(sentence);
   }
 }
 
-/** Resolves when the donor is ready; rejects as soon as the copy is not wanted any more. */
+/** Resolves when the donor is ready; rejects as soon as the signal is aborted. */
 export async function untilReady(donorReady: Promise<void>, signal: AbortSignal): Promise<void> {
   const { promise, reject } = Promise.withResolvers<never>();
   const abort = () => reject(signal.reason as Error);

@@ -16,7 +16,7 @@ function follower(lines: string[] = [], signal = new AbortController().signal): 
   return { say: (line) => void lines.push(line), progress: () => {}, signal };
 }
 
-Deno.test("a copy that was begun waits for its donor, and its last word is heard by who follows", async () => {
+Deno.test("an early copy waits for the donor, and follow() receives its last message", async () => {
   const ready = Promise.withResolvers<void>();
   const copying: Copying = async ({ donorReady }, { say, signal }) => {
     say("first");
@@ -36,7 +36,7 @@ Deno.test("a copy that was begun waits for its donor, and its last word is heard
   assert.deepEqual(lines, ["waiting", "copying"]);
 });
 
-Deno.test("a copy that nobody began is begun by who follows it", async () => {
+Deno.test("follow() starts a copy that has not started", async () => {
   const early = new EarlyCopy(async ({ donorReady }) => {
     await donorReady;
     return copied;
@@ -44,7 +44,7 @@ Deno.test("a copy that nobody began is begun by who follows it", async () => {
   assert.equal(await early.follow(wish, follower()), copied);
 });
 
-Deno.test("a copy that fails before anybody follows it tells its reason then", async () => {
+Deno.test("follow() reports an earlier failure", async () => {
   const early = new EarlyCopy(() => Promise.reject(new Error("no way to b:1")));
   const { signal } = new AbortController();
   early.begin(wish, { donorReady: never, signal }).catch(() => {});
@@ -52,7 +52,7 @@ Deno.test("a copy that fails before anybody follows it tells its reason then", a
   await assert.rejects(early.follow(wish, follower()), /no way to b:1/);
 });
 
-Deno.test("end() waits for what the copy cleans up, and is nothing where none was begun", async () => {
+Deno.test("end() waits for cleanup, and does nothing if no copy started", async () => {
   let cleaned = false;
   const early = new EarlyCopy(async ({ donorReady }, { signal }) => {
     try {
@@ -70,7 +70,7 @@ Deno.test("end() waits for what the copy cleans up, and is nothing where none wa
   assert.equal(cleaned, true);
 });
 
-Deno.test("a cancel ends the copy, also one that came before it began", async () => {
+Deno.test("a cancel aborts the copy, even before it starts", async () => {
   for (const when of ["before", "after"]) {
     const cancel = new AbortController();
     if (when === "before") cancel.abort(new Error("canceled"));

@@ -1,12 +1,11 @@
 /**
- * Settings that a data folder keeps from its making. A server that is set otherwise does not start on it, so
- * whoever gets a copy of another server's data needs the same ones.
+ * Settings that are fixed when a data directory is initialized. A server with different values does
+ * not start on that data, so the recipient must match the donor.
  */
 import * as v from "valibot";
 import { rowsOf, text } from "../mysql/sql/rows.ts";
 import type { ServerVariables } from "../mysql/server/server_variables.ts";
 
-/** Each with what it is where nobody set it. */
 const defaults: Readonly<Record<string, string>> = {
   lower_case_table_names: "0",
   innodb_page_size: "16384",
@@ -18,7 +17,7 @@ export const fixedNames: readonly string[] = Object.keys(defaults);
 export const settingsSchema = v.record(v.string(), v.pipe(v.string(), v.maxLength(1_000)));
 export type FixedSettings = Readonly<v.InferOutput<typeof settingsSchema>>;
 
-/** Asked on the server that is copied. */
+/** Runs on the donor. */
 export const fixedQuery = `SELECT ${
   fixedNames.map((name) => `@@GLOBAL.${name} AS ${name}`).join(", ")
 }`;
@@ -34,7 +33,7 @@ function meantBy(name: string, value: string | undefined): string | undefined {
   return name === "lower_case_table_names" && value === "2" ? "0" : value;
 }
 
-/** Why this host's server would not start on that data, one sentence for each setting; null: not known. */
+/** One message per setting that differs from the source's. Unknown settings (null) pass. */
 export function fixedProblems(
   source: { readonly of: string; readonly settings: FixedSettings | null },
   here: ServerVariables,
@@ -44,13 +43,13 @@ export function fixedProblems(
     const ours = meantBy(name, here.get(name)) ?? defaults[name];
     if (theirs === undefined || theirs === ours) return [];
     return [
-      `${name} is ${theirs} at ${source.of} and ${ours} here, and data can only be read as it was made: ` +
-      `write ${name} = ${theirs} into the option file of this host's server`,
+      `${name} is ${theirs} at ${source.of} and ${ours} here, and it cannot change after initialization: ` +
+      `set ${name} = ${theirs} in the option file on this host`,
     ];
   });
 }
 
-/** Options with which a temporary server can read the data. The donor's settings win over this host's. */
+/** Options with which a temporary server can read the data. The donor's values take precedence. */
 export function fixedOptions(
   donor: FixedSettings | null,
   here: ServerVariables,

@@ -1,7 +1,7 @@
 /**
- * The data of a server that a copy method may not carry: tables outside InnoDB, encrypted data, and tablespaces
- * outside the data directory. It is read on the donor before a copy, and again on the copy itself, because DDL
- * can run in between. Pure.
+ * Lists the data that a copy method may not transfer: non-InnoDB tables, encrypted data, and
+ * tablespaces outside the data directory. It is read on the donor before a copy and again on the
+ * copy, because DDL can run in between.
  */
 import * as v from "valibot";
 import { outsideInnodb } from "../mysql/facts/engines.ts";
@@ -10,24 +10,24 @@ import { has } from "../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../mysql/version.ts";
 import { grantToSeeAllTables } from "./xtrabackup/grants.ts";
 
-/** Entries of each list. One entry is enough to refuse a copy. */
+/** Length limit of each list. One entry is enough to refuse a copy. */
 export const entriesMax = 500;
 
-const word = v.pipe(v.string(), v.maxLength(4_096));
+const shortText = v.pipe(v.string(), v.maxLength(4_096));
 const listOf = <Entry extends v.GenericSchema>(entry: Entry) =>
   v.pipe(v.array(entry), v.maxLength(entriesMax), v.readonly());
 
 export const inventorySchema = v.object({
   /** Tables outside InnoDB. Those that no method copies come first. */
-  tables: listOf(v.object({ schema: word, name: word, engine: word })),
-  encryptedTables: listOf(v.object({ schema: word, name: word })),
-  encryptedTablespaces: listOf(word),
+  tables: listOf(v.object({ schema: shortText, name: shortText, engine: shortText })),
+  encryptedTables: listOf(v.object({ schema: shortText, name: shortText })),
+  encryptedTablespaces: listOf(shortText),
   /** Names of the variables for log encryption that are ON. */
-  encryptedLogs: listOf(word),
+  encryptedLogs: listOf(shortText),
   /** One tablespace file for each directory outside the data directory. */
-  externalFiles: listOf(word),
-  /** The GRANT without which the account sees only some tables; null if it sees all. */
-  missingGrant: v.nullable(word),
+  externalFiles: listOf(shortText),
+  /** The GRANT that the account needs to see all tables; null if it has it. */
+  missingGrant: v.nullable(shortText),
   /** True for a primary that waits for its first acknowledgement: it cannot commit replicated DDL. */
   waiting: v.optional(v.boolean(), false),
   /** True for a primary whose clients wait for a missing replica: a copy would wait for their commits. */

@@ -1,4 +1,4 @@
-/** Why a copy method would lose some of a server's data, with the remedy. Pure. */
+/** Reports the data that a copy method would lose, with the remedy. */
 import { describeTable, type EngineTable, quoteTable, toInnodb } from "../mysql/facts/engines.ts";
 import type { CopyMethodName } from "./copy_method.ts";
 import { entriesMax, type Inventory, xtrabackupEngines } from "./inventory.ts";
@@ -10,7 +10,7 @@ export interface CopyKind {
 
 const shownMax = 8;
 
-/** Everything that this kind of copy does not carry; empty if it carries all data. */
+/** Empty if this kind of copy transfers all data. */
 export function inventoryProblems(inventory: Inventory, kind: CopyKind): readonly string[] {
   return [
     grantProblem(inventory),

@@ -1,4 +1,7 @@
-/** The port that keeps a temporary server away from the keyring and plugin configuration of the real one. */
+/**
+ * The interface that isolates a temporary server from the real server's keyring and plugin
+ * configuration.
+ */
 import type { Owner } from "./ports.ts";
 
 export interface IsolationRequest {

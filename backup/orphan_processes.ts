@@ -1,26 +1,26 @@
-/** Ends processes that outlived whoever started them and may still write into a folder of a job. */
+/** Kills processes that outlived their agent and may still write to a job's directory. */
 import { argumentsOf } from "../mysql/server/server_process.ts";
 import { pause } from "../lib/real_clock.ts";
 
-const lookEveryMs = 50;
+const scanEveryMs = 50;
 
 export interface OrphanProcesses {
-  /** Are these the words of such a process? */
-  readonly are: (words: readonly string[]) => boolean;
+  /** Selects the processes by their command-line arguments. */
+  readonly are: (args: readonly string[]) => boolean;
   /** What they do, for the error: `unpack into "/data"`. */
   readonly doing: string;
   readonly endMs: number;
 }
 
-/** Resolves when none of them is left; rejects when some do not end in time. */
+/** Resolves when no matching process is left; rejects after `endMs`. */
 export async function killOrphans({ are, doing, endMs }: OrphanProcesses): Promise<void> {
   const endsAt = performance.now() + endMs;
   for (let pids = find(are); pids.length > 0; pids = find(are)) {
     if (performance.now() >= endsAt) {
-      throw new Error(`Cannot end process ${pids.join(", ")}, which may still ${doing}`);
+      throw new Error(`Cannot kill process ${pids.join(", ")}, which may still ${doing}`);
     }
     for (const pid of pids) kill(pid);
-    await pause(lookEveryMs);
+    await pause(scanEveryMs);
   }
 }
 
@@ -36,6 +36,6 @@ function kill(pid: number): void {
   try {
     Deno.kill(pid, "SIGKILL");
   } catch {
-    // It ended meanwhile, or it is another user's: the next look tells which.
+    // It has exited or belongs to another user; the next scan shows which.
   }
 }

@@ -1,19 +1,22 @@
-/** What a rebuild needs of the node it runs on and of the world. Adapters fit by shape. */
+/**
+ * The interfaces through which rebuild, backup and restore reach the job, the node and the file
+ * system.
+ */
 import type { ServerVariables } from "../mysql/server/server_variables.ts";
 import type { CopyProgress } from "./copy_method.ts";
 import type { DonorCandidate } from "./donor.ts";
 import type { FixedSettings } from "./fixed_settings.ts";
 import type { Inventory } from "./inventory.ts";
 
-/** The job that a rebuild is, as its agent hands it over. */
+/** The running job. */
 export interface Task {
   readonly number: number;
-  /** What was remembered last; null at the very start. */
+  /** The last checkpoint; null at the start. */
   readonly memo: unknown;
-  /** True in an agent that found the job begun by an earlier one. */
+  /** True if an earlier agent process started the job. */
   readonly resumed: boolean;
   readonly signal: AbortSignal;
-  /** The signal was aborted because the agent ends: everything stays for the next one. */
+  /** The signal was aborted by agent shutdown: leave everything in place for the restart. */
   agentEnds(): boolean;
   say(line: string): void;
   progress(progress: CopyProgress): void;
@@ -25,7 +28,7 @@ export interface Task {
   }): Promise<void>;
 }
 
-/** JSON without functions; the shape belongs to whoever remembers it. */
+/** Any JSON value. Each kind of job defines its own shape. */
 export type Checkpoint =
   | null
   | boolean
@@ -34,15 +37,15 @@ export type Checkpoint =
   | readonly Checkpoint[]
   | { readonly [key: string]: Checkpoint };
 
-/** The cluster as its members tell it now. */
+/** The current state of the cluster, as its members report it. */
 export interface Survey {
-  /** Null when nobody leads. */
+  /** Null if there is no leader. */
   readonly leader: { readonly id: string; readonly executed: string } | null;
-  /** Is this node a member? A new host is none until "cluster add". */
+  /** Whether this node is a member. A new host is not until "cluster add". */
   readonly member: boolean;
-  /** All that answered or should have, this node too. */
+  /** All known nodes, including this one and unreachable ones. */
   readonly members: readonly DonorCandidate[];
-  /** Members that count in an election, and how many of them it needs; 0 without a cluster. */
+  /** The voters and the votes that an election needs; 0 outside a cluster. */
   readonly voters: readonly string[];
   readonly quorum: number;
 }
@@ -50,59 +53,59 @@ export interface Survey {
 /** This node and its server, as the agent sees them now. */
 export interface LocalNode {
   readonly role: string;
-  /** The server answers. */
+  /** The server responds to queries. */
   readonly alive: boolean;
-  /** A process of it runs, whether it answers or not. */
+  /** A mysqld process exists, responsive or not. */
   readonly running: boolean;
-  /** It replicates from the leader with both threads. */
+  /** Both replication threads are running against the primary. */
   readonly follows: boolean;
-  /** It has everything that the leader had when its receiver connected. */
+  /** It has everything that the primary had when the receiver connected. */
   readonly inStep: boolean;
-  /** executed and received; null while the server does not answer. */
+  /** The executed plus retrieved GTID set; null while the server does not respond. */
   readonly held: string | null;
   readonly executed: string;
-  /** Why its data would be lost for good with it, whatever is saved of its binary log; else null. */
+  /** A message if this node has the only copy of data that its binary log cannot restore. */
   readonly onlyCopy: string | null;
   readonly sentence: string;
 }
 
-/** The node that is rebuilt. Every call rejects with a sentence, and ends by a deadline of its own. */
+/** The local node. Every call has its own timeout and rejects with a message for the operator. */
 export interface Host {
   /** `host:port` of this agent. */
   readonly self: string;
   local(): LocalNode;
   survey(from: string | null): Promise<Survey>;
-  /** Bytes of a donor's data files; null where it does not say. */
+  /** Size of a donor's data files; null if it does not report it. */
   dataBytes(donor: string): Promise<number | null>;
-  /** What a copy of a donor's data depends on; null where it does not say. */
+  /** Null if the donor does not report them. */
   fixedSettings(donor: string): Promise<FixedSettings | null>;
   /** Null if the donor's agent is too old to report it. */
   inventory(donor: string): Promise<Inventory | null>;
-  /** Asks the server of this host, after it has started on a copy. */
+  /** Inspects the local server after it has started on the new data. */
   inspect(): Promise<Inspection>;
   /**
-   * Of the running server, else as its program reads the option files. What a start on other data depends on
-   * is as the next start finds it.
+   * The variables of the running server, or else those that mysqld reads from the option files.
+   * Settings that matter for a start on other data have the values that the next start will use.
    */
   variables(): Promise<ServerVariables>;
-  /** Stops the server and sees its end. */
+  /** Stops the server and waits for it to exit. */
   stopServer(): Promise<void>;
-  /** Starts the server closed, replicating from nobody. */
+  /** Starts the server read-only and without replication. */
   startServer(): Promise<void>;
   serverRuns(): Promise<boolean>;
-  /** The agent shall look at the server now. */
+  /** Makes the agent poll the server now. */
   hurry(): void;
-  /** Asks the server over SQL; rejects while it does not answer. Gives `gtid_executed`. */
+  /** Queries `gtid_executed`; rejects if the server does not respond. */
   executed(): Promise<string>;
-  /** Stops replication and forgets the source that the donor had. */
+  /** Stops replication and resets the source settings copied from the donor. */
   forgetSource(): Promise<void>;
   /** Empties the binary logs and makes `gtids` the purged set. */
   setPurged(gtids: string): Promise<void>;
-  /** The end of the error log, for a server that does not come up. */
+  /** The tail of the error log, for a server that fails to start. */
   whyItDied(): string;
-  /** A sentence when the error log says that commits may have been acknowledged without a replica. */
+  /** A message if the error log shows that commits may have been acknowledged without a replica. */
   forcedShutdown(): Promise<string | null>;
-  /** Writes transactions of the running server to files; gives the folder. */
+  /** Writes transactions of the running server to files. */
   saveTransactions(gtids: string, job: number): Promise<SavedTransactions>;
 }
 
@@ -114,7 +117,7 @@ export interface Inspection {
 
 export interface SavedTransactions {
   readonly folder: string;
-  /** What is in it, as a sentence. */
+  /** A description of the content. */
   readonly what: string;
   /** False when some of the transactions are only in the old data. */
   readonly complete: boolean;
@@ -125,41 +128,41 @@ export interface Owner {
   readonly gid: number;
 }
 
-/** Folders and files of the server. Nothing is removed whose path names no folder of a job. */
+/** File system operations. Only trees inside a job's own directory can be removed. */
 export interface Directories {
-  /** Names of all entries; null where there is no such folder. */
+  /** Entry names; null if the directory does not exist. */
   list(folder: string): Promise<readonly string[] | null>;
-  /** With all links resolved; null where there is nothing. */
+  /** With all symbolic links resolved; null if the path does not exist. */
   realPath(path: string): Promise<string | null>;
-  /** Renames one entry of a folder into another folder of the same file system. */
+  /** Moves one entry to another directory on the same file system. */
   move(name: string, from: string, to: string): Promise<void>;
-  /** Gives a file of a job another name. */
+  /** Renames a file that the job created. */
   rename(from: string, to: string): Promise<void>;
-  /** Copies one entry of a folder, with everything below it, to another file system, and syncs it. */
+  /** Copies one entry recursively to another file system, and syncs it. */
   copy(name: string, from: string, to: string): Promise<void>;
-  /** Puts the names in a folder on disk, as after moves; one that is not there is no error. */
+  /** Syncs a directory's entries to disk. A missing directory is ignored. */
   sync(folder: string): Promise<void>;
-  /** Makes a folder that only its owner may enter, unless it is there. */
+  /** Creates a directory unless it exists. */
   make(folder: string, owner: Owner): Promise<void>;
-  /** As `make`, for one caller only: false where it is there already. */
+  /** Like `make`, but exclusive: false if the directory exists. */
   makeNew(folder: string, owner: Owner): Promise<boolean>;
   owner(path: string): Promise<Owner | null>;
-  /** Whom a new data folder belongs to: the user by this name, else who runs this agent. */
+  /** The owner of a new data directory: the named user, or else the agent's user. */
   ownerNamed(user: string | undefined): Promise<Owner>;
-  /** Gives a folder and all below it to the owner. */
+  /** Changes ownership recursively. */
   give(folder: string, owner: Owner): Promise<void>;
   write(path: string, text: string, owner: Owner): Promise<void>;
   read(path: string): Promise<string | null>;
-  /** Removes one file; one that is not there is no error. */
+  /** A missing file is ignored. */
   removeFile(path: string): Promise<void>;
-  /** Removes a tree of a job; refuses every other path. */
+  /** Refuses any path outside a job's own directory. */
   removeTree(path: string): Promise<void>;
   freeBytes(folder: string): Promise<number>;
-  /** The file system that a folder is on; null where there is none by this name, but a link, say. */
+  /** The device ID of a directory; null if the path is missing, a file or a symbolic link. */
   device(path: string): Promise<number | null>;
 }
 
-/** Time for waits and durations. */
+/** A clock with abortable waits. */
 export interface Ticker {
   now(): number;
   /** Resolves after `ms`, or rejects as soon as the signal is aborted. */

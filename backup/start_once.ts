@@ -1,7 +1,7 @@
 /**
- * Starts a server on a copy once, lets it recover, asks it what it holds, and stops it cleanly. Nobody
- * can connect to it meanwhile: the questions are in its init file. It reads no option file, because
- * that names files of the real server: temporary and external tablespaces, logs, the keyring.
+ * Verifies a copy: starts a server on it once, lets it recover, reads its GTID set and inventory,
+ * and shuts it down cleanly. The queries run from an init file, so no client connects. It reads no
+ * option file, because those name the real server's tablespaces, logs and keyring.
  */
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { versionOf } from "../mysql/server/server.ts";
@@ -15,9 +15,9 @@ export interface StartOnce {
   /** More options for its command line, such as the settings that the data was created with. */
   readonly options: readonly string[];
   readonly dataFolder: string;
-  /** A folder that the server may write to. It exists; what is in it afterwards is no harm. */
+  /** An existing directory for the server's temporary files. */
   readonly workFolder: string;
-  /** User that the server runs as, when we are root. */
+  /** The server runs as this user if the agent is root. */
   readonly uid: number;
   readonly memoryBytes: number;
   readonly signal?: AbortSignal;
@@ -33,19 +33,19 @@ const startMs = 24 * 3_600_000;
 const shownLinesMax = 5;
 const shownCharactersMax = 1_000;
 
-/** Gives what the server finds in its data; rejects with why it does not start. */
+/** Rejects with the end of the error log if the server does not start. */
 export async function startOnce(options: StartOnce): Promise<Started> {
   const { dataFolder, workFolder } = options;
-  const questions = `${workFolder}/questions.sql`;
+  const initFile = `${workFolder}/questions.sql`;
   const version = await versionOf(options.mysqld);
   const queries = ["SELECT @@GLOBAL.gtid_executed", ...dictionaryQueries(version)];
-  const answer = (index: number) => `${workFolder}/answer-${index}`;
+  const resultFile = (index: number) => `${workFolder}/answer-${index}`;
   // Without escapes, the line breaks of a GTID set stay as they are.
   const lines = queries.map((sql, index) =>
-    `${sql} INTO OUTFILE ${quoteString(answer(index))} FIELDS ESCAPED BY '';\n`
+    `${sql} INTO OUTFILE ${quoteString(resultFile(index))} FIELDS ESCAPED BY '';\n`
   );
-  Deno.writeTextFileSync(questions, `${lines.join("")}SHUTDOWN;\n`, { mode: 0o644 });
-  const result = await run(commandOf(options, questions, version), {
+  Deno.writeTextFileSync(initFile, `${lines.join("")}SHUTDOWN;\n`, { mode: 0o644 });
+  const result = await run(commandOf(options, initFile, version), {
     deadlineMs: startMs,
     ownSession: true,
     ...(options.signal === undefined ? {} : { signal: options.signal }),
@@ -53,18 +53,20 @@ export async function startOnce(options: StartOnce): Promise<Started> {
   options.signal?.throwIfAborted();
   if (!succeeded(result)) {
     const why = `${describeResult(result)}\n${lastLines(`${workFolder}/error.log`)}`;
-    throw new Error(`The copy in "${dataFolder}" cannot be started: ${why}`);
+    throw new Error(`Cannot start MySQL on the copy in "${dataFolder}": ${why}`);
   }
-  // The identity that it gave itself; every server gets one of its own at its first real start.
+  // Drop the generated server_uuid, so that every server restored from this copy gets its own.
   Deno.removeSync(`${dataFolder}/auto.cnf`);
-  const [executed = "", ...rest] = queries.map((_, index) => Deno.readTextFileSync(answer(index)));
+  const [executed = "", ...rest] = queries.map((_, index) =>
+    Deno.readTextFileSync(resultFile(index))
+  );
   const entries = rest.join("").split("\n").filter((line) => line !== "");
   return { executed: executed.trim(), inventory: inventoryOf(entries) };
 }
 
 function commandOf(
   options: StartOnce,
-  questions: string,
+  initFile: string,
   version: Version,
 ): readonly string[] {
   const { mysqld, dataFolder, workFolder, uid, memoryBytes } = options;
@@ -73,7 +75,7 @@ function commandOf(
     "--no-defaults",
     ...(Deno.uid() === 0 ? [`--user=${uid}`] : []),
     `--datadir=${dataFolder}`,
-    `--init-file=${questions}`,
+    `--init-file=${initFile}`,
     `--socket=${workFolder}/s`,
     `--pid-file=${workFolder}/pid`,
     `--log-error=${workFolder}/error.log`,
@@ -82,7 +84,7 @@ function commandOf(
     "--loose-mysqlx=0",
     "--gtid-mode=ON",
     "--enforce-gtid-consistency=ON",
-    // It must write nothing that a backup would then hold.
+    // No binary log of this run may end up in the backup.
     "--skip-log-bin",
     `--relay-log=${workFolder}/relay`,
     ...readOnlyStartOptions(version),

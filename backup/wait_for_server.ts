@@ -1,13 +1,13 @@
-/** Waits for a server that was just started on a copy. Pure: time and server are ports. */
+/** Waits for a server that was just started on copied data. */
 import type { Host, Ticker } from "./ports.ts";
 
-/** A server that recovers from its copied log may take long; a dead one is seen earlier. */
+/** Crash recovery can take long. A server that exits is detected sooner. */
 const startMsMax = 3_600_000;
 const pollMs = 200;
-/** One that a service manager starts may be between two processes: so many looks must miss it. */
+/** Under a service manager the process can be briefly absent, so several polls must miss it. */
 const absentMax = 3;
 
-/** Gives the GTID set of the server as soon as it answers; rejects with why it does not. */
+/** Returns `gtid_executed` as soon as the server responds. */
 export async function untilAnswers(
   { host, ticker }: { readonly host: Host; readonly ticker: Ticker },
   signal: AbortSignal,
@@ -20,7 +20,7 @@ export async function untilAnswers(
     } catch (error) {
       absent = await host.serverRuns() ? 0 : absent + 1;
       if (absent >= absentMax) {
-        throw new Error(`The new server ended at once; ${host.whyItDied()}`, { cause: error });
+        throw new Error(`MySQL exited during startup; ${host.whyItDied()}`, { cause: error });
       }
       if (ticker.now() >= endsAt) throw error;
     }

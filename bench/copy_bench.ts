@@ -116,13 +116,13 @@ function rowOf(measured: Measured): string {
 
 /** Seconds of step S9, as the output of the command says them. */
 export function copiedIn(output: string): number | null {
-  const copied = /^S9 copied .* in ([\d.]+) s/m.exec(output)?.[1];
+  const copied = /^Copied .* in ([\d.]+) s/m.exec(output)?.[1];
   return copied === undefined ? null : Number(copied);
 }
 
 /** Until the new server was in step with the leader; what came after is the end of the old data. */
 export function inStepAfter(lines: readonly TimedLine[]): number | undefined {
-  const until = lines.find(({ sentence }) => sentence.startsWith("S18 "));
+  const until = lines.find(({ sentence }) => sentence.startsWith("Caught up"));
   return until?.seconds;
 }
 

@@ -1,4 +1,4 @@
-/** What an error says, whatever was thrown. One that stands for several others may say nothing itself. */
+/** The message of any thrown value. An AggregateError without one yields those of its errors. */
 export function messageOf(error: unknown): string {
   if (error instanceof AggregateError && error.message === "") {
     return [...new Set(error.errors.map(messageOf))].join(", ");

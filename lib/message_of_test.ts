@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { messageOf } from "./message_of.ts";
 
-Deno.test("messageOf() says what several errors say, once each", () => {
-  // As a connection to "localhost" fails, which has two addresses.
+Deno.test("messageOf() lists the distinct messages of an AggregateError", () => {
+  // This is how a connection to "localhost" fails, since it has two addresses.
   const refused = ["connect ECONNREFUSED ::1:3306", "connect ECONNREFUSED 127.0.0.1:3306"]
     .map((text) => new Error(text));
   assert.equal(

@@ -1,9 +1,9 @@
 /**
- * Runs a child process and tells how it ended as one record.
+ * Runs a child process and returns its outcome as one record.
  *
- * A command is a list, never a shell string. A child that overstays its deadline is asked to stop
- * (SIGTERM), given a moment, and then forced (SIGKILL); the record says which it was. Output is
- * kept as a bounded tail, so that a chatty child cannot fill the memory of the agent.
+ * A command is an argument list, never a shell string. At the deadline the child receives SIGTERM
+ * and, after a grace period, SIGKILL. Only a bounded tail of its output is kept, so that it cannot
+ * exhaust the agent's memory.
  */
 
 import { spawn } from "node:child_process";
@@ -19,17 +19,17 @@ export interface RunOptions {
   readonly deadlineMs: number;
   /** How long a child may take to stop after SIGTERM before SIGKILL follows. */
   readonly termMs?: number;
-  /** Text written to its standard input, which is then closed. Without it, it reads nothing. */
+  /** Written to standard input, which is then closed. The default is /dev/null. */
   readonly stdin?: string;
   /** Variables added to those of this process. */
   readonly env?: Readonly<Record<string, string>>;
   readonly folder?: string;
   readonly stdoutBytesMax?: number;
   readonly stderrBytesMax?: number;
-  /** Runs the child in a session of its own and sends its stop signals to all its children too. */
+  /** Runs the child in a new session, and sends stop signals to its whole process group. */
   readonly ownSession?: boolean;
   readonly signal?: AbortSignal;
-  /** Told the process id; with a session of its own it is the number of its process group too. */
+  /** Receives the pid, which with `ownSession` is also the process group ID. */
   readonly onStart?: (pid: number) => void;
 }
 
@@ -43,8 +43,8 @@ const pipeDrainMs = 200;
 const shownCommandMax = 200;
 
 /**
- * Runs one command to its end. It never throws for what the child does: a missing program, a
- * failure, and a passed deadline are all ends that the record names.
+ * Runs a command to completion. A missing program, a failure and a timeout are reported in the
+ * result, not thrown.
  */
 export async function run(
   command: readonly string[],
@@ -65,7 +65,7 @@ export async function run(
   } catch (error) {
     return finish({ how: "notStarted", because: notStartedReason(error) });
   }
-  if (options.ownSession === true) runAsOthers(child.pid);
+  if (options.ownSession === true) resetPriority(child.pid);
   options.onStart?.(child.pid);
   const out = new Tail(options.stdoutBytesMax ?? stdoutBytesMaxDefault);
   const err = new Tail(options.stderrBytesMax ?? stderrBytesMaxDefault);
@@ -79,12 +79,12 @@ export async function run(
   return finish(ended, out, err);
 }
 
-/** True when the child ended by itself with exit code 0. */
+/** True if the child exited with code 0 without being stopped. */
 export function succeeded(result: ProcessResult): boolean {
   return result.ended.how === "exit" && result.ended.code === 0;
 }
 
-/** One sentence about how a child ended, with the last line that it wrote to standard error. */
+/** Describes the outcome, with the last line of standard error. */
 export function describeResult(result: ProcessResult): string {
   const program = result.command.join(" ").slice(0, shownCommandMax);
   const lastLine = result.stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
@@ -113,7 +113,7 @@ export async function startDetached(
     });
     child.unref();
     if (child.pid === undefined) throw cannotStart(program, new Error("no process id was given"));
-    runAsOthers(child.pid);
+    resetPriority(child.pid);
     return child.pid;
   } finally {
     closeSync(output);
@@ -121,8 +121,8 @@ export async function startDetached(
 }
 
 /**
- * The environment without what is meant for this process alone: a server that saw the NOTIFY_SOCKET
- * of our systemd unit would report itself there, and our own settings may hold a secret.
+ * The environment without the agent's own variables. A server that inherited NOTIFY_SOCKET would
+ * report to the agent's systemd unit, and XENON_ variables may contain secrets.
  */
 function inheritedEnvironment(): Record<string, string> {
   const ours = /^(XENON_|NOTIFY_SOCKET$|LISTEN_|WATCHDOG_|INVOCATION_ID$|JOURNAL_STREAM$)/;
@@ -135,8 +135,8 @@ function cannotStart(program: string, cause: Error): Error {
   return new Error(`Cannot start "${program}": ${cause.message}`, { cause });
 }
 
-/** This process may be one that goes first on a busy host; what works for long must not. */
-function runAsOthers(pid: number): void {
+/** The agent may run at a raised priority. Long-running children must not inherit it. */
+function resetPriority(pid: number): void {
   try {
     if (getPriority() < 0) setPriority(pid, 0);
   } catch {
@@ -162,7 +162,7 @@ function notStartedReason(error: unknown): string {
   return messageOf(error);
 }
 
-/** Waits for the child, and walks the ladder when it is late or no longer wanted. */
+/** Waits for the child. On timeout or abort it sends SIGTERM, then SIGKILL. */
 async function endOf(child: Deno.ChildProcess, options: RunOptions): Promise<ProcessEnd> {
   const stop = stopRequest(options);
   const first = await Promise.race([child.status, stop.requested]);
@@ -194,7 +194,7 @@ function stopRequest(options: RunOptions) {
   return { requested: promise, cancel };
 }
 
-/** How a child ended that nobody stopped. */
+/** The outcome of a child that ended on its own. */
 export function endFromStatus(status: Deno.CommandStatus): ProcessEnd {
   return status.signal === null
     ? { how: "exit", code: status.code }
@@ -205,11 +205,11 @@ function sendSignal(child: Deno.ChildProcess, signal: Deno.Signal, group: boolea
   try {
     Deno.kill(group ? -child.pid : child.pid, signal);
   } catch {
-    // The child ended between the decision and the signal, which is what was wanted.
+    // The child has already exited.
   }
 }
 
-/** The value of a promise, or undefined when the time is over; `within` of time_left.ts rejects then. */
+/** The value of a promise, or undefined after `limitMs`. */
 async function valueWithin<T>(promise: Promise<T>, limitMs: number): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<undefined>((resolve) => {
@@ -254,7 +254,8 @@ async function writeAll(stream: WritableStream<Uint8Array>, text: string): Promi
     await writer.write(new TextEncoder().encode(text));
     await writer.close();
   } catch {
-    // A child may end without reading its input (a broken pipe); its exit code tells the story.
+    // A child may exit without reading its input (a broken pipe); its exit code reports any
+    // failure.
   }
 }
 

@@ -1,6 +1,5 @@
-/** How a child process ended, in words. Pure. */
+/** The outcome of a child process and its description. Separate from process.ts, which does I/O. */
 
-/** How a child process ended, with the last of what it said. */
 export interface ProcessResult {
   readonly command: readonly string[];
   readonly ended: ProcessEnd;
@@ -18,23 +17,23 @@ export type ProcessEnd =
   | { readonly how: "aborted"; readonly forced: boolean }
   | { readonly how: "notStarted"; readonly because: string };
 
-/** The rest of a sentence that begins with the name of the program. */
+/** Completes a sentence that begins with the program's name. */
 export function describeEnd(result: ProcessResult): string {
   const ended = result.ended;
   switch (ended.how) {
     case "exit":
-      return `ended with exit code ${ended.code} after ${result.durationMs} ms`;
+      return `exited with code ${ended.code} after ${result.durationMs} ms`;
     case "signal":
-      return `was ended by ${ended.signal} after ${result.durationMs} ms`;
+      return `was terminated by ${ended.signal} after ${result.durationMs} ms`;
     case "timeout":
-      return `was still running after ${ended.afterMs} ms and ${stopWord(ended.forced)}`;
+      return `was still running after ${ended.afterMs} ms and ${howStopped(ended.forced)}`;
     case "aborted":
-      return `was no longer wanted and ${stopWord(ended.forced)}`;
+      return `was canceled and ${howStopped(ended.forced)}`;
     case "notStarted":
-      return `could not be started as ${ended.because}`;
+      return `could not be started: ${ended.because}`;
   }
 }
 
-function stopWord(forced: boolean): string {
+function howStopped(forced: boolean): string {
   return forced ? "had to be killed" : "was stopped";
 }

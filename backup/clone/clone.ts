@@ -1,8 +1,9 @@
 /**
- * The copy method of MySQL's CLONE plugin (8.0.17 and later): no ssh and no tools, only the servers.
+ * The copy method that uses MySQL's clone plugin (8.0.17 and later). It needs no ssh and no tools.
  *
- * Plain CLONE INSTANCE wipes the receiver before it copies; with a DATA DIRECTORY it leaves it alone.
- * So a scratch server receives into a folder aside, and the joiner's data is not part of this at all.
+ * Plain CLONE INSTANCE erases the recipient's data first; with DATA DIRECTORY it does not. A
+ * temporary "scratch" server therefore receives the clone into a separate directory, and the real
+ * server's data is not involved.
  */
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
@@ -19,22 +20,23 @@ import type { Isolate, Isolation } from "../isolation.ts";
 import type { Directories } from "../ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
-import { pause } from "../../lib/real_clock.ts";
+import { waitUnless } from "../../lib/clock.ts";
+import { after, pause } from "../../lib/real_clock.ts";
 import { formatAddress } from "../../lib/format_address.ts";
 
 export interface CloneOptions {
-  /** The server program of this host. */
+  /** Path of this host's mysqld. */
   readonly mysqld: string;
   readonly folders: Directories;
-  /** The agent's own folder, where what spares a later copy time is kept. */
+  /** The agent's state directory, which caches the scratch server's template. */
   readonly ownFolder: string;
-  /** The account on the donor, with BACKUP_ADMIN; every node can work its password out. */
+  /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
   readonly account: { readonly user: string; readonly password: string };
-  /** How servers reach one another. MySQL itself prefers TLS here. */
+  /** TLS settings between servers. By default MySQL prefers TLS. */
   readonly transport: SourceTransport;
-  /** Asks the donor's agent what it is, and to load the plugin. */
+  /** Asks the donor's agent to load the plugin and report its settings. */
   readonly offer: (donor: string) => Promise<CloneOffer>;
-  /** Asks a member's agent to have the account created by its leader. */
+  /** Asks a member's agent to have the account created on the primary. */
   readonly admit: (member: string) => Promise<void>;
   readonly isolate: Isolate;
   /** Makes a server reachable at an IPv4 loopback address. */
@@ -53,16 +55,16 @@ const connectMs = 5_000;
 const admittedMs = 30_000;
 const admittedPollMs = 100;
 const pollMs = 500;
-/** A donor that cannot be reached and sends nothing for so long is gone. */
+/** Timeout without progress if the donor is unreachable. */
 const unreachableMs = 10_000;
-/** One that can be reached and sends nothing for so long hangs. */
+/** Timeout without progress if the donor is reachable. */
 const stalledMs = 180_000;
-/** As long as a timer can be: a copy takes as long as it takes. */
+/** The longest timer possible: the copy has no overall timeout. */
 const copyMsMax = 2_147_483_000;
-/** Errors whose text is the server's own and holds no secret. */
+/** Length limit for server error texts. */
 const shownMax = 300;
 
-/** The method over real servers, for one job. */
+/** Creates the method for one job. */
 export function createClone(options: CloneOptions): CopyMethod {
   let isolation: Isolation | null = null;
   const early = new EarlyCopy(async (asked, control) => {
@@ -88,7 +90,7 @@ export function createClone(options: CloneOptions): CopyMethod {
   };
 }
 
-/** The first one here is initialised, which takes some seconds, most of them of one processor. */
+/** The first start on a host initializes a data directory, which takes several seconds. */
 async function startScratch(
   options: CloneOptions,
   { donor, workFolder, owner }: CopyRequest,
@@ -127,27 +129,27 @@ async function check(options: CloneOptions, wish: CopyRequest): Promise<readonly
   }
   // A donor that cannot be cloned needs neither plugin nor account.
   if (problems.length === 0) await options.offer(wish.donor.id).catch(add);
-  if (problems.length === 0) await admitted(options, wish).catch(add);
+  if (problems.length === 0) await ensureAccount(options, wish).catch(add);
   return problems;
 }
 
-/** Logs in at the donor as the receiver will, after the leader has created the account if need be. */
-async function admitted(options: CloneOptions, wish: CopyRequest): Promise<void> {
+/** Logs in to the donor as the clone will, after having the account created if necessary. */
+async function ensureAccount(options: CloneOptions, wish: CopyRequest): Promise<void> {
   if (await mayClone(options, wish)) return;
   await options.admit(wish.donor.id);
   const endsAt = performance.now() + admittedMs;
   while (!await mayClone(options, wish)) {
     if (performance.now() >= endsAt) {
       throw new Error(
-        `The account "${options.account.user}" has not reached the donor ${wish.donor.id} within ` +
-          `${admittedMs / 1_000} s: look at its replication`,
+        `The account "${options.account.user}" did not reach the donor ${wish.donor.id} within ` +
+          `${admittedMs / 1_000} s: check replication on the donor`,
       );
     }
     await pause(admittedPollMs);
   }
 }
 
-/** False for an account that is not there yet or may not do it; every other trouble is an error. */
+/** False if the account is missing or lacks BACKUP_ADMIN. Other failures throw. */
 async function mayClone({ account }: CloneOptions, { donor }: CopyRequest): Promise<boolean> {
   try {
     await using connection = await Connection.connect({
@@ -177,7 +179,7 @@ async function copy(
 ): Promise<Copied> {
   const { donor, target } = wish;
   const { signal } = control;
-  control.say("Waiting for the scratch server that receives the copy");
+  control.say("Starting a temporary MySQL server to receive the clone");
   // CLONE accepts no IPv6 address, with or without brackets.
   using forwarded = donor.mysql.host.includes(":") ? await options.forward(donor.mysql) : null;
   const from = forwarded?.address ?? donor.mysql;
@@ -186,7 +188,7 @@ async function copy(
   await using receiver = await scratch.connect();
   await using watcher = await scratch.connect();
   control.say(
-    `The scratch server receives from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
+    `Cloning from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
   );
   const { settings, clone } = cloneStatements({
     account: options.account,
@@ -200,14 +202,14 @@ async function copy(
   try {
     await Promise.race([
       cloning,
-      watched(watcher, { wish, control, signal: AbortSignal.any([signal, watch.signal]) }),
+      monitorProgress(watcher, { wish, control, signal: AbortSignal.any([signal, watch.signal]) }),
     ]);
   } catch (error) {
     signal.throwIfAborted();
     throw new Error(`Cannot clone ${donor.id}: ${reasonOf(error)}`);
   } finally {
     watch.abort();
-    // Ending the server, which comes next, ends the statement too.
+    // Killing the scratch server, which follows, also ends the statement.
     cloning.catch(() => {});
   }
   const done = await progressOf(watcher);
@@ -215,8 +217,8 @@ async function copy(
   return { gtids: null, bytes: done.bytesDone };
 }
 
-/** Reports the progress; rejects when the donor is gone, or as soon as the copy is not wanted. */
-async function watched(
+/** Reports progress. Rejects if the donor is unreachable or stalls, or on abort. */
+async function monitorProgress(
   watcher: Connection,
   { wish, control, signal }: {
     readonly wish: CopyRequest;
@@ -228,7 +230,7 @@ async function watched(
   let movedAt = performance.now();
   let reachedAt = performance.now();
   for (;;) {
-    await waitOrAbort(signal);
+    await waitUnless(signal, { after }, pollMs);
     const progress = await progressOf(watcher);
     const now = performance.now();
     if (progress.bytesDone !== bytes) {
@@ -241,9 +243,9 @@ async function watched(
     if (await takesConnections(wish.donor.mysql, connectMs)) reachedAt = performance.now();
     const seconds = Math.round((now - movedAt) / 1_000);
     if (now - reachedAt > unreachableMs) {
-      throw new Error(`the donor's MySQL cannot be reached, and nothing came for ${seconds} s`);
+      throw new Error(`the donor's MySQL server is unreachable and sent no data for ${seconds} s`);
     }
-    if (now - movedAt > stalledMs) throw new Error(`nothing came for ${seconds} s`);
+    if (now - movedAt > stalledMs) throw new Error(`the donor sent no data for ${seconds} s`);
   }
 }
 
@@ -256,24 +258,11 @@ async function progressOf(watcher: Connection): Promise<CopyProgress> {
   return { bytesDone, bytesTotal: estimate > 0 ? Math.max(estimate, bytesDone) : null };
 }
 
-function waitOrAbort(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const abort = () => {
-      clearTimeout(timer);
-      reject(signal.reason as Error);
-    };
-    const timer = setTimeout(() => {
-      signal.removeEventListener("abort", abort);
-      resolve();
-    }, pollMs);
-    signal.addEventListener("abort", abort, { once: true });
-    if (signal.aborted) abort();
-  });
-}
-
-/** The statement holds the password, so of its error only what the server said is shown. */
+/** The statement contains the password, so only the server's own error text is shown. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const said = error.message.replace(/^Cannot run ".*?" on [^:]*: /s, "");
-  return /IDENTIFIED/i.test(said) ? "the server refused it" : said.slice(0, shownMax);
+  const serverText = error.message.replace(/^Cannot run ".*?" on [^:]*: /s, "");
+  return /IDENTIFIED/i.test(serverText)
+    ? "the server rejected the statement"
+    : serverText.slice(0, shownMax);
 }

@@ -1,4 +1,4 @@
-/** What a donor says of itself before it is cloned: all that the joiner's receiving server must match. */
+/** The "offer": the donor's settings that the server receiving a clone must match. */
 import * as v from "valibot";
 import { integer, rowsOf, text } from "../../mysql/sql/rows.ts";
 import { has } from "../../mysql/capabilities.ts";
@@ -10,10 +10,10 @@ export const offerSchema = v.object({
   pageSize: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   dataFilePath: name,
   characterSet: name,
-  /** Of file names. Agents of earlier versions do not say it; null for MySQL's own. */
+  /** character_set_filesystem; null if an older agent does not report it. */
   fileNameCharacterSet: v.optional(v.nullable(name), null),
   collation: name,
-  /** Libraries of all plugins that were loaded: the receiver needs each of them. */
+  /** The libraries of all active plugins. The recipient needs each of them. */
   libraries: v.pipe(v.array(name), v.maxLength(100)),
   dataBytes: v.pipe(v.number(), v.minValue(0)),
 });
@@ -30,7 +30,7 @@ export const offerQueries = {
     "WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
 } as const;
 
-/** Asked on the donor for the bytes of its data: sums over tables in memory, without a look at the files. */
+/** The query for the donor's data size. It reads in-memory tables, not the files. */
 export function sizeQuery(version: Version): string {
   if (has(version, "the table INNODB_TABLESPACES")) {
     return "SELECT COALESCE(SUM(FILE_SIZE), 0) AS bytes FROM " +
@@ -43,7 +43,7 @@ export function sizeQuery(version: Version): string {
     "FROM information_schema.INNODB_SYS_TABLESPACES WHERE SPACE <> 0";
 }
 
-/** The offer from the answers to these queries. */
+/** Builds the offer from the results of the queries above. */
 export function readOffer(
   rows: { readonly settings: unknown; readonly libraries: unknown; readonly size: unknown },
 ): CloneOffer {
@@ -62,24 +62,26 @@ export function readOffer(
 }
 
 /**
- * Why a server of version `joiner` cannot receive a clone of `donor`; null when it can. Until 8.0.36
- * both must be of the very same release, later ones of one series.
+ * Why a server of version `joiner` cannot receive a clone of `donor`, or null. Through 8.0.36 both
+ * must be the same release; later, the same series is enough.
  * Manual: https://dev.mysql.com/doc/refman/9.7/en/clone-plugin-remote.html
  */
 export function versionProblem(donor: string, joiner: Version): string | null {
   const read = parseVersion(donor);
   if (!read.ok) return read.because;
   const { version } = read;
-  const both = `the donor is ${release(version)} and the server here ${release(joiner)}`;
+  const both = `the donor runs ${release(version)} and this host ${release(joiner)}`;
   if (![version, joiner].every((one) => has(one, "the plugin clone"))) {
-    return `MySQL can be cloned from 8.0.17 on: ${both}`;
+    return `cloning requires MySQL 8.0.17 or later: ${both}`;
   }
   if (version.major !== joiner.major || version.minor !== joiner.minor) {
-    return `both servers must be of one series: ${both}`;
+    return `both servers must be of the same release series: ${both}`;
   }
   const strict = version.major === 8 && version.minor === 0 &&
     (version.patch < 37 || joiner.patch < 37);
-  if (strict && version.patch !== joiner.patch) return `both servers must be alike: ${both}`;
+  if (strict && version.patch !== joiner.patch) {
+    return `both servers must run the same version: ${both}`;
+  }
   return null;
 }
 

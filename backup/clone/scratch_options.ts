@@ -1,4 +1,4 @@
-/** The option file of the server that receives a clone: what the donor's data and CLONE ask for. */
+/** The option file of the temporary server that receives a clone. */
 import type { CloneOffer } from "./offer.ts";
 import { withoutDirectories } from "../fixed_settings.ts";
 
@@ -6,17 +6,17 @@ export interface ScratchOptionFile {
   readonly folder: string;
   readonly data: string;
   readonly socket: string;
-  /** The account that the server takes; null for the one that starts it. */
+  /** The OS user to run as; null for the current user. */
   readonly uid: number | null;
   readonly offer: CloneOffer;
   /** `host:port` of the donor's MySQL. */
   readonly donor: string;
 }
 
-/** Keyring plugins must be there before InnoDB starts. */
+/** Keyring plugins must be loaded before InnoDB starts. */
 const earlyLibrary = /^keyring_(encrypted_)?file\.so$/;
 
-/** Its data is thrown away, so nothing of it is written with care. */
+/** The server's own data is discarded, so durability is turned off. */
 export function scratchOptionFile(
   { folder, data, socket, uid, offer, donor }: ScratchOptionFile,
 ): string {
@@ -31,7 +31,7 @@ export function scratchOptionFile(
     "skip_networking=ON",
     "skip_log_bin",
     "loose_mysqlx=0",
-    // Nobody connects but over the socket.
+    // Clients connect only through the socket.
     "loose_auto_generate_certs=OFF",
     "loose_caching_sha2_password_auto_generate_rsa_keys=OFF",
     "loose_sha256_password_auto_generate_rsa_keys=OFF",
@@ -55,7 +55,7 @@ export function scratchOptionFile(
   ].join("\n");
 }
 
-/** A plugin that is named twice fails loudly; the start names no half of semi-sync that stands here. */
+/** Loading a plugin twice is an error. The start options omit any semi-sync plugin listed here. */
 function libraries(offer: CloneOffer): readonly string[] {
   const others = offer.libraries.filter((library) =>
     /^[\w.-]+$/.test(library) && library !== "mysql_clone.so"

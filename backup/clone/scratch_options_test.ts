@@ -25,7 +25,7 @@ function lines(offer: unknown): readonly string[] {
   return text.split("\n");
 }
 
-Deno.test("the receiving server has the donor's character set of file names", () => {
+Deno.test("the receiving server has the donor's character_set_filesystem", () => {
   const set = (offer: unknown) => lines(offer).filter((line) => line.includes("filesystem"));
   assert.deepEqual(set({ ...earlier, fileNameCharacterSet: "utf8mb4" }), [
     "character_set_filesystem=utf8mb4",
@@ -33,7 +33,7 @@ Deno.test("the receiving server has the donor's character set of file names", ()
   assert.deepEqual(set(earlier), []);
 });
 
-Deno.test("the receiving server loads the donor's plugins, semi-sync by the names it has there", () => {
+Deno.test("the receiving server loads the donor's plugins under the donor's library names", () => {
   assert.deepEqual(lines(earlier).filter((line) => line.startsWith("plugin_load_add")), [
     "plugin_load_add=mysql_clone.so",
     "plugin_load_add=semisync_master.so",

@@ -1,7 +1,6 @@
 /**
- * A throwaway server of the joiner that receives a clone: freshly initialised in a folder of the job,
- * reachable over its socket only, and gone with the folder. The joiner's own server may be broken, or
- * not exist yet.
+ * The temporary server that receives a clone. It lives in the job's work directory and listens only
+ * on a socket. It is needed because the host's real server may be broken or not exist yet.
  */
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
@@ -16,13 +15,13 @@ import { pause } from "../../lib/real_clock.ts";
 
 export interface ScratchOptions {
   readonly mysqld: string;
-  /** Exists; everything of the server lies below. */
+  /** An existing directory for all of the server's files. */
   readonly folder: string;
   readonly owner: Owner;
   readonly folders: Directories;
   readonly offer: CloneOffer;
   readonly isolation: Pick<Isolation, "options" | "manifest">;
-  /** Spares the initialisation where an earlier copy left one. */
+  /** Avoids initialization if an earlier clone left a template. */
   readonly template: ScratchTemplate;
   /** `host:port` of the donor's MySQL. */
   readonly donor: string;
@@ -37,7 +36,7 @@ const goneMs = 30_000;
 /** A socket's path has at most 107 bytes on Linux. */
 const socketPathMax = 100;
 
-/** A running scratch server. Disposing of it ends it at once. */
+/** A running scratch server. Disposing of it kills it. */
 export class ScratchServer implements AsyncDisposable {
   readonly #server: MysqlServer;
   readonly #socket: string;
@@ -52,7 +51,7 @@ export class ScratchServer implements AsyncDisposable {
     const socket = socketOf(folder);
     const data = dataOf(folder);
     const { offer, donor } = options;
-    // A server that root starts takes the user by number as well.
+    // mysqld's --user also accepts a numeric ID.
     const uid = Deno.uid() === 0 ? owner.uid : null;
     const text = scratchOptionFile({ folder, data, socket, uid, offer, donor });
     await folders.write(`${folder}/scratch.cnf`, text, owner);
@@ -61,7 +60,7 @@ export class ScratchServer implements AsyncDisposable {
         return await ScratchServer.#run(options, socket);
       } catch {
         signal.throwIfAborted();
-        // Whatever is wrong with it: a new one is a matter of seconds.
+        // Whatever the cause, initializing again takes only seconds.
         await template.forget();
       }
     }
@@ -88,7 +87,7 @@ export class ScratchServer implements AsyncDisposable {
     }
   }
 
-  /** As root, who has no password there. */
+  /** Connects as root, which has no password on this server. */
   connect(): Promise<Connection> {
     return Connection.connect({
       user: "root",
@@ -119,7 +118,7 @@ export class ScratchServer implements AsyncDisposable {
       } catch (error) {
         if (look(process) === "dead" || performance.now() >= endsAt) {
           const why = this.#server.whyItDied();
-          throw new Error(`Cannot start the receiving server; ${why}`, { cause: error });
+          throw new Error(`Cannot start the temporary MySQL server; ${why}`, { cause: error });
         }
       }
       await pause(pollMs);
@@ -127,19 +126,19 @@ export class ScratchServer implements AsyncDisposable {
   }
 }
 
-/** Ends a scratch server that an earlier agent may have left in this folder. */
+/** Kills a scratch server that an earlier agent may have left in this directory. */
 export async function endScratch(folder: string, mysqld: string): Promise<void> {
   await end(serverIn(folder, mysqld));
-  // An initialisation outlives its agent too.
+  // mysqld --initialize can also outlive the agent.
   const option = `--defaults-file=${folder}/scratch.cnf`;
-  const are = (words: readonly string[]) => words.includes(option);
+  const are = (args: readonly string[]) => args.includes(option);
   await killOrphans({ are, doing: `write to "${folder}"`, endMs: goneMs });
 }
 
 async function end(server: MysqlServer): Promise<void> {
   const process = await server.identify();
   if (process === null) return;
-  // What it received is synced already; its own data is nobody's.
+  // The clone is already synced, and the server's own data is disposable.
   server.kill(process);
   await server.waitGone(process, goneMs);
 }
@@ -161,15 +160,17 @@ async function initialise({ mysqld, folder, isolation, signal }: ScratchOptions)
     `--defaults-file=${folder}/scratch.cnf`,
     ...isolation.options,
     "--initialize-insecure",
-    // Half its time would pass in syncs behind what the old server writes while it stops. The server
-    // that receives the copy then has the usual method: the copy must be on the disk.
+    // Otherwise half of the time goes to syncs that queue behind the old server's shutdown writes.
+    // The run that receives the clone uses the default method, because the clone must be durable.
     "--innodb-flush-method=nosync",
   ];
   const result = await run(command, { deadlineMs: initialiseMs, signal });
   signal.throwIfAborted();
   if (succeeded(result)) return;
-  const said = serverIn(folder, mysqld).whyItDied();
-  throw new Error(`Cannot make the receiving server: ${describeResult(result)}; ${said}`);
+  const logTail = serverIn(folder, mysqld).whyItDied();
+  throw new Error(
+    `Cannot initialize the temporary MySQL server: ${describeResult(result)}; ${logTail}`,
+  );
 }
 
 function dataOf(folder: string): string {

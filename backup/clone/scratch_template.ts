@@ -1,63 +1,63 @@
 /**
- * The data of a new receiving server, kept from one copy to the next: to initialise it takes seconds in
- * which nothing can be copied, and to copy it a moment. One is kept, of 80 MB.
+ * Caches one initialized data directory (about 80 MB) for the scratch server. Initializing delays a
+ * clone by seconds; copying the template is almost instant.
  */
 import { run, succeeded } from "../../lib/process.ts";
 import type { CloneOffer } from "./offer.ts";
 import type { Directories, Owner } from "../ports.ts";
 
 export interface TemplateOptions {
-  /** The agent's own folder. */
+  /** The agent's state directory. */
   readonly parent: string;
   readonly folders: Directories;
-  /** The version of the server program here. */
+  /** The version of this host's mysqld. */
   readonly version: string;
   readonly owner: Owner;
   readonly offer: CloneOffer;
 }
 
 const copyMs = 60_000;
-/** The state of the agent is in the same folder: there must be much more room than this takes. */
+/** The agent's state is on the same disk, so the template is kept only if this much is free. */
 const spareBytes = 1024 ** 3;
 
 /** Keeps one initialised data folder, so that the next scratch server starts from a copy of it. */
 export class ScratchTemplate {
   readonly #options: TemplateOptions;
-  /** The one that is kept, of whatever server, is in here. */
-  readonly #place: string;
+  /** Holds the one cached template. */
+  readonly #directory: string;
 
   constructor(options: TemplateOptions) {
     this.#options = options;
-    this.#place = `${options.parent}/scratch-template`;
+    this.#directory = `${options.parent}/scratch-template`;
   }
 
-  /** Makes `data` a copy of it; false when there is none of such a server. */
+  /** Copies the template to `data`; false if there is none for this version and these settings. */
   async take(data: string): Promise<boolean> {
-    const own = `${this.#place}/${await this.#name()}`;
+    const own = `${this.#directory}/${await this.#name()}`;
     if (await this.#options.folders.list(own) === null) return false;
     return await copied(own, data);
   }
 
-  /** Keeps a copy of `data`. What does not work is left undone: the next copy takes longer, no more. */
+  /** Caches a copy of `data`. Failures are ignored: they only slow down the next clone. */
   async keep(data: string): Promise<void> {
-    const unfinished = `${this.#place}.new`;
+    const unfinished = `${this.#directory}.new`;
     try {
       if (await this.#options.folders.freeBytes(this.#options.parent) < spareBytes) return;
       await this.#remove(unfinished);
       await Deno.mkdir(unfinished, { mode: 0o700 });
       if (!await copied(data, `${unfinished}/${await this.#name()}`)) return;
       await this.forget();
-      await Deno.rename(unfinished, this.#place);
+      await Deno.rename(unfinished, this.#directory);
     } catch {
-      // A full or broken disk of the agent has worse consequences, which are told elsewhere.
+      // A full or failing state disk is reported elsewhere.
     } finally {
       await this.#remove(unfinished).catch(() => {});
     }
   }
 
-  /** It was of no use, or there is another one. */
+  /** Removes the cached template. */
   forget(): Promise<void> {
-    return this.#remove(this.#place);
+    return this.#remove(this.#directory);
   }
 
   async #remove(path: string): Promise<void> {
@@ -66,7 +66,7 @@ export class ScratchTemplate {
     }
   }
 
-  /** Another one for all that its making depends on. */
+  /** A hash of everything that initialization depends on. */
   async #name(): Promise<string> {
     const { version, owner, offer } = this.#options;
     const { pageSize, dataFilePath, characterSet, collation } = offer;

@@ -24,7 +24,7 @@ function templateIn(parent: string, version: string): ScratchTemplate {
   return new ScratchTemplate({ parent, folders: realDirectories, version, owner, offer });
 }
 
-Deno.test("what was initialised once is taken again, by the same kind of server only", async () => {
+Deno.test("a template is reused only for the same version and settings", async () => {
   using temporary = temporaryFolder();
   const { path } = temporary;
   const template = templateIn(path, "9.7.0");
@@ -42,7 +42,7 @@ Deno.test("what was initialised once is taken again, by the same kind of server 
   assert.equal(await template.take(`${path}/late`), false, "one is kept, no more");
 });
 
-Deno.test("one that no server starts on is forgotten, and another one is made", async () => {
+Deno.test("a template on which the server does not start is replaced", async () => {
   using temporary = temporaryFolder();
   const { path } = temporary;
   const folder = `${path}/.xenon-job-1`;
@@ -71,7 +71,7 @@ Deno.test("one that no server starts on is forgotten, and another one is made", 
   assert.deepEqual([...Deno.readDirSync(`${path}/taken`)].map(({ name }) => name), ["new"]);
 });
 
-/** Makes data of one file, and ends at each start, of which it notes what it started on. */
+/** A fake mysqld that initializes one file, and on each start records its data and exits. */
 function program(folder: string): string {
   return `#!/bin/sh
 case "$*" in

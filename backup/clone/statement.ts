@@ -1,16 +1,16 @@
-/** The statements by which a server receives a clone. Manual: "CLONE Statement". */
+/** Builds the CLONE INSTANCE statement. Manual: "CLONE Statement". */
 import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 
 export interface CloneRequest {
   readonly account: { readonly user: string; readonly password: string };
   readonly donor: { readonly host: string; readonly port: number };
-  /** Folder that receives the copy. */
+  /** The directory that receives the clone. */
   readonly target: string;
   readonly transport: SourceTransport;
 }
 
-/** What must be set before, and the clone itself, which holds the password. */
+/** The SET statements to run first, and the CLONE statement, which contains the password. */
 export function cloneStatements(
   { account, donor, target, transport }: CloneRequest,
 ): { readonly settings: readonly string[]; readonly clone: string } {
@@ -20,7 +20,7 @@ export function cloneStatements(
     `CLONE INSTANCE FROM ${quoteString(account.user)}@${quoteString(donor.host)}:${donor.port}`,
     `IDENTIFIED BY ${quoteString(account.password)}`,
     `DATA DIRECTORY = ${quoteString(target)}`,
-    // Without a word about it the server tries TLS first and then goes without.
+    // Without a clause the server tries TLS and falls back to an unencrypted connection.
     ...(mode === "PREFERRED" ? [] : [mode === "DISABLED" ? "REQUIRE NO SSL" : "REQUIRE SSL"]),
   ].join(" ");
   const settings = verifies && caFile !== null

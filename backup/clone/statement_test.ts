@@ -11,7 +11,7 @@ function statements(mode: SslMode) {
   });
 }
 
-Deno.test("a clone leaves TLS to the server, unless the user demands it or forbids it", () => {
+Deno.test("a clone leaves TLS to the server unless it is required or disabled", () => {
   const usual = "CLONE INSTANCE FROM 'copier'@'10.0.0.2':3306 IDENTIFIED BY 'it''s' " +
     "DATA DIRECTORY = '/db/copy'";
   assert.deepEqual(statements("PREFERRED"), { settings: [], clone: usual });

@@ -1,4 +1,4 @@
-/** Many files in portions for one program each: small enough for a command line, and for progress. */
+/** Splits files into batches that fit on a command line and allow regular progress reports. */
 
 export interface SizedFile {
   readonly path: string;
@@ -9,7 +9,7 @@ export interface SizedFile {
 const filesMax = 200;
 const bytesMax = 2 * 1024 ** 3;
 
-/** Portions in the order of the files. A file that is larger than a portion has one of its own. */
+/** Keeps the order of the files. A file above the size limit gets its own batch. */
 export function batchesOf<File extends SizedFile>(
   files: Iterable<File>,
 ): readonly (readonly File[])[] {

@@ -1,4 +1,6 @@
-/** SHA-256 of all files below a folder, computed by a program beside the agent so that it stays awake. */
+/**
+ * SHA-256 of all files in a directory tree. sha256sum computes them, so the agent stays responsive.
+ */
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { batchesOf, type SizedFile } from "./batches.ts";
 import { walk } from "./directory.ts";
@@ -12,7 +14,7 @@ export interface Contents {
 const batchMs = 6 * 3_600_000;
 const outputBytesMax = 4 * 1024 ** 2;
 
-/** Lists what is below a folder, with the sum of every file. */
+/** Lists the tree, with the checksum of every file. */
 export async function contentsOf(
   folder: string,
   control: { readonly signal: AbortSignal; readonly progress: (bytesDone: number) => void },
@@ -24,7 +26,7 @@ export async function contentsOf(
     if (entry.isDirectory) folders.push(name);
     else if (entry.isFile) {
       sized.push({ path: name, bytes: (await Deno.lstat(path)).size });
-    } else throw new Error(`Cannot keep "${path}" as it is neither a file nor a folder`);
+    } else throw new Error(`Cannot back up "${path}": it is not a regular file or a directory`);
   }
   const files: ManifestFile[] = [];
   let bytesDone = 0;
@@ -41,7 +43,7 @@ async function sumsOf(
   batch: readonly SizedFile[],
   signal: AbortSignal,
 ): Promise<readonly ManifestFile[]> {
-  // With -z no name is escaped, and a line ends where no name can.
+  // With -z names are not escaped and lines end in NUL.
   const command = ["sha256sum", "-b", "-z", "--", ...batch.map(({ path }) => path)];
   const result = await run(command, {
     folder,

@@ -1,4 +1,6 @@
-/** Copies the files of a backup into an empty folder, by a program so that the agent stays awake. */
+/**
+ * Copies a backup's files into an empty directory. cp does the work, so the agent stays responsive.
+ */
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import type { CopyProgress } from "../copy_method.ts";
 import { batchesOf } from "./batches.ts";
@@ -6,7 +8,7 @@ import type { Manifest } from "../local/manifest.ts";
 
 const batchMs = 6 * 3_600_000;
 
-/** Copies all files of the manifest, in batches with progress. Rejects with what the program said. */
+/** Copies all files of the manifest in batches, and reports progress. */
 export async function copyFiles(
   { from, to, manifest }: {
     readonly from: string;

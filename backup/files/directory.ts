@@ -1,14 +1,17 @@
-/** Whole folders: how large they are, their modes, and their way to the disk. Links are never followed. */
+/**
+ * Operations on directory trees: size, ownership, sync and removal. Symbolic links are never
+ * followed.
+ */
 import { lchown } from "node:fs/promises";
 import { pause } from "../../lib/real_clock.ts";
 
-const folderMode = 0o750;
+const directoryMode = 0o750;
 const fileMode = 0o640;
 const numbersMax = 1_000;
 const removeMs = 20_000;
 const removeEveryMs = 200;
 
-/** Makes a private folder of this name, or with the next free number behind it, and gives its path. */
+/** Creates a private directory, with a numeric suffix if the name is taken. Returns its path. */
 export async function makeDirectory(wanted: string): Promise<string> {
   for (let number = 1; number <= numbersMax; number++) {
     const path = number === 1 ? wanted : `${wanted}-${number}`;
@@ -19,53 +22,54 @@ export async function makeDirectory(wanted: string): Promise<string> {
       if (!(error instanceof Deno.errors.AlreadyExists)) throw error;
     }
   }
-  throw new Error(`Cannot make "${wanted}" beside ${numbersMax} of that name: remove some`);
+  throw new Error(
+    `Cannot create "${wanted}": ${numbersMax} directories of that name exist; remove some`,
+  );
 }
 
-/** Bytes of all files below a folder. */
-export async function sizeOf(folder: string): Promise<number> {
+/** Total size of the files in a tree, in bytes. */
+export async function sizeOf(directory: string): Promise<number> {
   let bytes = 0;
-  for await (const { path, entry } of walk(folder)) {
+  for await (const { path, entry } of walk(directory)) {
     if (entry.isFile) bytes += (await Deno.lstat(path)).size;
   }
   return bytes;
 }
 
-/** Hands a folder over to the user of a server, readable for its group. Needs root for another user. */
+/**
+ * Gives a tree to the server's OS user and makes it group-readable. Only root changes the owner.
+ */
 export async function chownTree(
-  folder: string,
+  directory: string,
   owner: { readonly uid: number; readonly gid: number },
 ): Promise<void> {
-  const hand = async (path: string, mode: number) => {
+  const apply = async (path: string, mode: number) => {
     if (Deno.uid() === 0) await lchown(path, owner.uid, owner.gid);
     await Deno.chmod(path, mode);
   };
-  await hand(folder, folderMode);
-  for await (const { path, entry } of walk(folder)) {
-    if (!entry.isSymlink) await hand(path, entry.isDirectory ? folderMode : fileMode);
+  await apply(directory, directoryMode);
+  for await (const { path, entry } of walk(directory)) {
+    if (!entry.isSymlink) await apply(path, entry.isDirectory ? directoryMode : fileMode);
   }
 }
 
-/** Puts a folder on disk, and with `deep` everything below it. */
+/** Syncs a directory to disk, and with `deep` everything below it. */
 export async function syncDirectory(
-  folder: string,
+  directory: string,
   { deep }: { readonly deep: boolean },
 ): Promise<void> {
   if (deep) {
-    for await (const { path, entry } of walk(folder)) if (!entry.isSymlink) await sync(path);
+    for await (const { path, entry } of walk(directory)) if (!entry.isSymlink) await sync(path);
   }
-  await sync(folder);
+  await sync(directory);
 }
 
-/**
- * Removes a folder that a server may still be writing to for a moment, as after a copy that was ended.
- * False where that does not work in time.
- */
-export async function removeSoon(folder: string): Promise<boolean> {
+/** Removes a tree, retrying while a stopped process may still write to it. False on timeout. */
+export async function removeSoon(directory: string): Promise<boolean> {
   const endsAt = performance.now() + removeMs;
   while (performance.now() < endsAt) {
     try {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) return true;
@@ -75,12 +79,12 @@ export async function removeSoon(folder: string): Promise<boolean> {
   return false;
 }
 
-/** Everything below a folder, folders before what is in them. */
+/** Yields all entries of a tree, each directory before its content. */
 export async function* walk(
-  folder: string,
+  directory: string,
 ): AsyncGenerator<{ readonly path: string; readonly entry: Deno.DirEntry }> {
-  for await (const entry of Deno.readDir(folder)) {
-    const path = `${folder}/${entry.name}`;
+  for await (const entry of Deno.readDir(directory)) {
+    const path = `${directory}/${entry.name}`;
     yield { path, entry };
     if (entry.isDirectory) yield* walk(path);
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { makeDirectory } from "./directory.ts";
 
-Deno.test("makeFolder() never gives a folder that was there before", async () => {
+Deno.test("makeDirectory() never returns an existing directory", async () => {
   const parent = Deno.makeTempDirSync({ prefix: "xenon-folder-" });
   try {
     const wanted = `${parent}/saved-job-1`;

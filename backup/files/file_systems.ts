@@ -1,13 +1,13 @@
 /**
- * Old files are renamed, never copied, so they must stay on their file system: the entries of each place
- * go aside beside it. Checked before anything is copied.
+ * File system checks. Old data is renamed, never copied, so it must stay on its file system: each
+ * location has its own holding directory.
  */
 import { belongs, type DataLocation } from "./locations.ts";
 import type { Directories } from "../ports.ts";
 
 const shownMax = 3;
 
-/** Why the old entries of a place cannot be moved aside within its folder; null when they can. */
+/** Why a location's entries cannot be renamed into a subdirectory, or null. */
 export async function whyNotAside(
   folders: Directories,
   place: DataLocation,
@@ -17,17 +17,17 @@ export async function whyNotAside(
   for (const name of await folders.list(place.folder) ?? []) {
     const path = `${place.folder}/${name}`;
     if (!belongs(place, name)) continue;
-    // A file has none, and neither has what is gone by now: a running server makes and removes files.
+    // Null for files, and for entries that the running server has removed since the listing.
     const own = await folders.device(path);
     if (own !== null && own !== device) mounted.push(path);
   }
   if (mounted.length === 0) return null;
   const shown = mounted.slice(0, shownMax).join(", ");
-  return `"${place.folder}" cannot be moved aside as other file systems are mounted in it (${shown}): ` +
-    "mount them elsewhere";
+  return `Cannot move the data in "${place.folder}" because other file systems are mounted in it ` +
+    `(${shown}): mount them elsewhere`;
 }
 
-/** Of a folder that may have to be made first. */
+/** The device of a directory or, if it does not exist yet, of its nearest ancestor. */
 export async function deviceFor(folders: Directories, path: string): Promise<number | null> {
   const device = await folders.device(path || "/");
   if (device !== null || path === "") return device;

@@ -25,7 +25,7 @@ const variables = new Map([
   ["log_bin_index", "/fast/logs/binlog.index"],
 ]);
 
-/** How a rebuild by this method ends where these are other file systems than that of the data. */
+/** The outcome of a rebuild with other file systems mounted at these paths. */
 async function endWith(mounts: readonly string[], name: CopyMethodName) {
   const node = new FakeNode(files);
   for (const mount of mounts) node.disk.mounts.add(mount);
@@ -50,7 +50,7 @@ async function endWith(mounts: readonly string[], name: CopyMethodName) {
 
 Deno.test("a file system that is mounted in the data directory is refused", async () => {
   const { end, calls } = await endWith(["/db/data/shop"], "clone");
-  assert.match(end, /nothing was touched: .*mounted in it.*shop/);
+  assert.match(end, /nothing was changed: .*mounted in it.*shop/);
   assert.ok(!calls.includes("stopServer"));
 });
 
@@ -65,7 +65,7 @@ Deno.test("undo and binary logs of a copy reach their directories on other file 
   assert.equal(files.get("/fast/logs/binlog.index"), "/fast/logs/binlog.000007\n");
 });
 
-Deno.test("an entry that a running server removes meanwhile is no other file system", async () => {
+Deno.test("an entry that the running server removes is not mistaken for a mount point", async () => {
   const disk = memoryDirectories(files);
   const list = () => Promise.resolve(["ibdata1", "relay.~rec~", "shop"]);
   const data = { role: "data", folder: "/db/data", names: null } as const;

@@ -28,7 +28,7 @@ const usualFile = /^\.|keyring|\.(pem|crt|cer|key|my|cnf|err|log)$/;
 const pathVariable = /ssl_(ca|capath|cert|key|crl|crlpath)$|_key_path$|_file(_data)?$|tmpdir$/;
 const depthMax = 4;
 
-/** Classifies the entries of the data directory, which is the first place. */
+/** Classifies the entries of the data directory, which is the first location. */
 export async function findHostFiles(
   folders: Directories,
   places: readonly DataLocation[],
@@ -56,7 +56,7 @@ export async function findHostFiles(
   return { kept, links, expected: kept.filter((name) => named.has(name) || usualFile.test(name)) };
 }
 
-/** The same places, with these entries of the data directory excluded from every move. */
+/** The same locations, with these entries of the data directory excluded from every move. */
 export function keeping(
   places: readonly DataLocation[],
   kept: readonly string[],

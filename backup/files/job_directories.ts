@@ -1,19 +1,22 @@
-/** The names of the folders that a job makes beside the data. Nothing of an earlier job is ever reused. */
+/**
+ * Names the directories that a job creates next to the data. Those of earlier jobs are never
+ * reused.
+ */
 import { type DataLocation, ownPrefix, separateLocations } from "./locations.ts";
 import type { Directories } from "../ports.ts";
 
 export interface JobDirectories {
-  /** For the old data. */
+  /** The holding directory for the old data. */
   readonly aside: string;
-  /** For the copy and all that its making needs. */
+  /** For the copy and its temporary files. */
   readonly work: string;
 }
 
 const numbersMax = 1_000;
 
 /**
- * Names with the number of the job, or the next ones that are free in every place: an agent whose journal
- * was lost counts from 1 again, and a folder with that number may hold data that was kept.
+ * Uses the job number, or the next number that is free in every location. An agent that lost its
+ * journal counts from 1 again, and a directory with that number may hold kept data.
  */
 export async function jobDirectories(
   folders: Directories,
@@ -24,7 +27,7 @@ export async function jobDirectories(
     const names = { aside: `${ownPrefix}old-${number}`, work: `${ownPrefix}job-${number}` };
     if (await areFree(folders, places, names)) return names;
   }
-  throw new Error(`Cannot begin beside so many folders "${ownPrefix}*": remove what is not needed`);
+  throw new Error(`Too many "${ownPrefix}*" directories exist: remove those that are not needed`);
 }
 
 async function areFree(

@@ -10,7 +10,7 @@ import {
 import { jobDirectories } from "./job_directories.ts";
 import { rebuild } from "../rebuild/rebuild.ts";
 
-Deno.test("jobFolders() steps over a number that any place has had", async () => {
+Deno.test("jobDirectories() skips a number that is used in any location", async () => {
   const places = [
     { role: "data", folder: "/db/data", names: null },
     { role: "redo", folder: "/fast/redo", names: ["#innodb_redo"] },
@@ -29,18 +29,18 @@ Deno.test("jobFolders() steps over a number that any place has had", async () =>
   });
 });
 
-Deno.test("old data that an earlier job of this number kept is neither mixed with nor removed", async () => {
+Deno.test("old data kept by an earlier job with the same number is left intact", async () => {
   const kept = { "/db/data/.xenon-old-7/ibdata1": "kept", "/db/data/.xenon-old-7/a/b.ibd": "kept" };
   for (const fails of [false, true]) {
     const node = new FakeNode({ ...oldFiles, ...kept });
     const { task, lines } = taskOf();
     const say = (line: string) => {
       task.say(line);
-      if (fails && line.startsWith("S11 ")) node.failing = "forgetSource";
+      if (fails && line.startsWith("Started MySQL")) node.failing = "forgetSource";
     };
     const end = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
     assert.equal(node.data, fails ? "old" : "new", end);
     for (const [path, text] of Object.entries(kept)) assert.equal(node.disk.files.get(path), text);
-    assert.ok(lines.includes("S8 old data moved aside to /db/data/.xenon-old-8"));
+    assert.ok(lines.includes("Moved the old data to /db/data/.xenon-old-8"));
   }
 });

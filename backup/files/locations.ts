@@ -1,13 +1,13 @@
 /**
- * Where the files of a server lie and which of them are its own: the data folder, and the folders of
- * logs that stand elsewhere. Pure: names come in, decisions go out, nothing is touched.
+ * The locations of a server's files: the data directory, and log or tablespace directories outside
+ * it. Decides which entries belong to the server. No I/O.
  *
- * A path that is moved or emptied must be one that the server named, absolute and deep enough; a
- * folder that holds something else than a server's files is nobody's to move.
+ * A directory is moved or emptied only if the server named it, its path is absolute and deep
+ * enough, and it contains server files.
  */
 import type { LogLocation, ServerDirectories } from "../../mysql/server/server_variables.ts";
 
-/** A folder and those of its entries that belong to the server. */
+/** A directory and which of its entries belong to the server. */
 export interface DataLocation {
   readonly role: "data" | "system" | "redo" | "undo" | "binaryLog" | "relayLog" | "tablespace";
   readonly folder: string;
@@ -17,14 +17,14 @@ export interface DataLocation {
   readonly kept?: readonly string[];
 }
 
-/** Begins the name of every folder that a job makes beside the data; servers skip hidden folders. */
+/** The prefix of directories that jobs create. MySQL ignores hidden directories. */
 export const ownPrefix = ".xenon-";
 
 const redoNames = ["#innodb_redo", "ib_logfile\\d+"];
 /** Without the underscore until 8.0. */
 const undoNames = ["undo_?\\d+", ".*\\.ibu"];
 
-/** The places of a server. One that is within the data folder has its names for the way back only. */
+/** The data directory, followed by every location that differs from it. */
 export function locationsOf(folders: ServerDirectories): readonly DataLocation[] {
   const { data, redo, undo, system, systemFiles, binaryLog, relayLog } = folders;
   const all: DataLocation[] = [
@@ -32,13 +32,13 @@ export function locationsOf(folders: ServerDirectories): readonly DataLocation[]
     { role: "system", folder: system, names: systemFiles.map(quoted) },
     { role: "redo", folder: redo, names: redoNames },
     { role: "undo", folder: undo, names: undoNames },
-    ...logPlaces("binaryLog", binaryLog),
-    ...logPlaces("relayLog", relayLog),
+    ...logLocations("binaryLog", binaryLog),
+    ...logLocations("relayLog", relayLog),
   ];
   return all.filter(({ role, folder }) => role === "data" || folder !== data);
 }
 
-function logPlaces(
+function logLocations(
   role: "binaryLog" | "relayLog",
   log: LogLocation | null,
 ): readonly DataLocation[] {
@@ -55,7 +55,7 @@ function logPlaces(
   ];
 }
 
-/** Does an entry of the place's folder belong to the server? Folders of our own never do. */
+/** Whether an entry belongs to the server. Job directories never do. */
 export function belongs(place: DataLocation, name: string): boolean {
   if (name.startsWith(ownPrefix) || name === "lost+found") return false;
   // Each run of mysqld, even with --help, creates this file and removes it at once.
@@ -64,25 +64,30 @@ export function belongs(place: DataLocation, name: string): boolean {
   return place.names === null || matches(place.names, name);
 }
 
-/** What a server that was started in an empty folder leaves behind; no transaction is in it. */
+/** Files left by a start in an empty directory. They contain no transactions. */
 const debris = /^(auto\.cnf|.*\.index)$/;
 
-/** Can an entry of the place's folder hold transactions? */
+/** Whether an entry can contain transactions. */
 export function mayHoldData(place: DataLocation, name: string): boolean {
   return belongs(place, name) && !debris.test(name);
 }
 
-/** Where an entry of a copy goes: to the first place that knows its name, else to the data folder. */
+/**
+ * The destination of a copied entry: the first location that matches its name, or the data
+ * directory.
+ */
 export function locationFor(places: readonly DataLocation[], name: string): DataLocation {
   const found =
     places.find(({ role, names }) =>
       role !== "tablespace" && names !== null && matches(names, name)
     ) ?? places[0];
-  if (found === undefined) throw new Error("Cannot place a copy as no folder is known");
+  if (found === undefined) {
+    throw new Error("Cannot install the new data: the data directory is unknown");
+  }
   return found;
 }
 
-/** Places whose entries do not move together with the data folder's. */
+/** The data directory and the locations outside it. Those inside move with it. */
 export function separateLocations(places: readonly DataLocation[]): readonly DataLocation[] {
   const data = places.find(({ role }) => role === "data");
   return places.filter(({ role, folder }) =>
@@ -90,34 +95,34 @@ export function separateLocations(places: readonly DataLocation[]): readonly Dat
   );
 }
 
-/** Folders that no rebuild may touch, whatever a configuration says. */
-const untouchable =
+/** Directories that a rebuild never touches, whatever the configuration. */
+const systemDirectories =
   /^\/(bin|boot|dev(?!\/shm\/)|etc|lib|lib64|proc|root|run|sbin|sys|usr(?!\/local\/[^/]*mysql))(\/|$)/;
 
-/** Why a folder of a server cannot be moved; null when nothing speaks against it. */
+/** Why a server directory must not be moved, or null. */
 export function pathProblem(path: string, role: DataLocation["role"] = "data"): string | null {
-  const say = (why: string) =>
-    `The folder ${JSON.stringify(path)} of the server is not touched as ${why}`;
-  if (!path.startsWith("/")) return say("it is not an absolute path");
+  const refuse = (why: string) =>
+    `Refusing to replace the contents of ${JSON.stringify(path)}: ${why}`;
+  if (!path.startsWith("/")) return refuse("it is not an absolute path");
   const parts = path.split("/").slice(1);
   if (parts.some((part) => part === "" || part === "." || part === "..")) {
-    return say("its path is not plain");
+    return refuse('the path contains ".", ".." or an empty component');
   }
-  // Of the other places only files with the server's own names are moved.
-  if (parts.length < 2 && role === "data") return say("it stands directly below the root");
-  if (/\p{Cc}/u.test(path)) return say("its path holds control characters");
-  return untouchable.test(path) ? say("it belongs to the system") : null;
+  // In other locations only files with server file names are moved.
+  if (parts.length < 2 && role === "data") return refuse("it is a top-level directory");
+  if (/\p{Cc}/u.test(path)) return refuse("the path contains control characters");
+  return systemDirectories.test(path) ? refuse("it is a system directory") : null;
 }
 
 const serverFiles =
   /^(ibdata\d+|mysql\.ibd|auto\.cnf|#innodb_(redo|temp)|#ib_\d+_\d+\.dblwr|#clone|ib_logfile\d+|undo_?\d+)$/;
 
-/** Why a data folder with these entries cannot be a server's; null for a server's and for an empty one. */
+/** A message if a data directory is not empty and contains no MySQL files. */
 export function contentProblem(folder: string, names: readonly string[]): string | null {
   const entries = names.filter((name) => !name.startsWith(ownPrefix) && name !== "lost+found");
   if (entries.length === 0 || entries.some((name) => serverFiles.test(name))) return null;
   const shown = entries.slice(0, 5).join(", ");
-  return `The data folder ${JSON.stringify(folder)} holds files, but none of a MySQL server ` +
+  return `The data directory ${JSON.stringify(folder)} contains files, but no MySQL data ` +
     `(${shown}): empty it, or correct datadir in the option file`;
 }
 

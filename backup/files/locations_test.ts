@@ -20,13 +20,13 @@ const plain: ServerDirectories = {
   relayLog: { folder: data, base: "relay", index: `${data}/relay.index` },
 };
 
-Deno.test("placesOf() knows one place where everything is in the data folder", () => {
+Deno.test("locationsOf() returns one location if everything is in the data directory", () => {
   const places = locationsOf(plain);
   assert.deepEqual(places.map(({ role }) => role), ["data"]);
   assert.equal(locationFor(places, "undo_001").folder, data);
 });
 
-Deno.test("placesOf() sends each file of a copy to the folder that the server reads it from", () => {
+Deno.test("locationFor() sends each copied file to the directory that the server reads it from", () => {
   const places = locationsOf({
     ...plain,
     redo: "/fast/redo",
@@ -47,7 +47,7 @@ Deno.test("placesOf() sends each file of a copy to the folder that the server re
   ]);
 });
 
-Deno.test("belongs() leaves alone what a shared folder holds of others, and folders of our own", () => {
+Deno.test("belongs() excludes unrelated files in a shared directory, and job directories", () => {
   const logs = locationsOf({
     ...plain,
     binaryLog: { folder: "/logs", base: "bin", index: "/logs/bin.index" },
@@ -62,7 +62,7 @@ Deno.test("belongs() leaves alone what a shared folder holds of others, and fold
   assert.equal(belongs(all, "lost+found"), false);
 });
 
-Deno.test("pathProblem() refuses every path that could be somebody else's", () => {
+Deno.test("pathProblem() refuses paths that may not belong to the server", () => {
   for (
     const path of ["/", "/var", "var/lib/mysql", "/var/../etc/x", "/usr/lib/mysql", "/a//b", ""]
   ) {
@@ -76,11 +76,11 @@ Deno.test("pathProblem() refuses every path that could be somebody else's", () =
   assert.equal(pathProblem("/binlogs", "binaryLog"), null);
 });
 
-Deno.test("contentProblem() takes a server's folder and an empty one, and nothing else", () => {
+Deno.test("contentProblem() accepts only a MySQL data directory or an empty one", () => {
   assert.equal(contentProblem(data, []), null);
   assert.equal(contentProblem(data, ["lost+found", ".xenon-old-1"]), null);
   assert.equal(contentProblem(data, ["ibdata1", "shop"]), null);
   assert.equal(contentProblem(data, ["undo001"]), null, "undo logs of MySQL 5.7");
   assert.equal(contentProblem(data, ["#clone", "#ib_16384_0.dblwr"]), null, "a half made copy");
-  assert.match(contentProblem("/home/ann", ["letters", "photos"]) ?? "", /none of a MySQL server/);
+  assert.match(contentProblem("/home/ann", ["letters", "photos"]) ?? "", /no MySQL data/);
 });

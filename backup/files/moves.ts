@@ -1,41 +1,41 @@
 /**
- * Moving a server's files: aside, from the copy into place, and back. Every function may be interrupted
- * anywhere and be called again: it moves what is still to be moved.
+ * The file moves of a rebuild: old data to a holding directory, new data into place, and the
+ * rollback. Every function can be interrupted at any point and called again.
  */
 import { deviceFor } from "./file_systems.ts";
 import type { RebuildCheckpoint } from "../rebuild/checkpoint.ts";
 import { belongs, type DataLocation, locationFor, separateLocations } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";
 
-/** A way back is tried again at most so often. */
+/** Limits the numbered directories that repeated rollbacks create. */
 const discardedMax = 1_000;
 
-/** What of a job says where its files go. */
+/** The part of a checkpoint that determines paths. */
 export type Moved = Pick<RebuildCheckpoint, "places" | "work" | "owner">;
 
-/** Folder of this job where a place's old entries are. */
+/** The holding directory for a location's old entries. */
 function asideOf({ aside }: RebuildCheckpoint, place: DataLocation): string {
   return `${place.folder}/${aside}`;
 }
 
-/** Folder of this job for the copy and all that its making needs; goes at the end. */
+/** The job's work directory, removed at the end. */
 export function workOf(memo: Moved): string {
   return `${dataOf(memo).folder}/${memo.work}`;
 }
 
-/** Folder into which the copy is made. */
+/** The directory that receives the copy. */
 export function targetOf(memo: Moved): string {
   return `${workOf(memo)}/copy`;
 }
 
-/** The place of the data folder. */
+/** The location of the data directory. */
 export function dataOf({ places }: Moved): DataLocation {
   const data = places.find(({ role }) => role === "data");
-  if (data === undefined) throw new Error("Cannot rebuild as the data folder is not known");
+  if (data === undefined) throw new Error("Cannot rebuild: the data directory is unknown");
   return data;
 }
 
-/** Moves the old data aside, and says where it went. */
+/** Moves the old data to the holding directories, and returns their paths. */
 export async function moveAside(
   folders: Directories,
   memo: RebuildCheckpoint,
@@ -53,8 +53,8 @@ export async function moveAside(
 }
 
 /**
- * The last step before `putInPlace`, which only renames: files for a place on another file system are copied
- * into the job's folder there.
+ * Copies files destined for another file system into the job's directory there, so that
+ * `putInPlace` only has to rename.
  */
 export async function stageCopy(folders: Directories, memo: Moved): Promise<void> {
   const target = targetOf(memo);
@@ -94,7 +94,7 @@ export async function putInPlace(folders: Directories, memo: Moved): Promise<voi
     await folders.make(place.folder, memo.owner);
     await folders.move(name, target, place.folder);
   }
-  // A folder for logs inside the data folder went aside with it, and the server wants it there.
+  // A log directory inside the data directory moved with the old data, and the server needs it.
   for (const place of memo.places.filter(({ role }) => role !== "tablespace")) {
     const staged = stagedOf(memo, place);
     await folders.make(place.folder, memo.owner);
@@ -105,8 +105,8 @@ export async function putInPlace(folders: Directories, memo: Moved): Promise<voi
 }
 
 /**
- * The first half of the way back, while the old data is aside as a whole: all that is in place came
- * from the copy, and goes. The journal must know when it is done: the old entries come next.
+ * First half of a rollback: removes the new files, while all old data is in the holding
+ * directories. Its completion must be journaled before `putBack` starts.
  */
 export async function takeOut(folders: Directories, memo: Moved): Promise<void> {
   for (const place of separateLocations(memo.places)) {
@@ -114,7 +114,7 @@ export async function takeOut(folders: Directories, memo: Moved): Promise<void> 
   }
 }
 
-/** Entries go into the job's own folder, and with it. */
+/** Moves entries into the work directory, to be removed with it. */
 async function discard(
   folders: Directories,
   memo: Moved,
@@ -123,11 +123,11 @@ async function discard(
   if (names.length === 0) return;
   const work = `${place.folder}/${memo.work}`;
   await folders.make(work, memo.owner);
-  const discarded = await newFolder(folders, `${work}/discarded`, memo.owner);
+  const discarded = await newDirectory(folders, `${work}/discarded`, memo.owner);
   await moveAll(folders, { names, from: place.folder, to: discarded });
 }
 
-/** On disk when it returns: the journal says so next, or the other copy goes. */
+/** Durable on return, because the caller then writes a checkpoint or removes the other copy. */
 async function moveAll(
   folders: Directories,
   { names, from, to }: {
@@ -141,18 +141,18 @@ async function moveAll(
   await folders.sync(from);
 }
 
-/** A name that was discarded before may come again. */
-async function newFolder(folders: Directories, wanted: string, owner: Owner): Promise<string> {
+/** A new numbered directory, since a retry may discard the same names again. */
+async function newDirectory(folders: Directories, wanted: string, owner: Owner): Promise<string> {
   for (let number = 1; number <= discardedMax; number++) {
     const folder = `${wanted}-${number}`;
     if (await folders.makeNew(folder, owner)) return folder;
   }
-  throw new Error(`Cannot make "${wanted}-N" as there are too many: remove them`);
+  throw new Error(`Cannot create "${wanted}-N": too many exist; remove them`);
 }
 
 /**
- * The second half: the old entries return to where they were. What has the name of one that is still aside
- * is none of them: a server that somebody started in the empty folder left it.
+ * Second half of a rollback: moves the old entries back. An entry that collides with an old one was
+ * left by a server started in the empty directory, and is discarded.
  */
 export async function putBack(folders: Directories, memo: RebuildCheckpoint): Promise<void> {
   for (const place of separateLocations(memo.places)) {
@@ -166,14 +166,14 @@ export async function putBack(folders: Directories, memo: RebuildCheckpoint): Pr
   await removeWork(folders, memo);
 }
 
-/** Removes what this job made besides the data. */
+/** Removes the job's work directories. */
 export async function removeWork(folders: Directories, memo: Moved): Promise<void> {
   for (const place of separateLocations(memo.places)) {
     await folders.removeTree(`${place.folder}/${memo.work}`);
   }
 }
 
-/** Removes the old data for good, and says from where. */
+/** Permanently deletes the old data, and returns the removed paths. */
 export async function removeOld(
   folders: Directories,
   memo: RebuildCheckpoint,
@@ -188,7 +188,7 @@ export async function removeOld(
   return removed;
 }
 
-/** Where old data lies now. */
+/** The holding directories that currently exist. */
 export async function oldDirectories(
   folders: Directories,
   memo: RebuildCheckpoint,

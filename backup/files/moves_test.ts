@@ -37,7 +37,7 @@ const copied = {
   [`${targetOf(memo)}/#innodb_redo/1`]: "new",
 };
 
-Deno.test("the old data goes aside, the copy takes its place, and the old data goes at the end", async () => {
+Deno.test("the old data is moved, replaced by the copy, and deleted at the end", async () => {
   const disk = memoryDirectories({ ...before, ...copied });
   assert.deepEqual(await moveAside(disk, memo), [
     "/db/data/.xenon-old-1",
@@ -52,7 +52,7 @@ Deno.test("the old data goes aside, the copy takes its place, and the old data g
   assert.deepEqual([...new Set(disk.files.values())].sort(), ["new", "somebody else's"]);
 });
 
-Deno.test("wherever a rebuild is interrupted, the way back restores every old file", async () => {
+Deno.test("a rollback restores every old file, wherever the rebuild was interrupted", async () => {
   for (let failMove = 1; failMove <= 6; failMove++) {
     const disk = memoryDirectories({ ...before, ...copied });
     let phase: Phase = "movingAside";
@@ -70,7 +70,7 @@ Deno.test("wherever a rebuild is interrupted, the way back restores every old fi
   }
 });
 
-Deno.test("a way back that is interrupted itself ends well when it is tried again", async () => {
+Deno.test("an interrupted rollback succeeds when retried", async () => {
   for (const failMove of [6, 7, 8, 9, 10]) {
     const disk = memoryDirectories({ ...before, ...copied });
     await moveAside(disk, memo);
@@ -83,14 +83,14 @@ Deno.test("a way back that is interrupted itself ends well when it is tried agai
         takenOut = true;
         await putBack(disk, memo);
       } catch {
-        // The second try goes on from the half that the journal names.
+        // The retry continues from the half that the journal records.
       }
     }
     assert.deepEqual(Object.fromEntries(disk.files), before, `move ${failMove} fails`);
   }
 });
 
-Deno.test("what a server left in the emptied folders does not block the way back", async () => {
+Deno.test("files that a server left in the emptied directories do not block a rollback", async () => {
   const disk = memoryDirectories({ ...before, ...copied });
   await moveAside(disk, memo);
   disk.files.set("/db/data/ibdata1", "debris");
@@ -99,7 +99,7 @@ Deno.test("what a server left in the emptied folders does not block the way back
   assert.deepEqual(Object.fromEntries(disk.files), before);
 });
 
-Deno.test("every half of a move is on disk before the next one begins", async () => {
+Deno.test("each group of moves is synced before the next one starts", async () => {
   const disk = memoryDirectories({ ...before, ...copied });
   await moveAside(disk, memo);
   assert.deepEqual([...disk.unsynced], []);

@@ -1,6 +1,6 @@
 /**
- * The folders of a server on the real file system. Old data is renamed, never copied; nothing is
- * removed whose path names no folder of a job; no shell and no patterns are involved.
+ * `Directories` on the real file system. Old data is renamed, never copied. Only trees inside a
+ * job's own directory are removed. No shell or glob pattern is used.
  */
 import { lchown } from "node:fs/promises";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
@@ -10,20 +10,19 @@ import { ownPrefix } from "./locations.ts";
 import type { Directories, Owner } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
-const folderMode = 0o750;
+const directoryMode = 0o750;
 const fileMode = 0o640;
 const copyMs = 6 * 3_600_000;
 
-/** The real folders of this host. */
 export const realDirectories: Directories = {
-  async list(folder) {
+  async list(directory) {
     try {
       const names: string[] = [];
-      for await (const { name } of Deno.readDir(folder)) names.push(name);
+      for await (const { name } of Deno.readDir(directory)) names.push(name);
       return names.sort();
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) return null;
-      throw failure(`list ${JSON.stringify(folder)}`, error);
+      throw failure(`list ${JSON.stringify(directory)}`, error);
     }
   },
   async realPath(path) {
@@ -47,25 +46,25 @@ export const realDirectories: Directories = {
     }
     await syncDirectory(to, { deep: true });
   },
-  async sync(folder) {
+  async sync(directory) {
     try {
-      await orNull(syncDirectory(folder, { deep: false }));
+      await orNull(syncDirectory(directory, { deep: false }));
     } catch (error) {
-      throw failure(`put the folder ${JSON.stringify(folder)} on disk`, error);
+      throw failure(`sync the directory ${JSON.stringify(directory)}`, error);
     }
   },
-  async make(folder, owner) {
-    if (await orNull(Deno.stat(folder)) !== null) return;
-    await realDirectories.makeNew(folder, owner);
+  async make(directory, owner) {
+    if (await orNull(Deno.stat(directory)) !== null) return;
+    await realDirectories.makeNew(directory, owner);
   },
-  async makeNew(folder, owner) {
+  async makeNew(directory, owner) {
     try {
-      await Deno.mkdir(folder, { mode: folderMode });
-      await own(folder, owner);
+      await Deno.mkdir(directory, { mode: directoryMode });
+      await own(directory, owner);
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.AlreadyExists) return false;
-      throw failure(`make the folder ${JSON.stringify(folder)}`, error);
+      throw failure(`create the directory ${JSON.stringify(directory)}`, error);
     }
   },
   async owner(path) {
@@ -77,16 +76,16 @@ export const realDirectories: Directories = {
     if (user === undefined || self.uid !== 0) return self;
     const line = (await Deno.readTextFile("/etc/passwd")).split("\n").map((one) => one.split(":"))
       .find(([name, , uid]) => name === user || uid === user);
-    if (line === undefined) throw new Error(`Cannot find the user "${user}" of the server`);
+    if (line === undefined) throw new Error(`The server's OS user "${user}" does not exist`);
     return { uid: Number(line[2]), gid: Number(line[3]) };
   },
-  async give(folder, owner) {
-    // A server's files that another user made are files the server cannot open.
+  async give(directory, owner) {
+    // The server cannot open files that belong to another user. Only root can change that.
     if (Deno.uid() !== 0) return;
-    await own(folder, owner);
-    for await (const { name, isDirectory } of Deno.readDir(folder)) {
-      if (isDirectory) await realDirectories.give(`${folder}/${name}`, owner);
-      else await own(`${folder}/${name}`, owner);
+    await own(directory, owner);
+    for await (const { name, isDirectory } of Deno.readDir(directory)) {
+      if (isDirectory) await realDirectories.give(`${directory}/${name}`, owner);
+      else await own(`${directory}/${name}`, owner);
     }
   },
   async write(path, text, owner) {
@@ -101,27 +100,27 @@ export const realDirectories: Directories = {
     const parts = path.split("/");
     const ours = parts.some((part) => part.startsWith(ownPrefix));
     if (!path.startsWith("/") || !ours || parts.includes("..")) {
-      throw new Error(`Cannot remove ${JSON.stringify(path)} as it is no folder of a job`);
+      throw new Error(`Refusing to remove ${JSON.stringify(path)}: it is not a job directory`);
     }
     await orNull(Deno.remove(path, { recursive: true }));
   },
-  async freeBytes(folder) {
-    let existing = folder;
+  async freeBytes(directory) {
+    let existing = directory;
     while (await orNull(Deno.stat(existing)) === null) {
       existing = existing.slice(0, existing.lastIndexOf("/")) || "/";
     }
     return await freeBytes(existing);
   },
   async device(path) {
-    // Layered file systems give their files, unlike their folders, the numbers of the layers.
+    // On overlay file systems, files (unlike directories) report the device of their layer.
     const info = await orNull(Deno.lstat(path));
     return info?.isDirectory === true ? info.dev : null;
   },
 };
 
-/** A rename would silently replace an empty folder. */
+/** A rename would silently replace an empty directory. */
 async function refuseExisting(path: string): Promise<void> {
-  if (await orNull(Deno.lstat(path)) !== null) throw new Error("there is such an entry already");
+  if (await orNull(Deno.lstat(path)) !== null) throw new Error("the destination already exists");
 }
 
 async function own(path: string, { uid, gid }: Owner): Promise<void> {

@@ -10,7 +10,9 @@ import type { Directories } from "../ports.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
 
-/** The directories with old or new external tablespaces, and why a file of the donor has no place here. */
+/**
+ * The directories with old or new external tablespaces, and donor files that have no location here.
+ */
 export async function tablespaceLocations(
   folders: Directories,
   { variables, data, donorFiles }: {

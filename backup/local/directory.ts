@@ -1,56 +1,56 @@
 /**
- * The folder that holds backups: what in it is ours, and which of them have had their time. Pure.
- * Only a folder that holds nothing but backups is ever written to, and only whole backups of ours are
- * ever removed.
+ * The local backup directory: backup names, validation and retention. xenon writes only to a
+ * directory that contains nothing but backups, and removes only its own complete backups.
  */
 
 const nameShape = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ$/;
-/** Hidden, and the beginning of every folder that a job works in. */
+/** The prefix of the hidden directories that jobs work in. */
 const partPrefix = ".xenon-";
 const dayMs = 86_400_000;
 
-/** The name of a backup: when it began, in UTC, so that the order of names is that of time. */
+/** A backup is named after its start time in UTC, so names sort chronologically. */
 export function backupName(startedAt: Date): string {
   return `${startedAt.toISOString().slice(0, 19).replaceAll(":", "-")}Z`;
 }
 
-/** The name of a backup until it is whole and verified. */
+/** The temporary name of a backup until it is complete and verified. */
 export function partName(name: string): string {
   return `${partPrefix}${name}`;
 }
 
-/** Names of whole backups, oldest first. */
+/** Names of complete backups, oldest first. */
 export function backupsIn(names: readonly string[]): readonly string[] {
   return names.filter((name) => nameShape.test(name)).sort();
 }
 
-/** Why backups cannot be put into a folder with these entries; null when they can. */
+/** Why a directory with these entries cannot hold backups, or null. */
 export function backupDirectoryProblem(folder: string, names: readonly string[]): string | null {
   const isOurs = (name: string) => nameShape.test(name) || name.startsWith(partPrefix);
   const foreign = names.filter((name) => !isOurs(name) && name !== "lost+found");
   if (foreign.length === 0) return null;
   const shown = foreign.slice(0, 3).map((name) => JSON.stringify(name)).join(", ");
-  return `Cannot put a backup into "${folder}" as it holds other things (${shown}): name a folder ` +
-    `that is empty, holds backups of xenon only, or does not exist yet`;
+  return `Cannot write a backup to "${folder}" because it contains other files (${shown}): use a ` +
+    `directory that is new, empty, or contains only xenon backups`;
 }
 
-/** Why two folders cannot be used for both; null when neither is within the other. */
+/** A message if the backup directory and the data directory contain one another. */
 export function whyOverlaps(backups: string, data: string): string | null {
   const within = (inner: string, outer: string) => `${inner}/`.startsWith(`${outer}/`);
   if (!within(backups, data) && !within(data, backups)) return null;
-  return `Cannot put a backup into "${backups}" as the data folder is "${data}": name another place`;
+  return `Cannot write a backup to "${backups}" because it overlaps the data directory "${data}": ` +
+    "use another directory";
 }
 
 export interface Retention {
-  /** So many stay; 0 for all. */
+  /** 0 keeps any number. */
   readonly keepCount: number;
-  /** They stay for so many days; 0 for ever. */
+  /** 0 keeps backups of any age. */
   readonly keepDays: number;
 }
 
 /**
- * Backups that may go when `made` has come, whatever their names say of the clock: that one always stays.
- * `names` are those of whole backups; a folder without a manifest is none.
+ * The backups to remove now that `made` exists. `made` is always kept, even if a wrong clock gave
+ * others later names. `names` must list only backups that have a manifest.
  */
 export function expiredBackups(
   { names, made }: { readonly names: readonly string[]; readonly made: string },

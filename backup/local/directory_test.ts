@@ -13,40 +13,40 @@ const names = [1, 2, 3, 4].map((day) => backupName(new Date(Date.UTC(2026, 0, da
 const [first = "", second = "", third = "", fourth = ""] = names;
 const nowMs = Date.UTC(2026, 0, 4, 4, 5, 7);
 
-Deno.test("backupName() sorts as time does", () => {
+Deno.test("backupName() sorts chronologically", () => {
   assert.equal(first, "2026-01-01T04-05-06Z");
   assert.deepEqual(backupsIn([third, "x", first, partName(second)]), [first, third]);
 });
 
-Deno.test("whyNoBackupFolder() accepts backups only, whole or begun", () => {
+Deno.test("backupDirectoryProblem() accepts only complete and unfinished backups", () => {
   assert.equal(backupDirectoryProblem("/b", []), null);
   assert.equal(backupDirectoryProblem("/b", [first, partName(second), "lost+found"]), null);
   const because = backupDirectoryProblem("/b", [first, "ibdata1"]);
-  assert.match(because ?? "", /"\/b" as it holds other things \("ibdata1"\)/);
+  assert.match(because ?? "", /"\/b" because it contains other files \("ibdata1"\)/);
 });
 
-Deno.test("whyOverlaps() keeps backups and data apart in both directions", () => {
+Deno.test("whyOverlaps() detects nesting in both directions", () => {
   assert.equal(whyOverlaps("/var/lib/mysql-backups", "/var/lib/mysql"), null);
   for (const [backups, data] of [["/d", "/d"], ["/d/b", "/d"], ["/d", "/d/mysql"]] as const) {
-    assert.match(whyOverlaps(backups, data) ?? "", /name another place/);
+    assert.match(whyOverlaps(backups, data) ?? "", /use another directory/);
   }
 });
 
-Deno.test("outdated() keeps everything unless it is told otherwise", () => {
+Deno.test("expiredBackups() keeps everything by default", () => {
   assert.deepEqual(
     expiredBackups({ names, made: fourth }, { keepCount: 0, keepDays: 0 }, nowMs),
     [],
   );
 });
 
-Deno.test("outdated() goes by count, by age, or by both", () => {
+Deno.test("expiredBackups() applies the count, the age, or both", () => {
   const old = (retention: Retention) => expiredBackups({ names, made: fourth }, retention, nowMs);
   assert.deepEqual(old({ keepCount: 3, keepDays: 0 }), [first]);
   assert.deepEqual(old({ keepCount: 0, keepDays: 2 }), [first, second]);
   assert.deepEqual(old({ keepCount: 2, keepDays: 3 }), [first, second]);
 });
 
-Deno.test("outdated() never names the backup that was just made, nor anything that is none", () => {
+Deno.test("expiredBackups() never returns the new backup or an entry that is not a backup", () => {
   const later = nowMs + 1_000 * 86_400_000;
   const all = [...names, "notes.txt", partName(first)];
   const one = { keepCount: 1, keepDays: 1 };

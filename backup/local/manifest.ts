@@ -1,4 +1,4 @@
-/** What a backup says of itself, in the file `manifest.json` beside its data. Pure. */
+/** `manifest.json` of a local backup: its metadata and file checksums. */
 import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { formatLine, parse } from "../../mysql/gtid.ts";
@@ -7,12 +7,12 @@ import { copyMethodNames } from "../copy_method.ts";
 import { settingsSchema } from "../fixed_settings.ts";
 
 export const manifestName = "manifest.json";
-/** The folder of a backup that holds the files of the server. */
+/** The subdirectory of a backup that holds the server's files. */
 export const dataName = "data";
 
 const pathLengthMax = 4_096;
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
-/** Below the data folder, and nowhere else. */
+/** A relative path that cannot leave the data directory. */
 const path = v.pipe(
   v.string(),
   v.minLength(1),
@@ -21,23 +21,23 @@ const path = v.pipe(
 );
 
 const manifestSchema = v.object({
-  /** A newer program may write another format; it is refused then. */
+  /** A later format is refused. */
   format: v.literal(1),
   method: v.picklist(copyMethodNames),
-  /** Of the server that was started on it last, which may have brought its files to its own version. */
+  /** The version of the server that verified the backup, which may have upgraded its files. */
   serverVersion: v.string(),
-  /** Of the server that was copied; an earlier version of xenon did not say. */
+  /** Absent in older manifests. */
   donorVersion: v.optional(v.string()),
-  /** What a server that is started on it must be set to; an earlier version of xenon did not say. */
+  /** Settings that a server must have to start on the backup. Absent in older manifests. */
   settings: v.optional(settingsSchema),
   /** `host:port` of the agent whose server was copied. */
   source: v.string(),
-  /** All transactions in it, on one line. */
+  /** The backup's GTID set, on one line. */
   gtids: v.string(),
   startedAt: v.string(),
   endedAt: v.string(),
   bytes: count,
-  /** All folders below the data, also empty ones, which a server may need. */
+  /** All subdirectories, including empty ones, which the server may need. */
   folders: v.pipe(v.array(path), v.readonly()),
   files: v.pipe(
     v.array(v.object({
@@ -55,7 +55,7 @@ export type ManifestFile = Readonly<Manifest["files"][number]>;
 /** The last entry: the SHA-256 of all the text before it. */
 const sealShape = /,\n {2}"checksum": "([0-9a-f]{64})"\n\}\n$/;
 
-/** One file a line, so that people can read it and search it. */
+/** Writes one line per file, so that the manifest is easy to read and search. */
 export function encodeManifest(manifest: Manifest): string {
   const { files, folders, gtids, ...head } = manifest;
   const lines = files.map((file) => `    ${JSON.stringify(file)}`).join(",\n");
@@ -64,7 +64,7 @@ export function encodeManifest(manifest: Manifest): string {
   return `${text},\n  "checksum": "${sumOf(text)}"\n}\n`;
 }
 
-/** False for a manifest of a version that wrote no checksum of its own text. */
+/** False for an older manifest without its own checksum. */
 export function isSealed(manifestText: string): boolean {
   return sealShape.test(manifestText);
 }
@@ -73,24 +73,24 @@ function sumOf(text: string): string {
   return createHash("sha256").update(text).digest("hex");
 }
 
-/** Reads a manifest; throws a sentence where it is none, or not as it was written. */
+/** Throws if the text is not a valid manifest or its checksum does not match. */
 export function decodeManifest(text: string): Manifest {
   const seal = sealShape.exec(text);
   if (seal !== null && sumOf(text.slice(0, seal.index)) !== seal[1]) {
-    throw new SyntaxError("Cannot use the manifest as it is damaged: its checksum is another one");
+    throw new SyntaxError("The manifest is damaged: its checksum does not match");
   }
   let document: unknown;
   try {
     document = JSON.parse(text);
   } catch (cause) {
-    throw new SyntaxError("Cannot read the manifest as it is no JSON", { cause });
+    throw new SyntaxError("Cannot read the manifest: it is not valid JSON", { cause });
   }
   const result = v.safeParse(manifestSchema, document);
   if (result.success) return result.output;
   throw new SyntaxError(`Cannot read the manifest: ${v.summarize(result.issues)}`);
 }
 
-/** What differs between the files that are there and those that should be; empty when nothing does. */
+/** The differences between the files found and the manifest. */
 export function differences(
   manifest: Manifest,
   found: readonly ManifestFile[],
@@ -103,28 +103,30 @@ export function differences(
     if (expected === undefined) wrong.push(`${file.path} is not in the manifest`);
     else if (file.bytes !== expected.bytes) {
       wrong.push(`${file.path} has ${file.bytes} bytes, not ${expected.bytes}`);
-    } else if (file.sha256 !== expected.sha256) wrong.push(`${file.path} has another content`);
+    } else if (file.sha256 !== expected.sha256) wrong.push(`${file.path} has a wrong checksum`);
   }
   return [...wrong, ...[...wanted.keys()].map((name) => `${name} is missing`)];
 }
 
-/** Why this server cannot be started on that backup; null when it can. */
+/** Why this server version cannot start on the backup, or null. */
 export function whyNotRestorable(manifest: Manifest, serverVersion: string): string | null {
   const why = whyNotStartable(manifest.serverVersion, serverVersion);
   if (why !== "other") return why;
-  return `the backup is of MySQL ${manifest.serverVersion} and this host has ${serverVersion}: ` +
-    `install the same version, or a later patch of it`;
+  return `the backup is from MySQL ${manifest.serverVersion}, but this host has ${serverVersion}: ` +
+    `install the same version or a later patch release`;
 }
 
-/** Why this host's server cannot verify a copy of the donor and leave it one of the donor's series. */
+/**
+ * Why this host's mysqld cannot verify a copy of the donor without changing its series, or null.
+ */
 export function whyNotVerifiable(donorVersion: string, serverVersion: string): string | null {
   const why = whyNotStartable(donorVersion, serverVersion);
   if (why !== "other") return why;
-  return `the donor has MySQL ${donorVersion} and this host, which must start on the copy, has ` +
-    `${serverVersion}: take the backup where the same version is installed, or a later patch of it`;
+  return `the donor has MySQL ${donorVersion}, but this host, which verifies the backup, has ` +
+    `${serverVersion}: take the backup on a host with the same version or a later patch release`;
 }
 
-/** Data is started by its own version or a later patch of it, and then is of that patch. */
+/** Data can be started by the same version, or by a later patch release, which upgrades it. */
 function whyNotStartable(dataVersion: string, serverVersion: string): string | null {
   const [from, to] = [parseVersion(dataVersion), parseVersion(serverVersion)];
   if (!from.ok) return from.because;

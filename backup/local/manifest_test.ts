@@ -27,7 +27,7 @@ const manifest: Manifest = {
   ],
 };
 
-Deno.test("a manifest survives its way through the file", () => {
+Deno.test("a manifest round-trips through its file format", () => {
   assert.deepEqual(decodeManifest(encodeManifest(manifest)), manifest);
   const empty = { ...manifest, files: [], folders: [], gtids: "", bytes: 0 };
   assert.deepEqual(decodeManifest(encodeManifest(empty)), empty);
@@ -40,7 +40,7 @@ Deno.test("decodeManifest() refuses paths that lead out of the backup", () => {
   }
 });
 
-Deno.test("decodeManifest() refuses another format, and what is no manifest", () => {
+Deno.test("decodeManifest() refuses other formats and invalid text", () => {
   for (const text of ["", "{}", JSON.stringify({ ...manifest, format: 2 })]) {
     assert.throws(() => decodeManifest(text), SyntaxError);
   }
@@ -55,7 +55,7 @@ Deno.test("differences() finds what is missing, changed or new", () => {
     "ibdata1 has 19 bytes, not 20",
   ]);
   assert.deepEqual(differences(manifest, [first, { ...second, sha256: "1".repeat(64) }]), [
-    "ibdata1 has another content",
+    "ibdata1 has a wrong checksum",
   ]);
   const more = { path: "more", bytes: 1, sha256: sum };
   assert.deepEqual(differences(manifest, [...manifest.files, more]), [
@@ -63,7 +63,7 @@ Deno.test("differences() finds what is missing, changed or new", () => {
   ]);
 });
 
-Deno.test("whyNotRestorable() wants the same series and no older patch", () => {
+Deno.test("whyNotRestorable() requires the same series and no older patch release", () => {
   assert.equal(whyNotRestorable(manifest, "8.0.36"), null);
   assert.equal(whyNotRestorable(manifest, "8.0.40-debian"), null);
   for (const version of ["8.0.35", "8.4.1", "5.7.44", "nonsense"]) {
@@ -71,7 +71,7 @@ Deno.test("whyNotRestorable() wants the same series and no older patch", () => {
   }
 });
 
-Deno.test("a manifest with a flipped bit anywhere is refused, or says what it said before", () => {
+Deno.test("a manifest with any flipped bit is refused or decodes unchanged", () => {
   const bytes = new TextEncoder().encode(encodeManifest(manifest));
   const kept = new Set<string>();
   for (let at = 0; at < bytes.length; at++) {
@@ -85,7 +85,7 @@ Deno.test("a manifest with a flipped bit anywhere is refused, or says what it sa
   assert.deepEqual([...kept].filter((one) => one !== JSON.stringify(manifest)), []);
 });
 
-Deno.test("a manifest of an earlier version, without a checksum of its own, can be read", () => {
+Deno.test("an older manifest without its own checksum can be read", () => {
   const text = encodeManifest(manifest);
   assert.ok(isSealed(text));
   const older = text.replace(/,\n {2}"checksum": "\w+"/, "");

@@ -1,4 +1,4 @@
-/** What an operator asks a backup or a restore for, and what a backup needs and remembers. Pure. */
+/** Requests, options and checkpoints of local backups and restores. */
 import * as v from "valibot";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../copy_method.ts";
@@ -10,20 +10,19 @@ const pathLengthMax = 4_096;
 const nameLengthMax = 300;
 const path = v.pipe(v.string(), v.maxLength(pathLengthMax), v.check(isPlainPath));
 
-const wishSchema = v.object({
-  /** The folder that holds backups. */
+const requestSchema = v.object({
+  /** The backup directory. */
   to: path,
-  /** Agent of the donor; null leaves the choice to us. */
+  /** The donor's agent; null for automatic selection. */
   from: v.nullable(v.pipe(v.string(), v.maxLength(nameLengthMax))),
   method: v.picklist(copyChoices),
 });
 
-/** The unfinished folder: nothing else is removed after a restart. */
-const memoSchema = v.object({ part: path });
+/** The unfinished directory, the only thing that is removed after an agent restart. */
+const checkpointSchema = v.object({ part: path });
 
-export type BackupRequest = Readonly<v.InferOutput<typeof wishSchema>>;
+export type BackupRequest = Readonly<v.InferOutput<typeof requestSchema>>;
 
-/** What a backup has to do with. */
 export interface BackupOptions {
   readonly host: Pick<
     Host,
@@ -32,7 +31,7 @@ export interface BackupOptions {
   readonly folders: Directories;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
-  /** Proves that a server starts on the copy; gives what it holds. See backup/start_once.ts. */
+  /** Verifies that a server starts on the copy; see backup/start_once.ts. */
   readonly startOnce: (
     copy: Pick<StartOnce, "dataFolder" | "workFolder" | "signal"> & {
       readonly owner: Owner;
@@ -40,7 +39,7 @@ export interface BackupOptions {
       readonly settings: FixedSettings | null;
     },
   ) => Promise<Started>;
-  /** The version of the server program of this host, which starts on the copy. */
+  /** The version of this host's mysqld, which verifies the copy. */
   readonly serverVersion: () => Promise<string>;
   readonly limits: CopyLimits;
   readonly retention: Retention;
@@ -49,17 +48,16 @@ export interface BackupOptions {
 
 export type BackupTask = Task & { readonly wish: unknown };
 
-/** Reads what a backup was asked for; throws a sentence where it cannot be. */
+/** Throws a message for the operator if the request is invalid. */
 export function decodeBackupRequest(value: unknown): BackupRequest {
-  return decode(wishSchema, value, "Cannot take a backup");
+  return decode(requestSchema, value, "Cannot take a backup");
 }
 
-/** Null for a backup that had made nothing. */
+/** Null if the backup had not created anything yet. */
 export function decodePart(memo: unknown): string | null {
-  return memo === null ? null : decode(memoSchema, memo, "Cannot end the backup").part;
+  return memo === null ? null : decode(checkpointSchema, memo, "Cannot clean up the backup").part;
 }
 
-/** The folder that an operator names for a restore. */
 export function decodeRestoreRequest(
   value: unknown,
 ): { readonly from: string; readonly force: boolean } {
@@ -67,7 +65,7 @@ export function decodeRestoreRequest(
   return decode(schema, value, "Cannot restore");
 }
 
-/** Absolute, not the root, and without parts that lead elsewhere. */
+/** Absolute, not the root, and without ".", ".." or empty components. */
 function isPlainPath(text: string): boolean {
   const parts = text.split("/").slice(1);
   return text.startsWith("/") && !/\p{Cc}/u.test(text) &&
@@ -82,7 +80,7 @@ function decode<Schema extends v.GenericSchema>(
   const result = v.safeParse(schema, value);
   if (result.success) return result.output;
   const issue = result.issues[0];
-  const place = v.getDotPath(issue) ?? "the request";
-  const hint = "a folder is an absolute path without dots and double slashes";
-  throw new Error(`${subject} as "${place}" is ${issue.received}: ${hint}`);
+  const field = v.getDotPath(issue) ?? "the request";
+  const hint = 'a directory must be an absolute path without ".", ".." or double slashes';
+  throw new Error(`${subject} because "${field}" is ${issue.received}: ${hint}`);
 }

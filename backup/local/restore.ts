@@ -1,7 +1,9 @@
 /**
- * A restore as a job: a backup becomes the data of a host that has none. The copy of it is compared
- * with the manifest before anything is put in place, and until the server answers every failure leaves
- * the host as empty as it was. The backup itself is only read.
+ * The job that restores a local backup onto a host without data. The copied files are compared with
+ * the manifest before they are installed. Any failure before the server responds leaves the host
+ * empty again. The backup is only read.
+ *
+ * The step IDs ("R1") are stored in the job journal and shown in JSON.
  */
 import * as v from "valibot";
 import { describeTable } from "../../mysql/facts/engines.ts";
@@ -48,18 +50,19 @@ export interface RestoreOptions {
   readonly host: Host;
   readonly folders: Directories;
   readonly ticker: Ticker;
-  /** The version of the server program of this host. */
+  /** The version of this host's mysqld. */
   readonly serverVersion: () => Promise<string>;
-  /** Present time in milliseconds since 1970, for a file of the server. */
+  /** Unix time in milliseconds, for mysqld-auto.cnf. */
   readonly date: () => number;
 }
 
 export type RestoreTask = Task & { readonly wish: unknown };
 
-const memoSchema = v.object({
+const checkpointSchema = v.object({
   /**
-   * Nothing is touched in "stopping"; the copy is beside the data in "copying", and then in place. In
-   * "undoing" it is being taken away, and in "done" the server is the agent's: nothing is left to do.
+   * Nothing has changed in "stopping". In "copying" the files are in the work directory; after that
+   * they are being installed or in place. "undoing" removes them. In "done" the agent manages the
+   * server again.
    */
   phase: v.picklist(["stopping", "copying", "placing", "starting", "undoing", "done"]),
   backup: v.string(),
@@ -70,41 +73,45 @@ const memoSchema = v.object({
   work: v.string(),
 });
 
-type RestoreMemo = v.InferOutput<typeof memoSchema>;
+type RestoreCheckpoint = v.InferOutput<typeof checkpointSchema>;
 
-/** What a start without data leaves behind: worth nothing, and in the way of the backup's files. */
+/** Files left by a start without data. They are worthless and would collide with the backup's. */
 const leftover = /^auto\.cnf$|\.index$/;
-/** What may be there and stays: logs and keys, which no backup brings. */
+/** Logs and keys. Backups do not contain them, so they stay. */
 const harmless = /\.(err|log|pem|pid|sock|lock)$/;
 
 const shownMax = 5;
-/** The last words of a restore that went well. */
+/** The last line of a successful restore. */
 const completed = "completed OK!";
-const roomFactor = 1.05;
+const spaceFactor = 1.05;
 
-/** Restores a backup, or goes on with what an earlier agent had begun. Gives the last sentence. */
+/** Starts or resumes a restore. Returns the job's final message. */
 export async function restore(options: RestoreOptions, task: RestoreTask): Promise<string> {
   if (task.resumed) return await resume(options, task);
   const { memo, manifest } = await check(options, task);
-  await closeDoor(options, task, { memo, manifest });
-  return await guarded(options, { task, memo }, async () => {
+  await stopAndRecheck(options, task, { memo, manifest });
+  return await withRollback(options, { task, memo }, async () => {
     await enter(task, memo, "R3");
-    await takeAway(options.folders, memo, "leftovers");
-    await bringOver(options, task, { memo, manifest });
-    return await goOn(options, task, { ...memo, phase: "placing" });
+    await discardFiles(options.folders, memo, "leftovers");
+    await copyAndVerify(options, task, { memo, manifest });
+    return await installAndStart(options, task, { ...memo, phase: "placing" });
   });
 }
 
 async function resume(options: RestoreOptions, task: RestoreTask): Promise<string> {
-  const memo = task.memo === null ? null : v.parse(memoSchema, task.memo);
+  const memo = task.memo === null ? null : v.parse(checkpointSchema, task.memo);
   switch (memo?.phase) {
     case "done":
       return completed;
     case "placing":
     case "starting":
-      if (await isMember(options)) return await leaveAlone(task, memo);
-      task.say(`The agent was restarted while the restore was at "${memo.phase}": going on`);
-      return await guarded(options, { task, memo }, () => goOn(options, task, memo));
+      if (await isMember(options)) return await markDone(task, memo);
+      task.say(`The agent restarted in the restore phase "${memo.phase}": resuming`);
+      return await withRollback(
+        options,
+        { task, memo },
+        () => installAndStart(options, task, memo),
+      );
     case "copying":
     case "undoing":
       await undo(options, task, memo);
@@ -114,26 +121,26 @@ async function resume(options: RestoreOptions, task: RestoreTask): Promise<strin
       await task.remember({ step: "R0", memo: null, apart: null });
   }
   throw new Error(
-    "The agent was restarted during the restore, and the host is as empty as before: " +
-      "run the same xenon mysql restore again",
+    "The agent restarted during the restore, which was rolled back: " +
+      'run the same "xenon mysql restore" command again',
   );
 }
 
-/** A cluster that cannot be asked about this node now has it. */
+/** Assumes membership if the cluster cannot be queried. */
 async function isMember({ host }: RestoreOptions): Promise<boolean> {
   return await host.survey(null).then(({ member }) => member, () => true);
 }
 
-/** A restore ends before its host can be added, so all of it was done; only its end is not written. */
-async function leaveAlone(task: RestoreTask, memo: RestoreMemo): Promise<string> {
+/** A host can be added only after its restore, so only the final checkpoint was missing. */
+async function markDone(task: RestoreTask, memo: RestoreCheckpoint): Promise<string> {
   await task.remember({ step: "R8", memo: { ...memo, phase: "done" }, apart: null });
-  task.say("R8 this node is in a cluster already, so the restore had ended: nothing is touched");
+  task.say("This node has joined a cluster, so the restore had finished: nothing was changed");
   return completed;
 }
 
-/** R1 and R2: the backup, and everything that speaks against it. Nothing is touched. */
+/** Finds the backup and runs the preflight checks. Changes nothing. */
 async function check(options: RestoreOptions, task: RestoreTask): Promise<{
-  readonly memo: RestoreMemo;
+  readonly memo: RestoreCheckpoint;
   readonly manifest: Manifest;
 }> {
   const { host, folders } = options;
@@ -142,8 +149,10 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
     folders,
     decodeRestoreRequest(task.wish).from,
   );
-  task.say(`R1 the backup is ${backup}, taken of ${manifest.source} at ${manifest.endedAt}`);
-  if (!sealed) task.say("R1 its manifest is of an earlier version, without a checksum of its own");
+  task.say(`Backup: ${backup}, taken from ${manifest.source} at ${manifest.endedAt}`);
+  if (!sealed) {
+    task.say("The manifest is from an older xenon version and has no checksum of its own");
+  }
   const variables = await host.variables();
   const named = directoriesOf(variables);
   const real = named === null ? [] : await realLocations(folders, locationsOf(named));
@@ -153,21 +162,21 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
     ...fixedProblems({ of: "the backup", settings: manifest.settings ?? null }, variables),
     whyWritable(manifest.serverVersion, variables),
     ...await nodeProblems(host),
-    named === null ? "the data folder is not known: write datadir into the option file" : null,
-    ...await placeProblems(folders, places, manifest),
+    named === null ? "the data directory is unknown: set datadir in the option file" : null,
+    ...await locationProblems(folders, places, manifest),
   ].filter((problem) => problem !== null);
   if (problems.length > 0) {
-    throw new Error(`Cannot restore, and nothing was touched: ${problems.join("; ")}`);
+    throw new Error(`Cannot restore; nothing was changed: ${problems.join("; ")}`);
   }
   const data = places[0]?.folder ?? "";
   const owner = await folders.owner(data) ?? await folders.ownerNamed(variables.get("user"));
   const { work } = await jobDirectories(folders, places, task.number);
   const { gtids, method } = manifest;
-  task.say(`R2 nothing speaks against a restore into ${data}`);
+  task.say(`Preflight checks passed; restoring into ${data}`);
   return { memo: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
 }
 
-/** The folder of a backup, or one of several, of which the newest counts. */
+/** `from` is a backup, or a directory of backups, in which case the newest is used. */
 async function findBackup(folders: Directories, from: string) {
   const newest = backupsIn(await folders.list(from) ?? []).at(-1);
   const candidates = [from, ...newest === undefined ? [] : [`${from}/${newest}`]];
@@ -177,28 +186,30 @@ async function findBackup(folders: Directories, from: string) {
     return { backup, manifest: decodeManifest(text), sealed: isSealed(text) };
   }
   throw new Error(
-    `Cannot restore as "${from}" holds no backup of xenon: name the folder of "xenon mysql backup"`,
+    `"${from}" contains no xenon backup: name a directory written by "xenon mysql backup"`,
   );
 }
 
-/** What this node must not be. A member gets its data from the cluster, which has more of it. */
+/** A cluster member must get its data from the cluster, which has newer transactions. */
 async function nodeProblems(host: Host): Promise<readonly string[]> {
   const problems: string[] = [];
   const { member, leader } = await host.survey(null);
   if (member) {
     problems.push(
       leader === null
-        ? "this node is in a cluster: a restore is for a host that is in none"
-        : "this node is in a cluster that has a leader: use xenon mysql rebuildme",
+        ? "this node is in a cluster: only a host outside any cluster can be restored"
+        : "this node is in a cluster that has a primary: use xenon mysql rebuildme",
     );
   }
-  // One that only tries to start does not answer, and is stopped later.
-  if (host.local().alive) problems.push("its MySQL answers: a restore is for an empty host");
+  // A server that is still trying to start does not respond, and is stopped later.
+  if (host.local().alive) {
+    problems.push("MySQL is running on this host: only an empty host can be restored");
+  }
   return problems;
 }
 
-/** Every folder of the server must be there for the taking: empty, allowed and large enough. */
-async function placeProblems(
+/** Every server directory must be empty, at a permitted path, and have enough free space. */
+async function locationProblems(
   folders: Directories,
   places: readonly DataLocation[],
   { bytes }: Manifest,
@@ -211,28 +222,30 @@ async function placeProblems(
     if (names.length === 0) continue;
     const shown = names.slice(0, shownMax).join(", ");
     problems.push(
-      `"${place.folder}" is not empty (${shown}): a restore never replaces data; move it away, or ` +
-        "use xenon mysql rebuildme, which keeps it aside",
+      `"${place.folder}" is not empty (${shown}), and a restore never replaces data: move the ` +
+        "files away, or use xenon mysql rebuildme",
     );
   }
   const data = places[0]?.folder;
   const free = data === undefined ? Infinity : await folders.freeBytes(data);
-  if (free < bytes * roomFactor) {
-    problems.push(`"${data}" has room for ${free} bytes and the backup has ${bytes}: make room`);
+  if (free < bytes * spaceFactor) {
+    problems.push(
+      `"${data}" has ${free} bytes free, but the backup has ${bytes}: free up disk space`,
+    );
   }
   return problems;
 }
 
-/** The agent no longer starts the server, and nothing has come into its folders meanwhile. */
-async function closeDoor(
+/** Pauses automatic restarts, stops the server, and checks that its directories are still empty. */
+async function stopAndRecheck(
   { host, folders }: RestoreOptions,
   task: RestoreTask,
-  { memo, manifest }: { readonly memo: RestoreMemo; readonly manifest: Manifest },
+  { memo, manifest }: { readonly memo: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
   await enter(task, { ...memo, phase: "stopping" }, "R2");
   try {
     await host.stopServer();
-    const problems = await placeProblems(folders, memo.places, manifest);
+    const problems = await locationProblems(folders, memo.places, manifest);
     if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
   } catch (error) {
     if (!task.agentEnds()) await task.remember({ step: "R2", memo: null, apart: null });
@@ -240,11 +253,11 @@ async function closeDoor(
   }
 }
 
-/** R3 to R5: the copy, its comparison with the manifest, and what a first start needs. */
-async function bringOver(
+/** Copies the files, verifies them against the manifest, and prepares the first start. */
+async function copyAndVerify(
   { host, folders, date }: RestoreOptions,
   task: RestoreTask,
-  { memo, manifest }: { readonly memo: RestoreMemo; readonly manifest: Manifest },
+  { memo, manifest }: { readonly memo: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
   const { owner, backup } = memo;
   const [work, target] = [workOf(memo), targetOf(memo)];
@@ -252,7 +265,7 @@ async function bringOver(
   await folders.make(work, owner);
   await folders.make(target, owner);
   await copyFiles({ from: `${backup}/${dataName}`, to: target, manifest }, task);
-  task.say(`R3 ${plural(manifest.files.length, "file is", "files are")} copied`);
+  task.say(`Copied ${plural(manifest.files.length, "file")}`);
   const { files } = await contentsOf(target, { signal: task.signal, progress: () => {} });
   const wrong = differences(manifest, files);
   if (wrong.length > 0) {
@@ -260,7 +273,7 @@ async function bringOver(
     const found = plural(wrong.length, "file differs", "files differ");
     throw new Error(`The backup "${backup}" is damaged, ${found}: ${shown}`);
   }
-  task.say("R4 all checksums are right");
+  task.say("Verified all checksums");
   const version = parseVersion(manifest.serverVersion);
   const text = version.ok
     ? persistedSettings(null, { version: version.version, timestampMs: date() })
@@ -271,20 +284,20 @@ async function bringOver(
   await folders.give(target, owner);
   await syncDirectory(target, { deep: true });
   await stageCopy(folders, memo);
-  task.say("R5 the files belong to the server, which will start closed");
+  task.say("Prepared the files for a read-only first start");
 }
 
-/** R6 to R8: from the complete copy to a server that answers. */
-async function goOn(
+/** Installs the completed copy, starts the server and verifies it. */
+async function installAndStart(
   options: RestoreOptions,
   task: RestoreTask,
-  memo: RestoreMemo,
+  memo: RestoreCheckpoint,
 ): Promise<string> {
   const { folders, host } = options;
   if (memo.phase === "placing") {
     await enter(task, memo, "R6");
     await putInPlace(folders, memo);
-    task.say(`R6 the data is in ${dataOf(memo).folder}`);
+    task.say(`Installed the data in ${dataOf(memo).folder}`);
   }
   await enter(task, { ...memo, phase: "starting" }, "R7");
   await host.startServer();
@@ -293,16 +306,20 @@ async function goOn(
   await refuseIncomplete(host, task, memo);
   const { set, serverLacksSome } = gtidsOfCopy(executed, memo.gtids);
   if (serverLacksSome) await host.setPurged(set);
-  task.say("R7 the server answers and has all transactions of the backup");
+  task.say("MySQL is running and has all transactions of the backup");
   await removeWork(folders, memo);
   await task.remember({ step: "R8", memo: { ...memo, phase: "done" }, apart: null });
   host.hurry();
-  task.say(`R8 run "xenon cluster add ${host.self}" on a member next`);
+  task.say(`Next: run "xenon cluster add ${host.self}" on a cluster member`);
   return completed;
 }
 
 /** Backups of xenon 0.2.0 and earlier were not checked for tables that their method does not copy. */
-async function refuseIncomplete(host: Host, task: RestoreTask, memo: RestoreMemo): Promise<void> {
+async function refuseIncomplete(
+  host: Host,
+  task: RestoreTask,
+  memo: RestoreCheckpoint,
+): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
   const empty = uncopiedTables(inventory, memo.method).map(describeTable);
   const problems = [
@@ -319,46 +336,50 @@ async function refuseIncomplete(host: Host, task: RestoreTask, memo: RestoreMemo
   );
 }
 
-/** Until the server is the agent's again, a failure and a cancel leave nothing behind. */
-async function guarded(
+/** Rolls back after a failure or a cancel. */
+async function withRollback(
   options: RestoreOptions,
-  { task, memo }: { readonly task: RestoreTask; readonly memo: RestoreMemo },
+  { task, memo }: { readonly task: RestoreTask; readonly memo: RestoreCheckpoint },
   work: () => Promise<string>,
 ): Promise<string> {
   try {
     return await work();
   } catch (error) {
-    // The next agent goes on where this one ends.
+    // The restarted agent resumes from the checkpoint.
     if (task.agentEnds()) throw error;
-    await undo(options, task, memo).catch((trouble) => {
+    await undo(options, task, memo).catch((undoError) => {
       throw new Error(
-        `${messageOf(error)}; it could not be undone (${
-          messageOf(trouble)
-        }), and the server is not ` +
-          "started: remove what is in the way and restart the agent, which tries again",
+        `${messageOf(error)}; the rollback failed (${
+          messageOf(undoError)
+        }) and MySQL was not started: ` +
+          "fix the cause and restart the agent to retry the rollback",
       );
     });
     throw error;
   }
 }
 
-/** The places were empty, so all that is in them came from the backup. */
+/** The directories were empty, so everything in them came from the backup. */
 async function undo(
   { host, folders }: RestoreOptions,
   task: RestoreTask,
-  memo: RestoreMemo,
+  memo: RestoreCheckpoint,
 ): Promise<void> {
-  // The next agent would go on with a copy that is in place: it must know better before it is not.
-  const apart = `job ${task.number} undoes its restore`;
+  // Journal the rollback before removing files, so that a restarted agent does not resume.
+  const apart = `job ${task.number} is rolling back a restore`;
   await task.remember({ step: "R0", memo: { ...memo, phase: "undoing" }, apart });
   await host.stopServer();
-  await takeAway(folders, memo, "undone");
+  await discardFiles(folders, memo, "undone");
   await removeWork(folders, memo);
   await task.remember({ step: "R0", memo: null, apart: null });
 }
 
-/** Moves what is in the places into the job's own folder, which goes at its end. */
-async function takeAway(folders: Directories, memo: RestoreMemo, into: string): Promise<void> {
+/** Moves the server's files into the job's work directory, which is removed at the end. */
+async function discardFiles(
+  folders: Directories,
+  memo: RestoreCheckpoint,
+  into: string,
+): Promise<void> {
   for (const place of separateLocations(memo.places)) {
     const entries = await entriesOf(folders, place);
     if (entries.length === 0) continue;
@@ -376,8 +397,8 @@ async function entriesOf(folders: Directories, place: DataLocation): Promise<rea
   return names.filter((name) => belongs(place, name) && !harmless.test(name));
 }
 
-async function enter(task: RestoreTask, memo: RestoreMemo, step: string): Promise<void> {
+async function enter(task: RestoreTask, memo: RestoreCheckpoint, step: string): Promise<void> {
   task.signal.throwIfAborted();
-  const apart = `job ${task.number} restores it (${step})`;
+  const apart = `job ${task.number} is restoring it`;
   await task.remember({ step, memo, apart });
 }

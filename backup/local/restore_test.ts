@@ -1,9 +1,9 @@
-/** Restores in temporary folders: real files and checksums, and a host that remembers what was done. */
+/** Restores in temporary directories, with real files and checksums and a fake host. */
 import assert from "node:assert/strict";
 import { Place, task } from "../../tests/fakes/restore.ts";
 import { restore } from "./restore.ts";
 
-Deno.test("a backup becomes the data of an empty host, closed for its first start", async () => {
+Deno.test("a backup is restored onto an empty host and starts read-only", async () => {
   using place = await new Place().describe();
   Deno.writeTextFileSync(`${place.data}/auto.cnf`, "left by a start without data");
   Deno.writeTextFileSync(`${place.data}/error.err`, "what the operator may want to read");
@@ -33,16 +33,16 @@ Deno.test("a damaged backup is found before anything is in place", async () => {
   assert.equal(apart.at(-1), null);
 });
 
-Deno.test("a host that is not empty keeps what it has", async () => {
+Deno.test("existing data is never replaced", async () => {
   using place = await new Place().describe();
   Deno.writeTextFileSync(`${place.data}/ibdata1`, "mine");
   const { job } = task(place);
-  await assert.rejects(restore(place.options, job), /nothing was touched: .*is not empty/);
+  await assert.rejects(restore(place.options, job), /nothing was changed: .*is not empty/);
   assert.equal(Deno.readTextFileSync(`${place.data}/ibdata1`), "mine");
   assert.deepEqual(place.done, []);
 });
 
-Deno.test("data that comes while the server is being stopped is never taken away", async () => {
+Deno.test("data that appears while the server stops is never removed", async () => {
   using place = await new Place().describe();
   const options = place.options;
   const stopServer = () => Deno.writeTextFile(`${place.data}/ibdata1`, "mine");
@@ -53,13 +53,13 @@ Deno.test("data that comes while the server is being stopped is never taken away
   assert.equal(apart.at(-1), null);
 });
 
-Deno.test("a restore is refused in a cluster, beside a living server, and of another version", async () => {
+Deno.test("a restore is refused in a cluster, with a running server, and for another version", async () => {
   const cases: readonly (readonly [RegExp, (place: Place) => void])[] = [
     [/use xenon mysql rebuildme/, (place) => {
       place.survey = { member: true, leader: { id: "a:1", executed: "" } };
     }],
-    [/a host that is in none/, (place) => void (place.survey = { member: true })],
-    [/its MySQL answers/, (place) => void (place.local = { alive: true })],
+    [/only a host outside any cluster/, (place) => void (place.survey = { member: true })],
+    [/MySQL is running on this host/, (place) => void (place.local = { alive: true })],
   ];
   for (const [wanted, prepare] of cases) {
     using place = await new Place().describe();
@@ -72,7 +72,7 @@ Deno.test("a restore is refused in a cluster, beside a living server, and of ano
   using other = await new Place().describe({ settings: { lower_case_table_names: "1" } });
   await assert.rejects(
     restore(other.options, task(other).job),
-    /nothing was touched: lower_case_table_names is 1 at the backup and 0 here/,
+    /nothing was changed: lower_case_table_names is 1 at the backup and 0 here/,
   );
 });
 
@@ -83,7 +83,7 @@ Deno.test("a server that does not start leaves the host as empty as it was", asy
   assert.deepEqual(place.names(), []);
 });
 
-Deno.test("the next agent goes on with a complete copy, and gives up a half one", async () => {
+Deno.test("a restarted agent resumes after a complete copy and rolls back a partial one", async () => {
   using place = await new Place().describe();
   place.startServer = () => Promise.reject(new Error("the agent ends"));
   const { job, memos } = task(place, { agentEnds: () => true });
@@ -103,32 +103,32 @@ Deno.test("the next agent goes on with a complete copy, and gives up a half one"
   };
   Deno.mkdirSync(`${other.data}/.xenon-job-7/copy`, { recursive: true });
   const half = task(other, { resumed: true, memo: copying }).job;
-  await assert.rejects(restore(other.options, half), /as empty as before/);
+  await assert.rejects(restore(other.options, half), /which was rolled back/);
   assert.deepEqual(other.names(), []);
 });
 
-Deno.test("a folder without a manifest is no backup", async () => {
+Deno.test("a directory without a manifest is not a backup", async () => {
   using place = new Place();
-  await assert.rejects(restore(place.options, task(place).job), /holds no backup of xenon/);
+  await assert.rejects(restore(place.options, task(place).job), /contains no xenon backup/);
 });
 
-Deno.test("a manifest with another GTID set than it was written with is refused", async () => {
+Deno.test("a manifest with an altered GTID set is refused", async () => {
   using place = await new Place().describe();
   place.rewriteManifest((text) => text.replace(":1-5", ":1-7"));
   await assert.rejects(restore(place.options, task(place).job), /damaged: its checksum/);
   assert.deepEqual(place.done, []);
 });
 
-Deno.test("a backup of an earlier version, whose manifest has no checksum, is restored with a word", async () => {
+Deno.test("an older backup without a manifest checksum is restored with a notice", async () => {
   using place = await new Place().describe();
   place.rewriteManifest((text) => text.replace(/,\n {2}"checksum": "\w+"/, ""));
   const said: string[] = [];
   const { job } = task(place, { say: (line) => void said.push(line) });
   assert.equal(await restore(place.options, job), "completed OK!");
-  assert.ok(said.some((line) => /manifest is of an earlier version/.test(line)));
+  assert.ok(said.some((line) => /manifest is from an older xenon version/.test(line)));
 });
 
-Deno.test("a restore that had ended touches the server no more, whoever resumes it", async () => {
+Deno.test("resuming a finished restore does not touch the server", async () => {
   using place = await new Place().describe();
   const first = task(place);
   await restore(place.options, first.job);
@@ -144,12 +144,12 @@ Deno.test("a restore that had ended touches the server no more, whoever resumes 
   }
 });
 
-Deno.test("a restore that is resumed on a member of a cluster leaves it alone", async () => {
+Deno.test("resuming a restore on a cluster member changes nothing", async () => {
   using place = await new Place().describe();
   const first = task(place);
   await restore(place.options, first.job);
   place.done.length = 0;
-  // The journal of an agent that could not write the end, or of an earlier version.
+  // The journal of an older agent, or of one that could not write the final checkpoint.
   const memo = { ...(first.memos.at(-1) as object), phase: "placing" };
   place.survey = { member: true };
   const next = task(place, { resumed: true, memo });
@@ -158,7 +158,7 @@ Deno.test("a restore that is resumed on a member of a cluster leaves it alone", 
   assert.equal(next.apart.at(-1), null);
 });
 
-Deno.test("an agent that is killed while a restore is undone leaves the next one only the way back", async () => {
+Deno.test("after a kill during rollback, the restarted agent finishes the rollback", async () => {
   using place = await new Place().describe();
   place.startServer = () => Promise.reject(new Error("no memory"));
   const first = task(place);
@@ -169,7 +169,7 @@ Deno.test("an agent that is killed while a restore is undone leaves the next one
   place.startServer = () => Promise.resolve();
   place.done.length = 0;
   const next = task(place, { resumed: true, memo: first.memos.at(-1) });
-  await assert.rejects(restore(options, next.job), /as empty as before/);
+  await assert.rejects(restore(options, next.job), /which was rolled back/);
   assert.deepEqual(place.names(), []);
   assert.ok(!place.done.includes("start"));
   assert.equal(next.apart.at(-1), null);

@@ -1,7 +1,9 @@
 /**
- * A backup as a job: the donor's data comes into an unfinished folder, is prepared, started once and
- * listed with its checksums; only then it gets its name. Nothing that was there before is touched, but
- * for older backups whose time is over, after all of that.
+ * The job that takes a local backup. The donor's data is copied into a hidden directory, prepared,
+ * started once and checksummed. Only then does the directory get its final name, and only after
+ * that are expired backups removed.
+ *
+ * The step IDs ("S1") are stored in the job journal and shown in JSON.
  */
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import {
@@ -39,56 +41,56 @@ import { missingFrom } from "../rebuild/checks.ts";
 import { realPathOf } from "../files/tablespaces.ts";
 import { plural } from "../../lib/plural.ts";
 
-/** Logs and temporary files of a copy. */
-const roomFactor = 1.1;
-/** So many hosts share a folder and begin in one second. */
+/** Allows for logs and temporary files. */
+const spaceFactor = 1.1;
+/** The most hosts that can start a backup in one directory within one second. */
 const namesMax = 60;
 
 interface Backup {
   readonly wish: BackupRequest;
   readonly name: string;
-  /** The unfinished folder. */
+  /** The hidden directory of the unfinished backup. */
   readonly part: string;
   readonly method: CopyMethod;
   readonly copy: CopyRequest;
   readonly startedAt: Date;
-  /** Of the server program of this host. */
+  /** The version of this host's mysqld. */
   readonly serverVersion: string;
   readonly settings: FixedSettings | null;
-  /** What the donor had when it was chosen. */
+  /** The donor's GTID set when it was selected. */
   readonly wanted: string;
 }
 
-/** Takes a backup and gives the last sentence. A failure or a cancel leaves nothing behind. */
+/** Returns the job's final message. A failure or a cancel leaves no files behind. */
 export async function takeBackup(options: BackupOptions, task: BackupTask): Promise<string> {
-  if (task.resumed) return await giveUp(options, task);
+  if (task.resumed) return await discardInterrupted(options, task);
   const backup = await reserve(options, await choose(options, task));
   const done = await make(options, backup, task);
   await task.remember({ step: "S7", memo: null });
-  await removeOutdated(options, backup, task);
+  await removeExpired(options, backup, task);
   return `${done}: completed OK!`;
 }
 
-/** S2 to S6. Gives what there is then, as a sentence. */
+/** Copies, verifies and publishes the backup. Returns a summary. */
 async function make(options: BackupOptions, backup: Backup, task: BackupTask): Promise<string> {
   try {
     await task.remember({ step: "S2", memo: { part: backup.part } });
     await options.folders.make(backup.copy.workFolder, backup.copy.owner);
-    task.say(`S2 the backup comes into ${backup.part} until it is verified`);
-    const gtids = await bringOver(backup, task);
+    task.say(`Writing the backup to ${backup.part} until it is verified`);
+    const gtids = await copyAndPrepare(backup, task);
     const manifest = await verify(options, { backup, task, gtids });
     await finish(options, backup, manifest);
-    task.say("S6 all checksums are in its manifest");
+    task.say("Wrote the manifest with all checksums");
     return `${backup.wish.to}/${backup.name} holds ${sizeOf(manifest)}`;
   } catch (error) {
-    // The next agent sees to what this one has no time for.
+    // On agent shutdown, the restarted agent cleans up.
     if (!task.agentEnds()) await options.folders.removeTree(backup.part);
     throw error;
   }
 }
 
-/** An agent that was ended in the middle cannot take up the stream again: what there is of it goes. */
-async function giveUp(
+/** An interrupted transfer cannot be resumed, so its files are removed. */
+async function discardInterrupted(
   { methods, folders, limits }: BackupOptions,
   task: BackupTask,
 ): Promise<never> {
@@ -98,7 +100,7 @@ async function giveUp(
       target: `${part}/${dataName}`,
       workFolder: `${part}/work`,
       limits,
-      // Whoever copied is of no account any more; the folders tell what still writes there.
+      // `abandon` finds processes by directory and ignores the donor.
       donor: { id: "", mysql: { host: "", port: 0 }, version: "", dataBytes: null },
       owner: { uid: 0, gid: 0 },
     };
@@ -106,22 +108,22 @@ async function giveUp(
     await folders.removeTree(part);
   }
   throw new Error(
-    "The agent was restarted during the backup, nothing of it was kept: " +
-      "run the same xenon mysql backup again",
+    "The agent restarted during the backup, and the partial backup was removed: " +
+      'run the same "xenon mysql backup" command again',
   );
 }
 
-/** S1: whom to copy, how, and whether there is anything against it. Nothing is changed yet. */
+/** Selects the donor and the method, and runs the preflight checks. Changes nothing. */
 async function choose(options: BackupOptions, task: BackupTask): Promise<Backup> {
   const { host, folders, limits } = options;
   const wish = decodeBackupRequest(task.wish);
   await task.remember({ step: "S1", memo: null });
   const survey = await host.survey(wish.from);
   const choice = chooseDonor(survey.members, { self: host.self, from: wish.from });
-  const { owner, problems } = await placeFor(options, wish.to);
+  const { owner, problems } = await checkDestination(options, wish.to);
   if (choice.kind === "none") throw cannot([...choice.problems, ...problems]);
   const { id, seen } = choice.donor;
-  if (seen === null) throw cannot([`${id} does not answer`, ...problems]);
+  if (seen === null) throw cannot([`${id} is not responding`, ...problems]);
   const { mysql, version, executed } = seen;
   const [dataBytes, settings, inventory] = await Promise.all([
     host.dataBytes(id),
@@ -136,17 +138,19 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
     { wish, copy, startedAt, serverVersion, settings, wanted: executed },
     startedAt,
   );
-  const full = dataBytes === null ? null : await whyNoRoom(folders, wish.to, dataBytes);
+  const full = dataBytes === null ? null : await spaceProblem(folders, wish.to, dataBytes);
   const method = await chooseMethod(options, { wish, copy: draft.copy, task, inventory });
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
-  task.say(`S1 the donor is ${id}: ${choice.why}; the method is ${method.method.name}`);
+  task.say(`Donor: ${id} (${choice.why}); method: ${method.method.name}`);
   return { ...draft, method: method.method };
 }
 
-/** Whom the backup is to belong to: the user of the server here, who may have to write and read it. */
-async function placeFor(
+/**
+ * Checks the destination. The backup belongs to the server's OS user, which must read and write it.
+ */
+async function checkDestination(
   { host, folders }: BackupOptions,
   to: string,
 ): Promise<{ readonly owner: Owner; readonly problems: readonly string[] }> {
@@ -164,19 +168,19 @@ async function placeFor(
   return { owner, problems: problems.filter((problem) => problem !== null) };
 }
 
-async function whyNoRoom(
+async function spaceProblem(
   folders: BackupOptions["folders"],
   to: string,
   dataBytes: number,
 ): Promise<string | null> {
   const free = await folders.freeBytes(to);
-  return free >= dataBytes * roomFactor
+  return free >= dataBytes * spaceFactor
     ? null
-    : `"${to}" has room for ${free} bytes and the donor has ${dataBytes} bytes of data: make room ` +
-      "there, or name another place";
+    : `"${to}" has ${free} bytes free, but the donor has ${dataBytes} bytes of data: free up ` +
+      "disk space, or use another directory";
 }
 
-/** The first method that nothing speaks against; all reasons where there is none. */
+/** The first usable method, or the problems of all methods. */
 async function chooseMethod(
   { methods }: BackupOptions,
   { wish, copy, task, inventory }: {
@@ -201,13 +205,15 @@ async function chooseMethod(
 }
 
 function cannot(reasons: readonly string[]): Error {
-  return new Error(`Cannot take a backup, and nothing was touched: ${reasons.join("; ")}`);
+  return new Error(`Cannot take a backup; nothing was changed: ${reasons.join("; ")}`);
 }
 
-/** The unfinished folder is this backup's alone: where hosts share a folder, the later one is a second later. */
+/**
+ * Creates the hidden directory exclusively. If another host took the name, tries the next second.
+ */
 async function reserve({ folders }: BackupOptions, chosen: Backup): Promise<Backup> {
   const { to } = chosen.wish;
-  // The server, and whoever unpacks for it, must be able to write there.
+  // The server's user and the ssh user must be able to enter it.
   await Deno.mkdir(to, { recursive: true, mode: 0o755 });
   for (let second = 0; second < namesMax; second++) {
     const backup = named(chosen, new Date(chosen.startedAt.getTime() + 1_000 * second));
@@ -216,10 +222,12 @@ async function reserve({ folders }: BackupOptions, chosen: Backup): Promise<Back
     await folders.removeTree(backup.part);
   }
   const { name } = chosen;
-  throw new Error(`Cannot take a backup as "${to}" has ${name} and ${namesMax} more: try again`);
+  throw new Error(
+    `Cannot take a backup: "${to}" already has ${name} and the next ${namesMax} names; try again`,
+  );
 }
 
-/** The same backup under the name of this time. */
+/** Derives the backup's name and paths from a time. */
 function named<Nameless extends Pick<Backup, "wish" | "copy">>(
   backup: Nameless,
   at: Date,
@@ -230,19 +238,18 @@ function named<Nameless extends Pick<Backup, "wish" | "copy">>(
   return { ...backup, name, part, copy };
 }
 
-/** S3 and S4. Gives the GTIDs where the method knows them. */
-async function bringOver({ method, copy, part }: Backup, task: BackupTask) {
+/** Returns the GTID set if the method reports it. */
+async function copyAndPrepare({ method, copy, part }: Backup, task: BackupTask) {
   await task.remember({ step: "S3", memo: { part }, word: "BACKUPING" });
   const { gtids } = await method.copy(copy, task);
-  task.say(`S3 ${copy.donor.id} is copied by ${method.name}`);
+  task.say(`Copied the data from ${copy.donor.id} with ${method.name}`);
   await task.remember({ step: "S4", memo: { part }, word: "APPLYLOGGING" });
   await method.prepare?.(copy, task);
-  const prepared = method.prepare === undefined ? "preparing is not needed" : "it is prepared";
-  task.say(`S4 ${prepared}`);
+  if (method.prepare !== undefined) task.say("Prepared the backup");
   return gtids;
 }
 
-/** S5 and S6: a server starts on it, and every file gets its checksum. */
+/** Starts a server on the copy, checks its content, and checksums every file. */
 async function verify(
   { folders, startOnce, now }: BackupOptions,
   { backup, task, gtids }: {
@@ -256,13 +263,13 @@ async function verify(
   await folders.give(target, owner);
   const { settings, method: { name: method } } = backup;
   const started = await startOnce({ dataFolder: target, workFolder, owner, settings, signal });
-  // The donor may have changed since S1, and an older donor was not asked at all.
+  // The donor's tables may have changed since the preflight, and older agents do not report them.
   const problems = inventoryProblems(started.inventory, { method, purpose: "backup" });
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
   const { set } = gtidsOfCopy(started.executed, gtids);
   const missing = missingFrom(set, backup.wanted);
   if (missing !== null) throw new Error(`The copy lacks transactions of the donor: ${missing}`);
-  task.say("S5 a server has started on it, and has everything that the donor had");
+  task.say("Verified: MySQL starts on the backup and has all of the donor's transactions");
   const { folders: below, files } = await contentsOf(target, {
     signal,
     progress: (bytesDone) => task.progress({ bytesDone, bytesTotal: null }),
@@ -296,8 +303,8 @@ async function finish(
   await syncDirectory(wish.to, { deep: false });
 }
 
-/** S7: older backups whose time is over. The new one is whole by now. */
-async function removeOutdated(
+/** Applies the retention policy, after the new backup is complete. */
+async function removeExpired(
   { folders, retention, now }: BackupOptions,
   { wish, name: made }: Backup,
   task: BackupTask,
@@ -309,12 +316,12 @@ async function removeOutdated(
   }
   const old = expiredBackups({ names, made }, retention, now().getTime());
   for (const name of old) {
-    // Without its name first: a backup that is half removed must not look like one.
+    // Rename first, so that a partly removed backup does not look valid.
     const part = `${wish.to}/${partName(name)}`;
     await Deno.rename(`${wish.to}/${name}`, part);
     await folders.removeTree(part);
   }
-  task.say(old.length === 0 ? "S7 no backup is outdated" : `S7 removed ${old.join(", ")}`);
+  task.say(old.length === 0 ? "No expired backups" : `Removed expired backups: ${old.join(", ")}`);
 }
 
 function sizeOf({ bytes, files }: Manifest): string {

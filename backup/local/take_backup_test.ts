@@ -1,4 +1,4 @@
-/** Backups in temporary folders: a copy method with behaviour, real files, real checksums. */
+/** Backups in temporary directories, with a fake copy method and real files and checksums. */
 import assert from "node:assert/strict";
 import type { BackupOptions, BackupTask } from "./request.ts";
 import type { CopyMethod } from "../copy_method.ts";
@@ -10,7 +10,7 @@ import { takeBackup } from "./take_backup.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
-/** A folder that goes at the end of the scope. */
+/** A temporary directory, removed at the end of the scope. */
 class Place implements Disposable {
   readonly path = Deno.makeTempDirSync({ prefix: "xenon-backup-" });
   readonly to = `${this.path}/backups`;
@@ -19,7 +19,7 @@ class Place implements Disposable {
     return [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
   }
 
-  /** A whole backup of this name. */
+  /** Creates a complete backup with this name. */
   keep(name: string): void {
     Deno.mkdirSync(`${this.to}/${name}/data`, { recursive: true });
     Deno.writeTextFileSync(`${this.to}/${name}/manifest.json`, "{}");
@@ -92,7 +92,7 @@ function options(place: Place, { members, dataBytes, ...change }: Change = {}): 
   };
 }
 
-/** A job that remembers, as its journal would. */
+/** A job that records its checkpoints. */
 function task(place: Place, change: Partial<BackupTask> = {}) {
   const words: string[] = [];
   const memos: unknown[] = [];
@@ -115,7 +115,7 @@ function task(place: Place, change: Partial<BackupTask> = {}) {
   return { job, words, memos };
 }
 
-Deno.test("a backup gets its name when it is whole, with a manifest beside its data", async () => {
+Deno.test("a backup gets its final name once it is complete and has a manifest", async () => {
   using place = new Place();
   const { job, words } = task(place);
   const sentence = await takeBackup(options(place), job);
@@ -152,30 +152,33 @@ Deno.test("a backup that fails anywhere leaves nothing, and touches nothing else
   }
 });
 
-Deno.test("a backup names everything that speaks against it before it makes a folder", async () => {
+Deno.test("a backup reports all problems before it creates a directory", async () => {
   using place = new Place();
   const change = {
     methods: [{ ...method, check: () => Promise.resolve(["no ssh"]) }],
     dataBytes: Number.MAX_SAFE_INTEGER,
   };
   const taking = takeBackup(options(place, change), task(place).job);
-  await assert.rejects(taking, /nothing was touched: .*make room there.*xtrabackup: no ssh/);
+  await assert.rejects(taking, /nothing was changed: .*free up disk space.*xtrabackup: no ssh/);
   const alone = options(place, { members: [] });
-  await assert.rejects(takeBackup(alone, task(place).job), /nobody to copy/);
+  await assert.rejects(takeBackup(alone, task(place).job), /No donor is available/);
   assert.throws(() => place.names(), Deno.errors.NotFound);
 });
 
-Deno.test("a backup goes neither into a folder with other things nor into the data", async () => {
+Deno.test("a backup refuses the data directory and a directory with other files", async () => {
   using place = new Place();
   Deno.mkdirSync(place.to);
   Deno.writeTextFileSync(`${place.to}/letter`, "dear");
-  await assert.rejects(takeBackup(options(place), task(place).job), /holds other things/);
+  await assert.rejects(takeBackup(options(place), task(place).job), /contains other files/);
   const wish = { to: `${place.path}/data/backups`, from: null, method: "auto" };
-  await assert.rejects(takeBackup(options(place), task(place, { wish }).job), /name another place/);
+  await assert.rejects(
+    takeBackup(options(place), task(place, { wish }).job),
+    /use another directory/,
+  );
   assert.deepEqual(place.names(), ["letter"]);
 });
 
-Deno.test("older backups go by count once the new one is whole", async () => {
+Deno.test("retention by count applies once the new backup is complete", async () => {
   using place = new Place();
   const old = ["2025-01-01T00-00-00Z", "2025-01-02T00-00-00Z"];
   for (const name of old) place.keep(name);
@@ -186,7 +189,7 @@ Deno.test("older backups go by count once the new one is whole", async () => {
   assert.deepEqual(place.names(), ["2025-01-02T00-00-00Z", "2026-01-02T03-04-05Z"]);
 });
 
-Deno.test("a backup that a restart of the agent ended is given up with all that it made", async () => {
+Deno.test("a backup interrupted by an agent restart is removed", async () => {
   using place = new Place();
   const { job, memos } = task(place, { agentEnds: () => true });
   const stuck = { ...method, prepare: () => Promise.reject(new Error("the agent ends")) };
@@ -202,31 +205,31 @@ Deno.test("a backup that a restart of the agent ended is given up with all that 
   };
   const resumed = task(place, { resumed: true, memo: memos.at(-1) }).job;
   const taking = takeBackup(options(place, { methods: [next] }), resumed);
-  await assert.rejects(taking, /restarted during the backup, nothing of it was kept/);
+  await assert.rejects(taking, /restarted during the backup, and the partial backup was removed/);
   assert.deepEqual(place.names(), []);
   assert.match(ended[0] ?? "", /\.xenon-2026-01-02T03-04-05Z\/data$/);
 });
 
-Deno.test("a name from the future never costs the backup that was just made", async () => {
+Deno.test("a backup dated in the future never displaces the new one", async () => {
   using place = new Place();
   place.keep("2025-01-01T00-00-00Z");
-  // Made while the clock was ahead, and without a manifest no backup.
+  // One was made while the clock was ahead; one has no manifest and is not a backup.
   Deno.mkdirSync(`${place.to}/2026-06-01T00-00-00Z`);
   const one = options(place, { retention: { keepCount: 1, keepDays: 0 } });
   await takeBackup(one, task(place).job);
   assert.deepEqual(place.names(), ["2026-01-02T03-04-05Z", "2026-06-01T00-00-00Z"]);
 });
 
-Deno.test("a folder that does not exist yet is refused where a link above it leads into the data", async () => {
+Deno.test("a new directory is refused if a symbolic link above it leads into the data directory", async () => {
   using place = new Place();
   const opts = options(place);
   Deno.symlinkSync(`${place.path}/data`, `${place.path}/link`);
   const wish = { to: `${place.path}/link/my/backups`, from: null, method: "auto" };
-  await assert.rejects(takeBackup(opts, task(place, { wish }).job), /name another place/);
+  await assert.rejects(takeBackup(opts, task(place, { wish }).job), /use another directory/);
   assert.deepEqual(place.names(`${place.path}/data`), []);
 });
 
-Deno.test("two hosts that begin in one second in one folder keep both backups, and what the other began", async () => {
+Deno.test("two hosts that start in the same second and directory keep both backups", async () => {
   using place = new Place();
   const { promise: second, resolve: goOn } = Promise.withResolvers<void>();
   const slow: CopyMethod["copy"] = async (...parts) => {
@@ -248,7 +251,7 @@ Deno.test("two hosts that begin in one second in one folder keep both backups, a
   assert.equal(place.names().at(-1), "2026-01-02T03-04-07Z");
 });
 
-Deno.test("a manifest names the version that started on the copy, as that may have upgraded it", async () => {
+Deno.test("the manifest records the version that verified, and may have upgraded, the copy", async () => {
   using place = new Place();
   const newer = { serverVersion: () => Promise.resolve("8.0.40") };
   await takeBackup(options(place, newer), task(place).job);
@@ -257,11 +260,11 @@ Deno.test("a manifest names the version that started on the copy, as that may ha
   assert.deepEqual([serverVersion, donorVersion], ["8.0.40", "8.0.36"]);
 });
 
-Deno.test("a copy that this host's server would bring to another series, or cannot start, is not taken", async () => {
+Deno.test("a backup is refused if this host's mysqld cannot start it or would change its series", async () => {
   for (const version of ["8.4.1", "8.0.35"]) {
     using place = new Place();
     const other = options(place, { serverVersion: () => Promise.resolve(version) });
-    await assert.rejects(takeBackup(other, task(place).job), /nothing was touched: the donor has/);
+    await assert.rejects(takeBackup(other, task(place).job), /nothing was changed: the donor has/);
     assert.throws(() => place.names(), Deno.errors.NotFound);
   }
 });

@@ -1,12 +1,12 @@
-/** What a rebuild remembers from step to step, in the journal of its job. */
+/** The state that a rebuild stores in its job journal, so that it survives an agent restart. */
 import * as v from "valibot";
 import { copyMethodNames } from "../copy_method.ts";
 
 /**
- * How far it is. The old data is untouched up to "stopping", aside and whole from "copying" on, and the
- * new data is all in place from "starting" on. From "following" on the new server may have
- * acknowledged transactions, and there is no way back to the old data. In "undoing" what came from the
- * copy is being taken out, so nothing goes on from there but the way back.
+ * The phases of a rebuild. The old data is untouched through "stopping", and is complete in its
+ * holding directory from "copying" on. The new data is fully in place from "starting" on. From
+ * "following" on the new server may have acknowledged transactions, so rollback is impossible. In
+ * "undoing" the new files are being removed, so only rollback can continue.
  */
 export const phases = [
   "checking",
@@ -23,7 +23,7 @@ export type Phase = typeof phases[number];
 
 const ownerSchema = v.object({ uid: v.number(), gid: v.number() });
 
-/** A place of a server's files, as backup/files/locations.ts has it. */
+/** The stored form of a `DataLocation`. */
 export const placeSchema = v.object({
   role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
   folder: v.string(),
@@ -31,7 +31,7 @@ export const placeSchema = v.object({
   kept: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
 });
 
-const memoSchema = v.object({
+const checkpointSchema = v.object({
   phase: v.picklist(phases),
   method: v.picklist(copyMethodNames),
   donor: v.object({
@@ -41,8 +41,9 @@ const memoSchema = v.object({
     dataBytes: v.nullable(v.number()),
   }),
   /**
-   * GTIDs that the leader had at the beginning (else the donor): the copy must hold them. A server skips
-   * events that carry its own number, so what it wrote itself once must not come by replication.
+   * The GTID set of the primary (or, without one, of the donor) at the start. The new data must
+   * contain it: a server skips events with its own server_id, so transactions that it once wrote
+   * cannot arrive by replication.
    */
   wanted: v.string(),
   places: v.pipe(v.array(placeSchema), v.readonly()),
@@ -52,22 +53,22 @@ const memoSchema = v.object({
     null,
   ),
   owner: ownerSchema,
-  /** Names of the folders of this job, the same in every place. */
+  /** Names of this job's holding and work directories, the same in every location. */
   aside: v.string(),
   work: v.string(),
-  /** The server ran before. */
+  /** The server was running before the rebuild. */
   ran: v.boolean(),
-  /** The old data stays whatever the configuration says, as nobody could look into it. */
+  /** Keep the old data: configured, or it may contain transactions that were not saved. */
   keepOld: v.boolean(),
-  /** A member waits for the leader at the end; a new host does not. */
+  /** The node is a cluster member, so the rebuild ends by waiting for replication. */
   member: v.boolean(),
-  /** Known from the method after the copy. */
+  /** The GTID set that the copy method reported. */
   gtids: v.nullable(v.string()),
 });
 
-export type RebuildCheckpoint = Readonly<v.InferOutput<typeof memoSchema>>;
+export type RebuildCheckpoint = Readonly<v.InferOutput<typeof checkpointSchema>>;
 
-/** Null for a job that had not begun. */
+/** Null for a job that had not changed anything yet. */
 export function decodeCheckpoint(value: unknown): RebuildCheckpoint | null {
-  return value === null ? null : v.parse(memoSchema, value);
+  return value === null ? null : v.parse(checkpointSchema, value);
 }

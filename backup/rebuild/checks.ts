@@ -1,6 +1,6 @@
 /**
- * Steps S1 to S3 of a rebuild: who leads, who is copied, and everything that speaks against it, in one
- * list. Nothing of the node is touched here.
+ * Preflight checks of a rebuild: finds the primary, selects the donor and the method, and collects
+ * every blocking problem in one list. Changes nothing on this node.
  */
 import {
   contains,
@@ -33,28 +33,27 @@ import { findLocations, type FoundLocations } from "./locations.ts";
 import { hasTablespaces, tablespaceLocations } from "../files/tablespaces.ts";
 import { plural } from "../../lib/plural.ts";
 
-/** What the operator asked for. */
 export interface RebuildRequest {
   readonly from: string | null;
   readonly method: CopyChoice;
-  /** Goes on although transactions would be lost, cannot be counted, or the quorum is at stake. */
+  /** Proceed even if transactions would be lost or cannot be counted, or the quorum is at risk. */
   readonly force: boolean;
   readonly dryRun: boolean;
-  /** Begun by the agent itself: stricter, and without a limit on transactions nobody acknowledged. */
+  /** Started by the agent: stricter checks, but no limit on unacknowledged local transactions. */
   readonly automatic: boolean;
 }
 
 export interface CheckOptions {
   readonly host: Host;
   readonly folders: Directories;
-  /** The methods of this host, the one that is preferred first. */
+  /** In order of preference. */
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
   readonly wish: RebuildRequest;
   readonly job: number;
-  /** A rebuild by hand throws away at most so many transactions that exist only here. */
+  /** A manual rebuild discards at most this many errant transactions. */
   readonly localTransactionsMax: number;
-  /** The data folder that the configuration names; null where it leaves that to the server. */
+  /** The configured data directory; null if only the server's options define it. */
   readonly configuredFolder: string | null;
   readonly keepOld: boolean;
   readonly control: CopyControl;
@@ -63,35 +62,38 @@ export interface CheckOptions {
 export interface Checked {
   readonly memo: RebuildCheckpoint;
   readonly method: CopyMethod;
-  /** Transactions that exist only here; empty, or null while nobody can count them. */
+  /** Transactions that the primary lacks; null if they cannot be determined. */
   readonly extra: GtidSet | null;
   readonly oldData: readonly string[];
 }
 
-/** What all checks found: the way to go, or all problems with it. */
 export type CheckResult =
   | { readonly kind: "ready"; readonly checked: Checked }
   | { readonly kind: "problems"; readonly problems: readonly string[] };
 
-/** Room for what a data folder needs besides its files, and for the writes during the copy. */
+/** Extra disk space for temporary files and for writes during the copy. */
 const spareBytes = 512 * 1024 * 1024;
 
-/** Looks at everything. A problem never hides another, as far as they can be seen apart. */
+/**
+ * Runs all checks that are independent of each other, so that one problem does not hide another.
+ */
 export async function checkRebuild(options: CheckOptions): Promise<CheckResult> {
   const { host, wish, control } = options;
   const [{ local, survey }, found] = await Promise.all([
-    lookAround(options),
+    readClusterState(options),
     findLocations(options),
   ]);
-  control.say(`S1 ${survey.leader === null ? "nobody leads now" : `${survey.leader.id} leads`}`);
+  control.say(
+    survey.leader === null ? "The cluster has no primary" : `Primary: ${survey.leader.id}`,
+  );
   const choice = chooseDonor(survey.members, { self: host.self, from: wish.from });
-  if (choice.kind === "donor") control.say(`S2 the donor is ${choice.donor.id}: ${choice.why}`);
-  const extra = extraOf(local, survey);
+  if (choice.kind === "donor") control.say(`Donor: ${choice.donor.id} (${choice.why})`);
+  const extra = errantTransactions(local, survey);
   const problems = [
     ...clusterProblems(options, { local, survey }),
     ...(choice.kind === "none" ? choice.problems : []),
     ...found.problems,
-    ...await extraProblems(options, { local, extra, empty: !found.holdsData }),
+    ...await errantProblems(options, { local, extra, empty: !found.holdsData }),
   ];
   if (choice.kind === "none" || found.places.length === 0) return { kind: "problems", problems };
   const { id } = choice.donor;
@@ -113,7 +115,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   const places = [...found.places, ...external.places];
   const named = await jobDirectories(options.folders, places, options.job);
   const seen = { choice, survey, found: { ...found, places }, local, extra, dataBytes, named };
-  const draft = memoOf(options, seen);
+  const draft = initialCheckpoint(options, seen);
   const copying = await copyProblems(options, draft, inventory);
   if (copying.kind === "problems" || problems.length > 0) {
     const more = copying.kind === "problems" ? copying.problems : [];
@@ -121,7 +123,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   }
   for (const link of found.links) {
     control.say(
-      `warning: the copy replaces the symbolic link ${link}, whose target is not removed`,
+      `warning: the rebuild replaces the symbolic link ${link}; its target is not removed`,
     );
   }
   const { method } = copying;
@@ -129,23 +131,25 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   return { kind: "ready", checked: { memo, method, extra, oldData: found.oldData } };
 }
 
-/** With one voter less the primary may need no acknowledgement. A witness must leave before a server can. */
+/**
+ * With one voter fewer the primary may need no acknowledgement. A witness must be removed first.
+ */
 function blockedProblem(donor: string, self: string, { members }: Survey): string {
   const leaving = members.find(({ seen }) => seen?.role === "WITNESS")?.id ?? self;
-  return `Commits on ${donor} wait for a replica, and no copy can finish before they do: bring ` +
+  return `Commits on ${donor} are waiting for a replica, which blocks any copy of it: bring ` +
     `another replica back, or run "xenon cluster remove ${leaving} --wait" on the primary, rebuild ` +
     `with --from=${donor}, and add ${leaving} again`;
 }
 
-/** The node is read before the leader: see `extraOf`. */
-async function lookAround({ host, wish }: CheckOptions) {
+/** Reads this node before the primary; see `extraOf`. */
+async function readClusterState({ host, wish }: CheckOptions) {
   const local = await freshLocal(host);
   return { local, survey: await host.survey(wish.from) };
 }
 
 /**
- * The node as its agent last saw it, with the set that its server holds right now: what was born since
- * that look must not go unseen. A server that does not say it leaves the set unknown.
+ * The agent's view of this node with a freshly read GTID set, so that transactions committed since
+ * the last poll are included. If the server does not respond, the set is unknown.
  */
 async function freshLocal(host: Host): Promise<LocalNode> {
   const seen = host.local();
@@ -158,15 +162,16 @@ async function freshLocal(host: Host): Promise<LocalNode> {
   }
 }
 
-/** The wish that goes to the copy method. */
 export function copyRequestOf(memo: RebuildCheckpoint, limits: CopyLimits): CopyRequest {
   const { donor, owner } = memo;
   const rebuild = { inPlace: true, externalTablespaces: hasTablespaces(memo) };
   return { donor, target: targetOf(memo), workFolder: workOf(memo), owner, limits, ...rebuild };
 }
 
-/** What only this node has, by what the leader has. The node is read first, so growth is no alarm. */
-function extraOf(local: LocalNode, survey: Survey): GtidSet | null {
+/**
+ * Transactions that the primary lacks. This node was read first, so new writes do not show up here.
+ */
+function errantTransactions(local: LocalNode, survey: Survey): GtidSet | null {
   if (local.held === null || survey.leader === null) return null;
   return subtract(parse(local.held), parse(survey.leader.executed));
 }
@@ -179,7 +184,7 @@ function clusterProblems(
   const { members, voters, quorum } = survey;
   if (local.role === "LEADER" || survey.leader?.id === host.self) {
     problems.push(
-      `This node leads: hand over first with "xenon raft trytoleader" on another node`,
+      `This node is the primary: run "xenon cluster switchover" first`,
     );
   }
   const others = members.filter(({ id, seen }) =>
@@ -188,24 +193,25 @@ function clusterProblems(
   const matters = wish.automatic || (local.follows && voters.includes(host.self) && !wish.force);
   if (matters && others.length < quorum) {
     problems.push(
-      `Only ${plural(others.length, "other voter is", "other voters are")} healthy and ` +
-        `${quorum} are needed to elect a leader: ` +
-        "bring the others back first, or use --force",
+      `Only ${plural(others.length, "other voter is", "other voters are")} healthy, but ` +
+        `an election needs ${quorum}: bring the other nodes back first, or use --force`,
     );
   }
   const before = members.find(({ id, seen }) => id < host.self && seen?.role === "INVALID");
   if (wish.automatic && before !== undefined) {
-    problems.push(`${before.id} is INVALID too and is rebuilt first`);
+    problems.push(`${before.id} is also INVALID and will be rebuilt first`);
   }
   const rebuilding = members.filter(({ id, seen }) => id !== host.self && busy(seen));
   if (rebuilding.length > 0 && !wish.force) {
     const ids = rebuilding.map(({ id }) => id).join(", ");
-    problems.push(`${ids} is being rebuilt or copied: wait for its end, or use --force`);
+    problems.push(
+      `A rebuild or backup is running on ${ids}: wait for it to finish, or use --force`,
+    );
   }
   return problems;
 }
 
-/** Does this voter count in an election, and acknowledge where this node would no longer do it? */
+/** Whether this voter can vote and, if this node acknowledges commits now, can take that over. */
 function isHealthy(seen: DonorCandidate["seen"], { follows }: LocalNode): boolean {
   if (seen === null || seen.role === "WITNESS") return seen !== null;
   if (!seen.alive) return false;
@@ -216,7 +222,7 @@ function busy(seen: DonorCandidate["seen"]): boolean {
   return seen !== null && seen.backup !== "NONE";
 }
 
-async function extraProblems(
+async function errantProblems(
   { host, wish, localTransactionsMax, control }: CheckOptions,
   seen: { readonly local: LocalNode; readonly extra: GtidSet | null; readonly empty: boolean },
 ): Promise<readonly string[]> {
@@ -224,35 +230,35 @@ async function extraProblems(
   if (empty) return [];
   if (extra === null) {
     if (wish.force) return [];
-    const why = local.alive ? "nobody leads" : "its MySQL does not answer";
+    const why = local.alive ? "the cluster has no primary" : "MySQL on this node is not responding";
     return [
-      `The transactions that exist only here cannot be counted as ${why}: ` +
-      "put that right, or use --force, which keeps the old data",
+      `Cannot check this node for errant transactions because ${why}: ` +
+      "fix that, or use --force, which keeps the old data",
     ];
   }
   if (isEmpty(extra)) return [];
   const number = count(extra);
-  const here = plural(number, "transaction exists only here", "transactions exist only here");
+  const here = `This node has ${plural(number, "transaction")} that the primary lacks`;
   control.say(`${here}: ${formatLine(extra)}`);
   const problems: string[] = [];
   if (local.onlyCopy !== null && !wish.force) problems.push(`${local.onlyCopy}, or use --force`);
   const forced = await host.forcedShutdown().catch((error) => (error as Error).message);
   if (forced !== null && !wish.force) {
     problems.push(
-      `Transactions that exist only here may have been acknowledged to clients (${forced}): ` +
-        "look at them, then use --force",
+      `Transactions that the primary lacks may have been acknowledged to clients (${forced}): ` +
+        "review them, then use --force",
     );
   }
   if (!wish.automatic && !wish.force && number > BigInt(localTransactionsMax)) {
     problems.push(
-      `${here}, and backup.max-allowed-local-trx-count allows ` +
+      `${here}, but backup.max-allowed-local-trx-count is ` +
         `${localTransactionsMax}: use --force, which saves them to files first`,
     );
   }
   return problems;
 }
 
-function memoOf(
+function initialCheckpoint(
   { keepOld }: CheckOptions,
   seen: {
     readonly choice: DonorChoice & { readonly kind: "donor" };
@@ -271,14 +277,15 @@ function memoOf(
     phase: "checking",
     method: "clone",
     donor: { id, mysql, version, dataBytes },
-    // A commit that waits for an acknowledgement is in no copy of the leader; it follows by replication.
+    // A commit that is waiting for an acknowledgement is not in a copy of the primary; it arrives
+    // by replication.
     wanted: survey.leader === null || survey.leader.id === id ? executed : survey.leader.executed,
     places: found.places,
     binaryLog: directoriesOf(found.variables)?.binaryLog ?? null,
     owner: found.owner,
     ...named,
     ran: local.running,
-    // What nobody could look into is not thrown away.
+    // Data that could not be checked for errant transactions is never deleted.
     keepOld: keepOld || (extra === null && found.holdsData),
     member: survey.member,
     gtids: null,
@@ -289,7 +296,7 @@ type Copying =
   | { readonly kind: "method"; readonly method: CopyMethod }
   | { readonly kind: "problems"; readonly problems: readonly string[] };
 
-/** The first method that nothing speaks against; else what speaks against each of them. */
+/** The first usable method, or the problems of all methods. */
 async function copyProblems(
   options: CheckOptions,
   memo: RebuildCheckpoint,
@@ -312,11 +319,11 @@ async function copyProblems(
     }
     problems.push(...found.map((problem) => `${method.name}: ${problem}`));
   }
-  if (wanted.length === 0) problems.push(`This agent has no method "${wish.method}"`);
+  if (wanted.length === 0) problems.push(`This agent does not support the method "${wish.method}"`);
   return { kind: "problems", problems: [...problems, ...space] };
 }
 
-/** The old data stays until the new server is verified, so the copy needs all its room besides. */
+/** The old data is kept until the new server is verified, so the disk must hold both. */
 async function spaceProblems(
   { folders }: CheckOptions,
   memo: RebuildCheckpoint,
@@ -328,12 +335,12 @@ async function spaceProblems(
   if (free >= needed) return [];
   const megabytes = (bytes: number) => `${Math.ceil(bytes / 1_048_576)} MB`;
   return [
-    `The copy of ${id} needs ${megabytes(needed)} beside the old data, and "${folder}" has ` +
-    `${megabytes(free)} free: make room there`,
+    `The data of ${id} needs ${megabytes(needed)} in addition to the old data, but "${folder}" ` +
+    `has only ${megabytes(free)} free: free up disk space`,
   ];
 }
 
-/** Does the new server have what the donor had before the copy? Null when it does. */
+/** The part of `wanted` that `executed` lacks; null if nothing is missing. */
 export function missingFrom(executed: string, wanted: string): string | null {
   const lacking = subtract(parse(wanted), parse(executed));
   return contains(parse(executed), parse(wanted)) ? null : formatLine(lacking);

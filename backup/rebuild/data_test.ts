@@ -1,4 +1,4 @@
-/** What a rebuild checks about the data of its copy, on a node in memory. */
+/** A rebuild's checks of the copied data, on an in-memory node. */
 import assert from "node:assert/strict";
 import type { CopyMethod } from "../copy_method.ts";
 import {
@@ -21,13 +21,13 @@ Deno.test("neither --force nor an automatic rebuild copies a MyISAM table by clo
     node.donorInventory = myisam;
     await assert.rejects(
       rebuild(optionsOf(node), taskOf().task, { ...rebuildRequest, ...change }),
-      /nothing was touched: clone: .*"ALTER TABLE `shop`\.`a``b` ENGINE=InnoDB"/,
+      /nothing was changed: clone: .*"ALTER TABLE `shop`\.`a``b` ENGINE=InnoDB"/,
     );
     assert.ok(!node.calls.includes("stopServer"));
   }
 });
 
-Deno.test("the copy of a donor with an older agent is checked, and rolled back", async () => {
+Deno.test("data from a donor with an older agent is checked after the copy and rolled back", async () => {
   for (
     const [inspection, said] of [
       [{ inventory: myisam, unreadable: [] }, /shop\.a`b \(MyISAM\)/],
@@ -56,7 +56,7 @@ Deno.test("the position of xtrabackup extends the server's GTID set and never sh
   }
 });
 
-Deno.test("files of the host stay in place, and stale server files go", async () => {
+Deno.test("host files stay in place, and stale server files are removed", async () => {
   const kept = { "/db/data/server-key.pem": "key", "/db/data/keys/ring": "ring" };
   const stale = { "/db/data/old-bin.000003": "old", "/db/data/gone/t_7.sdi": "old" };
   const node = new FakeNode({ ...oldFiles, ...kept, ...stale });

@@ -1,18 +1,32 @@
-/** The journal of one rebuild: each phase is on disk before anything of it happens. */
+/** The journal of one rebuild. Each phase is written to disk before it starts. */
 import type { Phase, RebuildCheckpoint } from "./checkpoint.ts";
 import type { Task } from "../ports.ts";
 
-/** The original's words for what a node does with a copy. */
+/** The backup states of radondb/xenon, shown in the status table. */
 export type BusyState = "BACKUPING" | "APPLYLOGGING";
 
+/** Step IDs are stored in journals and shown in JSON; plan.ts defines them. */
 const applying: readonly string[] = ["S10", "S11", "S16"];
 
-/** Never NONE: a node is busy from its first check to its end, so that no other one is rebuilt meanwhile. */
+const phaseTexts: Readonly<Record<Phase, string>> = {
+  checking: "checking",
+  stopping: "stopping MySQL",
+  movingAside: "moving the old data",
+  copying: "copying data",
+  placing: "installing the new data",
+  starting: "starting MySQL",
+  following: "catching up",
+  undoing: "rolling back",
+};
+
+/**
+ * Never NONE: the node is busy for the whole rebuild, so that no second rebuild starts elsewhere.
+ */
 export function busyStateOf(step: string): BusyState {
   return applying.includes(step) ? "APPLYLOGGING" : "BACKUPING";
 }
 
-/** Remembers for the next agent, and for whoever undoes. */
+/** Writes checkpoints, for rollback and for resuming after an agent restart. */
 export class RebuildJournal {
   readonly #task: Task;
   #last: RebuildCheckpoint | null = null;
@@ -21,12 +35,12 @@ export class RebuildJournal {
     this.#task = task;
   }
 
-  /** What was written last by this agent; null while it has written nothing. */
+  /** The last checkpoint that this agent process wrote, if any. */
   get last(): RebuildCheckpoint | null {
     return this.#last;
   }
 
-  /** Begins a phase, unless the job is no longer wanted. */
+  /** Starts a phase; throws if the job was canceled. */
   enter(memo: RebuildCheckpoint, phase: Phase, step: string): Promise<RebuildCheckpoint> {
     this.#task.signal.throwIfAborted();
     return this.write({ ...memo, phase }, step);
@@ -34,7 +48,9 @@ export class RebuildJournal {
 
   async write(memo: RebuildCheckpoint, step: string): Promise<RebuildCheckpoint> {
     const ours = memo.phase === "checking" || memo.phase === "following";
-    const apart = ours ? null : `job ${this.#task.number} rebuilds it (${step})`;
+    const apart = ours
+      ? null
+      : `job ${this.#task.number} is rebuilding it (${phaseTexts[memo.phase]})`;
     this.#last = memo;
     await this.#task.remember({ step, memo, word: busyStateOf(step), apart });
     return memo;

@@ -1,4 +1,4 @@
-/** Finds the directories that a rebuild replaces on this host. Nothing is touched. */
+/** Finds the directories that a rebuild replaces on this host. Read-only. */
 import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
 import { whyNotAside } from "../files/file_systems.ts";
 import { findHostFiles, keeping } from "../files/host_files.ts";
@@ -15,9 +15,9 @@ import { realPathOf } from "../files/tablespaces.ts";
 
 export interface FoundLocations {
   readonly places: readonly DataLocation[];
-  /** Folders that hold something of the server. */
+  /** Directories that contain server files. */
   readonly oldData: readonly string[];
-  /** False when no transaction can be in any of them. */
+  /** False if none of them can contain a transaction. */
   readonly holdsData: boolean;
   /** Symbolic links in the data directory that the copy replaces. */
   readonly links: readonly string[];
@@ -26,7 +26,7 @@ export interface FoundLocations {
   readonly problems: readonly string[];
 }
 
-/** Where the server's files are; every path is what it says, after all links. */
+/** Locates the server's files from its variables, with symbolic links resolved. */
 export async function findLocations(
   { host, folders, configuredFolder }: {
     readonly host: Pick<Host, "variables">;
@@ -35,19 +35,19 @@ export async function findLocations(
   },
 ): Promise<FoundLocations> {
   const variables = await host.variables().catch((error) => error as Error);
-  if (variables instanceof Error) return noPlaces(variables.message);
+  if (variables instanceof Error) return notFound(variables.message);
   const owner = await folders.ownerNamed(variables.get("user"));
   const named = directoriesOf(variables);
   if (named === null) {
-    return noPlaces("The data folder is not known: write datadir into the server's option file");
+    return notFound("The data directory is unknown: set datadir in the server's option file");
   }
   const real = await realLocations(folders, locationsOf(named));
   const data = real[0]?.folder ?? named.data;
   const problems: (string | null)[] = [];
   if (configuredFolder !== null && await realPathOf(folders, configuredFolder) !== data) {
     problems.push(
-      `backup.backupdir is "${configuredFolder}" but the server's data folder is "${named.data}": ` +
-        "correct the one that is wrong",
+      `backup.backupdir is "${configuredFolder}", but the server's datadir is "${named.data}": ` +
+        "make them match",
     );
   }
   const { kept, expected, links } = await findHostFiles(folders, real, variables);
@@ -78,7 +78,7 @@ export async function findLocations(
   };
 }
 
-/** The places after all links. One that turns out to be the data directory is part of it. */
+/** Resolves symbolic links, and drops locations that turn out to be the data directory. */
 export async function realLocations(
   folders: Directories,
   places: readonly DataLocation[],
@@ -91,7 +91,7 @@ export async function realLocations(
   return real;
 }
 
-function noPlaces(problem: string): FoundLocations {
+function notFound(problem: string): FoundLocations {
   const none = { places: [], oldData: [], holdsData: false, links: [] };
   return { ...none, owner: { uid: 0, gid: 0 }, variables: new Map(), problems: [problem] };
 }

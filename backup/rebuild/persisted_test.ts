@@ -13,9 +13,9 @@ function settings(version: string, before: unknown = null): unknown {
 const on = { Value: "ON", Metadata: { Host: "localhost", User: "xenon", Timestamp: 5_000 } };
 const theirs = { Value: "9", Metadata: { Host: "", User: "ann", Timestamp: 1 } };
 
-Deno.test("persistedSettings() closes the first start of every version that reads the file", () => {
+Deno.test("persistedSettings() makes the first start read-only on every version that reads the file", () => {
   assert.equal(settings("5.7.44"), null);
-  // Nothing but my.cnf keeps these from replicating; an unknown setting would keep them from starting.
+  // Only my.cnf can stop replication on these versions; an unknown setting would prevent startup.
   assert.deepEqual(settings("8.0.23"), { Version: 1, mysql_server: { super_read_only: on } });
   for (
     const [version, skip] of [["8.0.24", "skip_slave_start"], ["8.0.29", "skip_replica_start"]]
@@ -37,7 +37,7 @@ Deno.test("persistedSettings() closes the first start of every version that read
   }
 });
 
-Deno.test("persistedSettings() keeps what an operator persisted, in the form that it has", () => {
+Deno.test("persistedSettings() keeps an operator's settings and the file's format", () => {
   const first = {
     Version: 1,
     mysql_server: { max_connections: theirs, mysql_server_static_options: { back_log: theirs } },
@@ -60,17 +60,17 @@ Deno.test("persistedSettings() keeps what an operator persisted, in the form tha
   });
 });
 
-Deno.test("persistedSettings() begins anew where the old file cannot be read", () => {
+Deno.test("persistedSettings() replaces an unreadable file", () => {
   assert.deepEqual(settings("8.4.3", "torn"), settings("8.4.3"));
 });
 
-Deno.test("whyOpen() refuses a copy on which MySQL 5.7 would take writes at once", () => {
+Deno.test("whyWritable() reports that MySQL 5.7 would start writable", () => {
   const set = (value: string) => new Map([["super_read_only", value]]);
   assert.match(
     whyWritable("5.7.44-log", set("FALSE")) ?? "",
-    /^MySQL 5\.7\.44-log would .*: write super_read/,
+    /^MySQL 5\.7\.44-log would .*: add super_read/,
   );
-  assert.match(whyWritable("5.7.44", new Map()) ?? "", /skip_slave_start into the option file/);
+  assert.match(whyWritable("5.7.44", new Map()) ?? "", /skip_slave_start to the option file/);
   assert.equal(whyWritable("5.7.44", set("TRUE")), null);
   assert.equal(whyWritable("8.0.11", set("FALSE")), null);
 });

@@ -1,6 +1,6 @@
 /**
- * A rebuild as named steps: what each does, whether this one needs it, whether it takes something away,
- * and how it is undone. Pure; the runner is `rebuild.ts`. The numbers are those of the original.
+ * The steps of a rebuild, for --dry-run, and the rules for rollback and resume. `rebuild.ts` runs
+ * them. The step IDs are those of radondb/xenon; job journals and the JSON field `step` use them.
  */
 import type { CopyMethodName } from "../copy_method.ts";
 import type { Phase } from "./checkpoint.ts";
@@ -32,57 +32,57 @@ export type StepName = typeof stepNames[number];
 export interface Step {
   readonly name: StepName;
   readonly does: string;
-  /** Why this rebuild can do without it; null when it cannot. */
+  /** Why this rebuild skips the step; null if it does not. */
   readonly notNeeded: string | null;
-  /** Takes away what cannot be had back. Only the last step does, when the new server is verified. */
+  /** Deletes data irreversibly. Only the last step does, after the new server is verified. */
   readonly destructive: boolean;
-  /** What a cancel or a failure does about it; null where nothing is left to undo, or nothing can. */
+  /** How a rollback undoes the step; null if there is nothing to undo or it cannot be undone. */
   readonly undo: string | null;
 }
 
 export interface PlanFacts {
   readonly method: CopyMethodName;
   readonly donor: string;
-  /** The server runs now. */
+  /** The server is running. */
   readonly runs: boolean;
-  /** Folders whose content is moved aside, and the name it gets there; none on an empty host. */
+  /** Directories whose content is moved into the subdirectory `aside`; none on an empty host. */
   readonly oldData: readonly string[];
   readonly aside: string;
-  /** The method has a second half, such as applying a log. */
+  /** The method has a prepare phase, such as applying the redo log. */
   readonly prepares: boolean;
-  /** In a cluster, so that a leader will be followed. */
+  /** The node is a cluster member. */
   readonly member: boolean;
   readonly keepOld: boolean;
 }
 
-/** All steps in order; those that a rebuild can do without say why. */
+/** All steps in order, including skipped ones. */
 export function rebuildPlan(facts: PlanFacts): readonly Step[] {
   const { donor, method } = facts;
-  const stopped = facts.runs ? null : "the server does not run";
+  const stopped = facts.runs ? null : "MySQL is not running";
   const empty = facts.oldData.length === 0 ? "there is no old data" : null;
-  const alone = facts.member ? null : "this node is in no cluster yet";
+  const alone = facts.member ? null : "this node is not in a cluster yet";
   const asides = facts.oldData.map((folder) => `${folder}/${facts.aside}`).join(", ");
   return [
-    step("S1", "find the leader"),
-    step("S2", `choose the donor: ${donor}`),
-    step("S3", "check everything that could speak against it"),
+    step("S1", "find the primary"),
+    step("S2", `select the donor: ${donor}`),
+    step("S3", "run the preflight checks"),
     step("S4", "make this node a learner", { undo: "make it a voter again" }),
-    step("S5", "switch the monitor off", { undo: "switch it on" }),
-    step("S6", "stop the server", { notNeeded: stopped, undo: "start the server" }),
-    step("S7", "check the donor again, and let it catch up"),
-    step("S8", `move the old data aside to ${asides}`, { notNeeded: empty, undo: "move it back" }),
-    step("S9", `copy ${donor} by ${method}`, { undo: "remove the copy" }),
-    step("S10", "prepare the copy and put it in place", { undo: "take it out again" }),
-    step("S11", "start the server", { undo: "stop it" }),
-    step("S12", "wait until the server runs"),
-    step("S13", "wait until the server answers with all that the leader had"),
-    step("S14", "forget whom the donor replicated from"),
-    step("S15", "set the purged transactions", {
-      notNeeded: facts.prepares ? null : "the copy knows them itself",
+    step("S5", "pause automatic restarts of MySQL", { undo: "resume them" }),
+    step("S6", "stop MySQL", { notNeeded: stopped, undo: "start MySQL" }),
+    step("S7", "wait for the donor to catch up"),
+    step("S8", `move the old data to ${asides}`, { notNeeded: empty, undo: "move it back" }),
+    step("S9", `copy the data from ${donor} with ${method}`, { undo: "remove the new data" }),
+    step("S10", "prepare and install the new data", { undo: "remove it" }),
+    step("S11", "start MySQL", { undo: "stop it" }),
+    step("S12", "wait until MySQL accepts connections"),
+    step("S13", "verify that the new data has the primary's transactions"),
+    step("S14", "reset the replication settings copied from the donor"),
+    step("S15", "set gtid_purged", {
+      notNeeded: facts.prepares ? null : "a clone includes its GTID set",
     }),
-    step("S16", "give the server back to the agent"),
-    step("S17", "wait until it replicates from the leader", { notNeeded: alone }),
-    step("S18", "wait until it is in step with the leader", { notNeeded: alone }),
+    step("S16", "return control of MySQL to the agent"),
+    step("S17", "wait for replication to start", { notNeeded: alone }),
+    step("S18", "wait for the replica to catch up", { notNeeded: alone }),
     step("end", facts.keepOld ? "keep the old data" : "remove the old data", {
       notNeeded: empty,
       destructive: !facts.keepOld,
@@ -94,16 +94,16 @@ function step(name: StepName, does: string, more: Partial<Step> = {}): Step {
   return { name, does, notNeeded: null, destructive: false, undo: null, ...more };
 }
 
-/** What the next agent does with a rebuild that was under way when its agent ended. */
+/** What a restarted agent does with an interrupted rebuild. */
 export function afterRestart(phase: Phase): "nothing" | "rollBack" | "goOn" {
   switch (phase) {
     case "checking":
       return "nothing";
-    // A copy cannot be taken up in its middle; the old data is whole, so it serves again at once.
+    // A partial copy cannot be resumed. The old data is complete and can serve again immediately.
     case "stopping":
     case "movingAside":
     case "copying":
-    // Files of the new data may be missing already.
+    // Some of the new files may already be gone.
     case "undoing":
       return "rollBack";
     case "placing":
@@ -113,7 +113,7 @@ export function afterRestart(phase: Phase): "nothing" | "rollBack" | "goOn" {
   }
 }
 
-/** What a cancel or a failure may do. */
+/** What happens after a cancel or a failure; "none" means that rollback is impossible. */
 export function rollbackPlan(phase: Phase): "nothing" | "rollBack" | "none" {
   if (phase === "checking") return "nothing";
   return phase === "following" ? "none" : "rollBack";

@@ -13,7 +13,7 @@ const facts: PlanFacts = {
   keepOld: false,
 };
 
-Deno.test("rebuildPlan() has every step of the original in its order, whatever is not needed", () => {
+Deno.test("rebuildPlan() lists every step of radondb/xenon in order, including skipped ones", () => {
   const bare = { ...facts, runs: false, oldData: [], member: false };
   for (const one of [facts, bare]) {
     assert.deepEqual(rebuildPlan(one).map(({ name }) => name), stepNames);
@@ -22,14 +22,14 @@ Deno.test("rebuildPlan() has every step of the original in its order, whatever i
   assert.deepEqual(notNeeded.map(({ name }) => name), ["S6", "S8", "S15", "S17", "S18", "end"]);
 });
 
-Deno.test("rebuildPlan() takes nothing away before the new server is verified", () => {
+Deno.test("rebuildPlan() deletes nothing before the new server is verified", () => {
   const names = rebuildPlan(facts).filter(({ destructive }) => destructive);
   assert.deepEqual(names.map(({ name }) => name), ["end"]);
   const kept = rebuildPlan({ ...facts, keepOld: true }).filter(({ destructive }) => destructive);
   assert.deepEqual(kept, []);
 });
 
-Deno.test("a rebuild is undone until the new server may have acknowledged something, then never", () => {
+Deno.test("rollback is possible only until the new server may have acknowledged a commit", () => {
   assert.deepEqual(phases.map(rollbackPlan), [
     "nothing",
     "rollBack",
@@ -42,7 +42,7 @@ Deno.test("a rebuild is undone until the new server may have acknowledged someth
   ]);
 });
 
-Deno.test("the next agent rolls back an unfinished copy and goes on with a finished one", () => {
+Deno.test("a restarted agent rolls back a partial copy and resumes after a complete one", () => {
   assert.deepEqual(phases.map(afterRestart), [
     "nothing",
     "rollBack",

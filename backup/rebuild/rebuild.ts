@@ -1,11 +1,12 @@
 /**
- * A rebuild from its checks to its end: what runs, what happens when a step fails or is canceled, and
- * what the next agent does with one that was under way.
+ * Rebuilds a replica from a donor. Controls the order of the steps, the rollback after a failure or
+ * a cancel, and the resume after an agent restart.
  *
- * Until the new server is given back to the agent every failure and every cancel ends with the old data
- * where it was; after that the old data stays aside, because the new server may have acknowledged
- * transactions already.
+ * Until the agent takes control of the new server, every failure and cancel restores the old data.
+ * After that the new server stays, because it may have acknowledged transactions, and the old data
+ * is kept in its holding directory.
  */
+import { plural } from "../../lib/plural.ts";
 import { formatLine, isEmpty } from "../../mysql/gtid.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { CopyMethod } from "../copy_method.ts";
@@ -20,7 +21,7 @@ import { hasTablespaces } from "../files/tablespaces.ts";
 
 export type { RebuildOptions } from "./steps.ts";
 
-/** One rebuild, from its wish or from what an earlier agent had remembered of it. */
+/** Starts a rebuild, or resumes one from its checkpoint. */
 export async function rebuild(
   options: RebuildOptions,
   task: Task,
@@ -31,55 +32,53 @@ export async function rebuild(
   return task.resumed ? await resume(run, decodeCheckpoint(task.memo)) : await begin(run, wish);
 }
 
-/** All steps from the first on. */
 async function begin(run: Run, wish: RebuildRequest): Promise<string> {
   const { options, task } = run;
   const control = controlOf(task);
-  // Before anybody else is looked at: of two nodes that begin at once, one sees the other.
+  // Mark this node busy before reading the others: if two nodes start at once, one sees the other.
   if (!wish.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
   const result = await checkRebuild({ ...options, wish, job: task.number, control });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { memo, method } = result.checked;
-  task.say(`S3 nothing speaks against a copy of ${memo.donor.id} by ${method.name}`);
-  if (wish.dryRun) return tellPlan(task, result.checked);
+  task.say(`Preflight checks passed; method: ${method.name}`);
+  if (wish.dryRun) return printPlan(task, result.checked);
   const saved = await save(run, result.checked);
-  return await guarded(run, saved, () => replace(run, saved, method));
+  return await withRollback(run, saved, () => replace(run, saved, method));
 }
 
-/** What an earlier agent had begun. */
+/** Handles a rebuild that an agent restart interrupted. */
 async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string> {
   const { task } = run;
   const next = begun === null ? "nothing" : afterRestart(begun.phase);
   if (begun === null || next === "nothing") {
     throw new Error(
-      "The agent was restarted before anything was touched: run xenon mysql rebuildme again",
+      'The agent restarted before the rebuild changed anything: run "xenon mysql rebuildme" again',
     );
   }
   const { phase } = begun;
   if (next === "goOn") {
-    task.say(`The agent was restarted while the rebuild was at "${phase}": going on`);
-    return await guarded(run, begun, () => continueRebuild(run, begun));
+    task.say(`The agent restarted in the rebuild phase "${phase}": resuming`);
+    return await withRollback(run, begun, () => continueRebuild(run, begun));
   }
-  task.say(`The agent was restarted while the rebuild was at "${phase}": rolling back`);
-  const because = "The agent was restarted during the copy";
+  task.say(`The agent restarted in the rebuild phase "${phase}": rolling back`);
+  const because = "The agent restarted during the rebuild";
   await undo(run, begun, because);
   throw new Error(
-    `${because}: rolled back, the old data is in place again. Run xenon mysql rebuildme again`,
+    `${because}: rolled back to the old data. Run "xenon mysql rebuildme" again`,
   );
 }
 
-/** Says each problem on a line of its own; the error holds them all for the status. */
+/** Prints one line per problem. The error repeats them all for the job status. */
 function refusal(task: Task, problems: readonly string[]): Error {
   for (const problem of problems) task.say(`problem: ${problem}`);
-  const { length } = problems;
-  const speaks = length === 1 ? "one thing speaks" : `${length} things speak`;
+  const found = plural(problems.length, "problem");
   return new Error(
-    `Cannot rebuild this node as ${speaks} against it, and nothing was touched: ` +
+    `Cannot rebuild this node (${found}); nothing was changed: ` +
       problems.join("; "),
   );
 }
 
-function tellPlan(task: Task, { memo, oldData, method }: Checked): string {
+function printPlan(task: Task, { memo, oldData, method }: Checked): string {
   const plan = rebuildPlan({
     method: method.name,
     donor: memo.donor.id,
@@ -90,23 +89,23 @@ function tellPlan(task: Task, { memo, oldData, method }: Checked): string {
     member: memo.member,
     keepOld: memo.keepOld,
   });
-  for (const { name, does, notNeeded } of plan.slice(3)) {
-    task.say(`would do ${name} ${notNeeded === null ? does : `not needed: ${notNeeded}`}`);
+  for (const { does, notNeeded } of plan.slice(3)) {
+    task.say(notNeeded === null ? `Would ${does}` : `Would skip (${notNeeded}): ${does}`);
   }
-  return "dry run: nothing on this node was touched";
+  return "Dry run: nothing was changed on this node";
 }
 
-/** Transactions that exist only here go into files while their server still runs. */
+/** Saves errant transactions to files while the old server is still running. */
 async function save({ options, task, record }: Run, checked: Checked): Promise<RebuildCheckpoint> {
   const { extra, memo } = checked;
   if (extra === null || isEmpty(extra)) return memo;
   const saved = await options.host.saveTransactions(formatLine(extra), task.number);
-  task.say(`Saved what exists only here to ${saved.folder}: ${saved.what}`);
+  task.say(`Saved the transactions that the primary lacks to ${saved.folder}: ${saved.what}`);
   return await record.write({ ...memo, keepOld: memo.keepOld || !saved.complete }, "S3");
 }
 
-/** Runs the rest of the steps; whatever ends them early is undone as far as it can be. */
-async function guarded(
+/** Runs the remaining steps, and rolls back as far as possible if they fail. */
+async function withRollback(
   run: Run,
   memo: RebuildCheckpoint,
   work: () => Promise<string>,
@@ -121,11 +120,11 @@ async function guarded(
       case "nothing":
         throw error;
       case "none":
-        throw new Error(await noWayBack(run, now, because));
+        throw new Error(await noRollbackMessage(run, now, because));
       case "rollBack":
-        run.task.say(`${because}: putting the old data back`);
+        run.task.say(`${because}: rolling back`);
         await undo(run, now, because);
-        throw new Error(`${because}; the old data is in place again and nothing was lost`);
+        throw new Error(`${because}; rolled back to the old data, nothing was lost`);
     }
   }
 }
@@ -134,36 +133,42 @@ async function undo(run: Run, memo: RebuildCheckpoint, because: string): Promise
   try {
     const { methods, limits } = run.options;
     const method: CopyMethod | undefined = methods.find(({ name }) => name === memo.method);
-    const at = await turnBack(run, memo);
+    const at = await journalRollback(run, memo);
     await method?.abandon?.(copyRequestOf(at, limits));
     await rollBack(run, at);
   } catch (error) {
     const why = messageOf(error);
     const data = dataOf(memo).folder;
     throw new Error(
-      `${because}; the old data could not be put back (${why}), and the server is not started. It ` +
-        `is in ${data}/${memo.aside}: remove what is in the way and restart the agent, which tries ` +
-        `again; or stop the agent, move the entries to ${data}, remove ${workOf(memo)}, start it`,
+      `${because}; the rollback failed (${why}) and MySQL was not started. The old data is in ` +
+        `${data}/${memo.aside}. Fix the cause and restart the agent to retry the rollback; or stop ` +
+        `the agent, move the files back to ${data}, remove ${workOf(memo)}, and start the agent`,
     );
   }
 }
 
-/** The next agent would go on with a copy that is complete: it must know better before that is untrue. */
-async function turnBack({ record }: Run, memo: RebuildCheckpoint): Promise<RebuildCheckpoint> {
+/**
+ * Journals the rollback before any new file is removed, so that a restarted agent does not resume.
+ */
+async function journalRollback(
+  { record }: Run,
+  memo: RebuildCheckpoint,
+): Promise<RebuildCheckpoint> {
   const { phase } = memo;
   const complete = phase === "placing" || phase === "starting";
-  // External tablespaces of the copy are in place from its beginning on.
+  // A clone writes external tablespaces to their final paths from the start.
   const inPlace = complete || (phase === "copying" && hasTablespaces(memo));
   return inPlace ? await record.write({ ...memo, phase: "undoing" }, "undo") : memo;
 }
 
-/** The old data is in place when this ends, and the server is the agent's again. */
+/** Restores the old data and returns control of the server to the agent. */
 async function rollBack(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { options, record } = run;
   const { host, folders } = options;
   const { phase } = memo;
   let at = memo;
-  // Nothing is moved under a server, whoever started it; one that has all its data runs on.
+  // Never move files under a running server, however it was started. If nothing was moved, it keeps
+  // running.
   const isAside = (await oldDirectories(folders, memo)).length > 0;
   if (isAside && await host.serverRuns()) await host.stopServer();
   if (phase === "undoing") {
@@ -177,7 +182,7 @@ async function rollBack(run: Run, memo: RebuildCheckpoint): Promise<void> {
   await record.write({ ...at, phase: "checking" }, "undo");
 }
 
-/** Before the monitor may do it too. That it fails is no reason to leave the server to the job. */
+/** Runs before automatic restarts resume. A failed start must not keep the job from ending. */
 async function startOld({ options, task }: Run): Promise<void> {
   try {
     await options.host.startServer();
@@ -186,13 +191,13 @@ async function startOld({ options, task }: Run): Promise<void> {
   }
 }
 
-async function noWayBack(
+async function noRollbackMessage(
   { options }: Run,
   memo: RebuildCheckpoint,
   because: string,
 ): Promise<string> {
   const old = await oldDirectories(options.folders, memo);
   const kept = old.length === 0 ? "" : `; the old data is kept in ${old.join(", ")}`;
-  return `${because}; the new server runs and may have acknowledged transactions, so it stays` +
-    `${kept}. See what it waits for with xenon cluster status`;
+  return `${because}; not rolled back, because the new server may have acknowledged transactions` +
+    `${kept}. Run "xenon cluster status" to see its state`;
 }

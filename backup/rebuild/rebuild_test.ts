@@ -15,21 +15,22 @@ import { rebuild } from "./rebuild.ts";
 
 const newFiles = ["/db/data/ibdata1", "/db/data/mysqld-auto.cnf"];
 
-Deno.test("rebuild() goes through all numbered steps in their order", async () => {
+const handedBack = "The agent manages MySQL again; automatic restarts are resumed";
+const output = [
+"Primary: c:1","Donor: b:1 (healthy replica, 0 s behind)","Preflight checks passed; method: clone",
+"This node is a learner during the rebuild: it does not vote or run for election","Automatic restarts of MySQL are paused","Stopped MySQL","Donor b:1 is ready","Moved the old data to /db/data/.xenon-old-7","Copying data from b:1 with clone","Copied","The new data needs no prepare phase","Started MySQL","MySQL accepts connections","Verified: MySQL has every transaction that the primary had when the rebuild started","Reset the replication settings copied from the donor","gtid_purged needs no change",handedBack,"Replicating from the primary","Caught up with the primary","Removed the old data in /db/data/.xenon-old-7","This node was rebuilt from b:1 in 0 s"];
+
+Deno.test("rebuild() reports all steps in order", async () => {
   const node = new FakeNode();
   const { task, lines, journal } = taskOf();
   assert.equal(await rebuild(optionsOf(node), task, rebuildRequest), "completed OK!");
-  const numbers = lines.map((line) => /^S(\d+)/.exec(line)?.[1]).filter((one) => one !== undefined)
-    .map(Number);
-  assert.deepEqual([...new Set(numbers)], Array.from({ length: 18 }, (_, index) => index + 1));
-  assert.deepEqual(numbers, numbers.toSorted((left, right) => left - right));
-  assert.ok(lines.includes("S8 old data moved aside to /db/data/.xenon-old-7"));
+  assert.deepEqual(lines.map((line) => line.replace(/^Copied .*/, "Copied")), output);
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
   assert.equal(journal.apart, null);
   assert.equal(journal.step, "S18", "the step that is shown is the last one");
 });
 
-Deno.test("whatever fails before the server is given back, the old data serves again", async () => {
+Deno.test("any failure before the agent takes over the new server restores the old data", async () => {
   const faults = ["stopServer", "startServer", "forgetSource", "copy", "move", "boot"];
   for (const fault of faults) {
     const node = new FakeNode();
@@ -40,7 +41,7 @@ Deno.test("whatever fails before the server is given back, the old data serves a
     const { task, journal } = taskOf();
     await assert.rejects(
       rebuild(optionsOf(node, method), task, rebuildRequest),
-      /the old data is in place again and nothing was lost/,
+      /rolled back to the old data, nothing was lost/,
       fault,
     );
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, fault);
@@ -49,7 +50,7 @@ Deno.test("whatever fails before the server is given back, the old data serves a
   }
 });
 
-Deno.test("what the copy needs is begun before the server stops, and goes with a rebuild that ends there", async () => {
+Deno.test("the copy starts before the server stops, and is abandoned if the stop fails", async () => {
   const node = new FakeNode();
   await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
   assert.ok(node.calls.indexOf("begin") < node.calls.indexOf("stopServer"));
@@ -60,7 +61,7 @@ Deno.test("what the copy needs is begun before the server stops, and goes with a
   assert.deepEqual(Object.fromEntries(failing.disk.files), oldFiles);
 });
 
-Deno.test("a donor that is missed once while the server stops is copied after S7", async () => {
+Deno.test("a transient donor failure while the server stops only delays the copy", async () => {
   const node = new FakeNode();
   const method = methodOf(node);
   let ready = Promise.resolve();
@@ -72,44 +73,45 @@ Deno.test("a donor that is missed once while the server stops is copied after S7
       return await method.copy(wish, control);
     },
   };
-  const say = (line: string) => void (line.startsWith("S5 ") && (node.failing = "survey"));
+  const say = (line: string) =>
+    void (line.startsWith("Automatic restarts") && (node.failing = "survey"));
   const task = { ...taskOf().task, say };
   assert.equal(await rebuild(optionsOf(node, waiting), task, rebuildRequest), "completed OK!");
   assert.equal(node.failing, "", "it was missed");
 });
 
-Deno.test("a cancel during the copy puts the old data back", async () => {
+Deno.test("a cancel during the copy restores the old data", async () => {
   const node = new FakeNode();
   const { task, abort } = taskOf();
   const running = rebuild(optionsOf(node, methodOf(node, "hangs")), task, rebuildRequest);
   while (!node.calls.includes("copy")) await Promise.resolve();
   abort.abort(new Error("An operator canceled the job"));
-  await assert.rejects(running, /canceled the job; the old data is in place again/);
+  await assert.rejects(running, /canceled the job; rolled back to the old data/);
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
 });
 
-Deno.test("a cancel at any step before S16 puts the old data back; later the job just ends", async () => {
-  for (let step = 1; step <= 18; step++) {
+Deno.test("a cancel at any step rolls back until the agent takes over the new server", async () => {
+  for (const [index, step] of output.entries()) {
     const node = new FakeNode();
     const { task, abort, journal } = taskOf();
     const say = (line: string) => {
-      if (line.startsWith(`S${step} `)) abort.abort(new Error("An operator canceled the job"));
+      if (line.startsWith(step)) abort.abort(new Error("An operator canceled the job"));
     };
     const ended = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
-    if (step < 16) {
-      assert.match(ended, /An operator canceled the job/, `S${step}`);
-      assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, `S${step}`);
+    if (index < output.indexOf(handedBack)) {
+      assert.match(ended, /An operator canceled the job/, step);
+      assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, step);
     } else {
       // Here nothing is left to wait for.
-      assert.equal(ended, "completed OK!", `S${step}`);
-      assert.equal(node.data, "new", `S${step}`);
+      assert.equal(ended, "completed OK!", step);
+      assert.equal(node.data, "new", step);
     }
-    assert.equal(journal.apart, null, `S${step}: the server is the agent's again`);
-    assert.equal(node.running, true, `S${step}`);
+    assert.equal(journal.apart, null, step);
+    assert.equal(node.running, true, step);
   }
 });
 
-Deno.test("the next agent rolls back a copy that was under way, and ends what was left running", async () => {
+Deno.test("a restarted agent rolls back an interrupted copy and ends its processes", async () => {
   const node = new FakeNode();
   const first = taskOf();
   const running = rebuild(optionsOf(node, methodOf(node, "hangs")), first.task, rebuildRequest);
@@ -117,20 +119,20 @@ Deno.test("the next agent rolls back a copy that was under way, and ends what wa
   first.abort.abort("agentEnds");
   await assert.rejects(running);
   assert.notEqual(node.data, "old", "the agent that ends leaves everything as it is");
-  assert.match(first.journal.apart ?? "", /job 7 rebuilds it/);
+  assert.match(first.journal.apart ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, first.journal.memo, true);
   await assert.rejects(rebuild(optionsOf(node), next.task, rebuildRequest), /rolled back/);
   assert.ok(node.calls.includes("abandon"));
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
-  assert.match(next.lines[0] ?? "", /restarted while the rebuild was at "copying": rolling back/);
+  assert.match(next.lines[0] ?? "", /restarted in the rebuild phase "copying": rolling back/);
 });
 
-Deno.test("the next agent goes on with a copy that is in place", async () => {
+Deno.test("a restarted agent resumes once the new data is in place", async () => {
   const node = new FakeNode();
   const first = taskOf();
   const options = optionsOf(node);
   const executed = () => {
-    // The checks ask before anything is stopped.
+    // The preflight checks also call this, before the server is stopped.
     if (!node.calls.includes("stopServer")) return options.host.executed();
     first.abort.abort("agentEnds");
     return Promise.reject(new Error("the agent is gone"));
@@ -142,7 +144,7 @@ Deno.test("the next agent goes on with a copy that is in place", async () => {
   assert.deepEqual([...node.disk.files.keys()].sort(), newFiles);
 });
 
-Deno.test("once the server is given back nothing goes back, and the old data is kept", async () => {
+Deno.test("after the agent takes over the new server, a cancel keeps both new and old data", async () => {
   const node = new FakeNode();
   const { task, abort } = taskOf();
   const options = optionsOf(node);
@@ -164,21 +166,21 @@ Deno.test("once the server is given back nothing goes back, and the old data is 
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
-Deno.test("all problems are told at once, and nothing is touched", async () => {
+Deno.test("all problems are reported at once, and nothing is changed", async () => {
   const node = new FakeNode({ "/db/data/letters.txt": "private" });
   node.role = "LEADER";
   node.survey = { ...node.survey, members: node.survey.members.slice(0, 1) };
   const { task, lines } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /4 things speak against it/);
+  await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /\(4 problems\)/);
   const problems = lines.filter((line) => line.startsWith("problem: ")).join("\n");
-  assert.match(problems, /This node leads/);
+  assert.match(problems, /This node is the primary/);
   assert.match(problems, /Only 0 other voters/);
-  assert.match(problems, /nobody to copy/);
-  assert.match(problems, /none of a MySQL server/);
+  assert.match(problems, /No donor is available/);
+  assert.match(problems, /no MySQL data/);
   assert.deepEqual(node.calls, ["executed", "survey"]);
 });
 
-Deno.test("settings that no data folder can change are compared before anything moves", async () => {
+Deno.test("settings fixed at initialization are compared before any file moves", async () => {
   const node = new FakeNode();
   node.donorSettings = { lower_case_table_names: "1", innodb_page_size: "16384" };
   const { task, lines } = taskOf();
@@ -187,50 +189,57 @@ Deno.test("settings that no data folder can change are compared before anything 
   assert.equal(problems.length, 1);
   assert.match(
     problems[0] ?? "",
-    /is 1 at b:1 and 0 here.*: write lower_case_table_names = 1 into/,
+    /is 1 at b:1 and 0 here.*: set lower_case_table_names = 1 in/,
   );
   assert.ok(!node.calls.includes("stopServer"));
 });
 
-Deno.test("transactions that exist only here stop a rebuild, and are saved before a forced one", async () => {
+Deno.test("errant transactions block a rebuild, and are saved before a forced one", async () => {
   const node = new FakeNode();
   node.held = `${others}:1-10,${own}:1-3`;
   const { task } = taskOf();
   await assert.rejects(
     rebuild(optionsOf(node), task, rebuildRequest),
-    /3 transactions exist only here/,
+    /3 transactions that the primary lacks/,
   );
   assert.deepEqual(node.calls, ["executed", "survey"]);
   const forced = taskOf();
   await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   const { calls } = node;
   assert.ok(calls.indexOf("saveTransactions") < calls.indexOf("stopServer"));
-  assert.ok(forced.lines.includes(`Saved what exists only here to /state/saved: ${own}:1-3`));
+  assert.ok(
+    forced.lines.includes(
+      `Saved the transactions that the primary lacks to /state/saved: ${own}:1-3`,
+    ),
+  );
 });
 
-Deno.test("transactions that were born since the agent's last look are counted too", async () => {
+Deno.test("transactions committed since the last poll are counted", async () => {
   const node = new FakeNode();
   const options = optionsOf(node);
   const executed = () => Promise.resolve(`${others}:1-10,${own}:1-2`);
   const fresh = { ...options, host: { ...options.host, executed } };
   await assert.rejects(
     rebuild(fresh, taskOf().task, rebuildRequest),
-    /2 transactions exist only here/,
+    /2 transactions that the primary lacks/,
   );
   assert.deepEqual(node.calls, ["survey"]);
 });
 
-Deno.test("a dead server's data, whose transactions nobody can count, is kept after a forced rebuild", async () => {
+Deno.test("a forced rebuild keeps the old data of a dead server", async () => {
   const node = new FakeNode();
   node.running = false;
   const { task } = taskOf();
-  await assert.rejects(rebuild(optionsOf(node), task, rebuildRequest), /cannot be counted/);
+  await assert.rejects(
+    rebuild(optionsOf(node), task, rebuildRequest),
+    /Cannot check this node for errant/,
+  );
   const forced = taskOf();
   await rebuild(optionsOf(node), forced.task, { ...rebuildRequest, force: true });
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
-Deno.test("deleted data has nothing to count, whatever failed starts left in its folder", async () => {
+Deno.test("files left by failed starts in an emptied data directory do not count as data", async () => {
   const node = new FakeNode({ "/db/data/auto.cnf": "old", "/db/data/binlog.index": "" });
   node.running = false;
   await rebuild(optionsOf(node), taskOf().task, rebuildRequest);
@@ -238,7 +247,7 @@ Deno.test("deleted data has nothing to count, whatever failed starts left in its
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/auto.cnf"), undefined);
 });
 
-Deno.test("an empty host that is in no cluster is told to join next", async () => {
+Deno.test("a rebuild of a new host ends with the command that adds it", async () => {
   const node = new FakeNode({});
   node.running = false;
   node.survey = { ...node.survey, member: false, voters: [] };
@@ -248,15 +257,15 @@ Deno.test("an empty host that is in no cluster is told to join next", async () =
     "completed OK!",
   );
   assert.ok(lines.some((line) => line.includes("xenon cluster add a:1")));
-  assert.ok(lines.includes("S8 not needed: there is no old data"));
+  assert.ok(lines.includes("No old data to move"));
 });
 
 Deno.test("a dry run shows the steps and touches nothing", async () => {
   const node = new FakeNode();
   const { task, lines } = taskOf();
   const end = await rebuild(optionsOf(node), task, { ...rebuildRequest, dryRun: true });
-  assert.equal(end, "dry run: nothing on this node was touched");
-  assert.ok(lines.includes("would do S8 move the old data aside to /db/data/.xenon-old-7"));
+  assert.equal(end, "Dry run: nothing was changed on this node");
+  assert.ok(lines.includes("Would move the old data to /db/data/.xenon-old-7"));
   assert.deepEqual(node.calls, ["executed", "survey"]);
 });
 
@@ -274,7 +283,7 @@ Deno.test("a rebuild is refused while it would leave too few healthy voters, unl
   assert.equal(await rebuild(optionsOf(node), taskOf().task, forced), "completed OK!");
 });
 
-Deno.test("a node is busy from before its first look at the others to the end of its rebuild", async () => {
+Deno.test("a node is marked busy from before it reads the cluster until the rebuild ends", async () => {
   const node = new FakeNode();
   const { task, words } = taskOf();
   const options = optionsOf(node);

@@ -1,6 +1,6 @@
 /**
- * Saves transactions of a running server from its binary logs, before the server's data goes: as SQL
- * where mysqlbinlog is at hand, else as the binary log files that contain them.
+ * Saves transactions from a running server's binary logs before its data is replaced: as SQL if
+ * mysqlbinlog is available, otherwise as the binary log files that contain them.
  */
 import {
   contains,
@@ -23,26 +23,26 @@ import { plural } from "../../lib/plural.ts";
 export interface SaveOptions {
   readonly connection: Connection;
   readonly gtids: GtidSet;
-  /** Made here, under a longer name where there is one; only its owner may enter. */
+  /** Created with mode 0700. A number is appended if the name is taken. */
   readonly folder: string;
-  /** Places where mysqlbinlog may be; the first that works is used. */
+  /** Candidate paths of mysqlbinlog; the first that works is used. */
   readonly tools: readonly string[];
 }
 
 const statementMs = 10_000;
 const toolMs = 3_600_000;
 const versionMs = 10_000;
-/** More files than this are not searched: transactions of one node alone are recent. */
+/** Only the newest files are searched, since errant transactions are usually recent. */
 const filesMax = 200;
 const firstEvents = 3;
 
-/** Writes the files and a README beside them. */
+/** Writes the transactions and a README. */
 export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransactions> {
   const { connection, gtids } = wanted;
   const executed = parse(await one(connection, "SELECT @@GLOBAL.gtid_executed AS value"));
   const logged = intersect(gtids, executed);
   const paths = await filesWith(connection, { gtids: logged, executed });
-  // What an earlier job of this number saved stays.
+  // Never overwrite what an earlier job with the same number saved.
   const folder = await makeDirectory(wanted.folder);
   const sql = paths.length === 0
     ? null
@@ -52,11 +52,11 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
   const missing = subtract(gtids, found);
   const names = sql === null ? paths.map((path) => path.split("/").at(-1) ?? "") : ["extra.sql"];
   await Deno.writeTextFile(`${folder}/README`, readme({ gtids, missing, names }), { mode: 0o600 });
-  // Only then may the server's data go.
+  // The server's data may be deleted only after this is on disk.
   await syncDirectory(folder, { deep: true });
   await syncDirectory(folder.slice(0, folder.lastIndexOf("/")), { deep: false });
   const whole = sql === null && names.length > 0
-    ? " (whole binary logs, as no mysqlbinlog here reads them)"
+    ? " (complete binary logs, because no suitable mysqlbinlog is installed)"
     : "";
   const number = `${count(found)} of ${plural(count(gtids), "transaction")} in ${
     names.join(", ") || "no file"
@@ -88,7 +88,7 @@ async function filesWith(
   return paths.reverse();
 }
 
-/** What the chosen files hold of the transactions: all but what was purged long ago. */
+/** The transactions that the files contain: all except those already purged. */
 async function coverage(
   connection: Connection,
   { paths, gtids }: { readonly paths: readonly string[]; readonly gtids: GtidSet },
@@ -99,7 +99,7 @@ async function coverage(
   return subtract(gtids, purged);
 }
 
-/** Everything before a file, as the file itself says near its beginning. */
+/** The GTID set of the file's Previous_gtids event. */
 async function previousOf(connection: Connection, name: string): Promise<GtidSet> {
   const sql = `SHOW BINLOG EVENTS IN ${quoteString(name)} LIMIT ${firstEvents}`;
   const rows = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
@@ -107,7 +107,7 @@ async function previousOf(connection: Connection, name: string): Promise<GtidSet
   return parse(event === undefined ? "" : text(event, "Info", ""));
 }
 
-/** The path of the SQL file; null where no tool made one that holds every transaction. */
+/** The path of the SQL file; null if no mysqlbinlog produced one with every transaction. */
 async function asSql(
   { tools, folder }: SaveOptions,
   { paths, gtids }: { readonly paths: readonly string[]; readonly gtids: GtidSet },
@@ -122,13 +122,13 @@ async function asSql(
     );
     if (succeeded(result) && contains(await gtidsIn(path), gtids)) return path;
     await Deno.remove(path).catch(() => {
-      // It was never made.
+      // The file was not created.
     });
   }
   return null;
 }
 
-/** The transactions that a file of mysqlbinlog holds. */
+/** The GTIDs in mysqlbinlog output. */
 async function gtidsIn(path: string): Promise<GtidSet> {
   const found: string[] = [];
   using file = await Deno.open(path);
@@ -170,8 +170,8 @@ function readme(
     formatLine(gtids),
     "",
     reading,
-    "Look at them before you apply any: the cluster went on without them. To apply them as new",
-    "transactions, leave their old names out (mysqlbinlog --skip-gtids).",
+    "Review them before applying any: the cluster continued without them. To apply them as new",
+    "transactions, omit their GTIDs (mysqlbinlog --skip-gtids).",
     ...(isEmpty(missing) ? [] : ["", `Not in these files: ${formatLine(missing)}`]),
     "",
   ].join("\n");

@@ -5,7 +5,7 @@ import { saveTransactions } from "./saved_transactions.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
-Deno.test("transactions are saved as whole binary logs where there is no mysqlbinlog", async () => {
+Deno.test("without mysqlbinlog, transactions are saved as complete binary logs", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-saved-" });
   try {
     Deno.writeTextFileSync(`${folder}/binlog.000001`, "old");
@@ -27,7 +27,7 @@ Deno.test("transactions are saved as whole binary logs where there is no mysqlbi
       tools: [`${folder}/mysqlbinlog`],
     });
     const what = "1 of 1 transaction in binlog.000002 " +
-      "(whole binary logs, as no mysqlbinlog here reads them)";
+      "(complete binary logs, because no suitable mysqlbinlog is installed)";
     assert.deepEqual(saved, { folder: `${folder}/saved`, what, complete: true });
     assert.equal(Deno.readTextFileSync(`${saved.folder}/binlog.000002`), "new");
     assert.match(

@@ -1,6 +1,6 @@
 /**
- * The steps of a rebuild that change something, S4 to the end, through ports. `rebuild.ts` decides when
- * they run, and what happens when one of them fails.
+ * The steps of a rebuild that change this node: stop MySQL, replace the data, start and verify the
+ * new server. `rebuild.ts` decides when they run and handles failures.
  */
 import { parseVersion } from "../../mysql/version.ts";
 import { gtidsOfCopy } from "../xtrabackup/gtids.ts";
@@ -36,28 +36,28 @@ export interface RebuildOptions {
   readonly localTransactionsMax: number;
   readonly configuredFolder: string | null;
   readonly keepOld: boolean;
-  /** Present time in milliseconds since 1970, for a file of the server. */
+  /** Unix time in milliseconds, for mysqld-auto.cnf. */
   readonly date: () => number;
 }
 
-/** A member finds its leader within a few elections. */
+/** Timeout for replication to start, and again for catching up. */
 const followMsMax = 600_000;
-/** A donor that is further behind is no donor now. */
+/** Timeout for the donor to catch up with the primary. */
 const catchUpMsMax = 300_000;
 const pollMs = 200;
-/** The last words of a rebuild that went well; the original's, so that scripts find them. */
+/** The last line of a successful rebuild. Scripts written for radondb/xenon search for it. */
 const completed = "completed OK!";
 
-/** One rebuild that is under way. */
+/** A rebuild in progress. */
 export interface Run {
   readonly options: RebuildOptions;
   readonly task: Task;
   readonly record: RebuildJournal;
-  /** When it began in this agent. */
+  /** When this agent process started or resumed it. */
   readonly startedAt: number;
 }
 
-/** S4 to S10. */
+/** Stops the server, moves the old data, copies the new data, then calls `continueRebuild`. */
 export async function replace(
   run: Run,
   memo: RebuildCheckpoint,
@@ -66,62 +66,66 @@ export async function replace(
   const { host, folders } = run.options;
   const { task } = run;
   let at = await run.record.enter(memo, "stopping", "S4");
-  task.say("S4 this node is a learner now: it does not stand and does not vote");
-  task.say("S5 the monitor is off");
+  task.say("This node is a learner during the rebuild: it does not vote or run for election");
+  task.say("Automatic restarts of MySQL are paused");
   await folders.make(dataOf(at).folder, at.owner);
   await folders.make(workOf(at), at.owner);
   using early = beginCopy(run, at, method);
   if (host.local().running) {
     await host.stopServer();
-    task.say("S6 the server is stopped");
+    task.say("Stopped MySQL");
   } else {
-    task.say("S6 not needed: the server does not run");
+    task.say("MySQL is already stopped");
   }
   await checkDonorAgain(run, at, { maySend: early.begunAt !== null });
   early.donorReady();
   await stopAgain(run);
   at = await run.record.enter(at, "movingAside", "S8");
   const moved = await moveAside(folders, at);
-  await refuseServer(run);
+  await ensureStopped(run);
   task.say(
-    moved.length === 0
-      ? "S8 not needed: there is no old data"
-      : `S8 old data moved aside to ${moved.join(", ")}`,
+    moved.length === 0 ? "No old data to move" : `Moved the old data to ${moved.join(", ")}`,
   );
   at = await copy(run, at, { method, begunAt: early.begunAt });
   return await continueRebuild(run, at);
 }
 
-/** S7 may wait for minutes, and a person or a service manager knows nothing of this job. */
+/** Waiting for the donor can take minutes, in which an operator or systemd may start the server. */
 async function stopAgain({ options: { host }, task }: Run): Promise<void> {
   if (!await host.serverRuns()) return;
   await host.stopServer();
-  task.say("S7 somebody started the server meanwhile: it is stopped again");
+  task.say("MySQL was started outside this job: stopped it again");
 }
 
-/** A server whose files are moved under it would pass for the new one, and lose what it acknowledges. */
-async function refuseServer({ options: { host } }: Run): Promise<void> {
+/**
+ * A server running while its files move would be mistaken for the new one and lose acknowledged
+ * commits.
+ */
+async function ensureStopped({ options: { host } }: Run): Promise<void> {
   if (!await host.serverRuns()) return;
-  throw new Error("Somebody started the server while its data was aside: leave it to this job");
+  throw new Error(
+    "MySQL was started outside this job while its data was being replaced: leave it stopped",
+  );
 }
 
-/** A copy that begins before its step. Disposing of it ends the wait for the donor. */
+/** A copy started ahead of its step. Disposing of it cancels the wait for the donor. */
 interface Early extends Disposable {
-  /** Null where the method cannot. */
+  /** Null if the method cannot start early. */
   readonly begunAt: number | null;
-  /** S7 has found the donor ready. */
+  /** Reports that the regular donor check has passed. */
   readonly donorReady: () => void;
 }
 
-/** A method that can copies while the server stops. */
+/** Starts the copy while the server is still stopping, if the method supports that. */
 function beginCopy(run: Run, memo: RebuildCheckpoint, method: CopyMethod): Early {
   const over = new AbortController();
   const later = Promise.withResolvers<void>();
   const { signal } = run.task;
-  // A clone writes external tablespaces to their final paths, which are free only after S8.
+  // A clone writes external tablespaces to their final paths, which are free only after the old
+  // data has moved.
   const begin = hasTablespaces(memo) ? undefined : method.begin;
   if (begin !== undefined) {
-    // What speaks against it now may have passed at S7, and is told there where it has not.
+    // A failure here may be transient. If it is not, `checkDonorAgain` reports it.
     const until = { maySend: false, signal: AbortSignal.any([signal, over.signal]) };
     const donorReady = untilDonorReady(run, memo, until)
       .catch(() => later.promise);
@@ -140,10 +144,13 @@ async function checkDonorAgain(
   how: { readonly maySend: boolean },
 ): Promise<void> {
   await untilDonorReady(run, memo, { ...how, signal: run.task.signal });
-  run.task.say(`S7 the donor ${memo.donor.id} is still fine`);
+  run.task.say(`Donor ${memo.donor.id} is ready`);
 }
 
-/** It must be well, and have what the copy must hold. Where the copy may have begun, it may be busy with it. */
+/**
+ * Waits until the donor has the required transactions. With `maySend` it may be busy with this
+ * copy.
+ */
 async function untilDonorReady(
   { options: { host, ticker } }: Run,
   memo: RebuildCheckpoint,
@@ -154,18 +161,20 @@ async function untilDonorReady(
   for (;;) {
     const { members } = await host.survey(id);
     const donor = members.find((member) => member.id === id);
-    const problem = donor === undefined ? `${id} is gone` : problemOf(donor, { maySend });
-    if (problem !== null) throw new Error(`The donor changed meanwhile: ${problem}`);
+    const problem = donor === undefined
+      ? `${id} is no longer a member`
+      : problemOf(donor, { maySend });
+    if (problem !== null) throw new Error(`The donor is no longer usable: ${problem}`);
     const missing = missingFrom(donor?.seen?.executed ?? "", memo.wanted);
     if (missing === null) return;
     if (ticker.now() >= endsAt) {
-      throw new Error(`The donor ${id} does not catch up with the leader: it lacks ${missing}`);
+      throw new Error(`The donor ${id} did not catch up with the primary: it lacks ${missing}`);
     }
     await ticker.wait(pollMs, signal);
   }
 }
 
-/** S9, and the first half of S10. */
+/** Copies and prepares the new data in the work directory. */
 async function copy(
   run: Run,
   memo: RebuildCheckpoint,
@@ -175,27 +184,27 @@ async function copy(
   const { task } = run;
   let at = await run.record.enter(memo, "copying", "S9");
   const wish = copyRequestOf(at, limits);
-  task.say(`S9 copying ${at.donor.id} by ${method.name}`);
+  task.say(`Copying data from ${at.donor.id} with ${method.name}`);
   const startedAt = begunAt ?? ticker.now();
   const copied = await method.copy(wish, controlOf(run.task));
-  task.say(`S9 copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
+  task.say(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
   at = { ...at, gtids: copied.gtids };
   if (method.prepare === undefined) {
-    task.say("S10 preparing is not needed: the copy is complete");
+    task.say("The new data needs no prepare phase");
   } else {
     await run.record.write(at, "S10");
     await method.prepare(wish, controlOf(run.task));
-    task.say("S10 the copy is prepared");
+    task.say("Prepared the new data");
   }
-  await closeFirstStart(run, at);
+  await prepareFirstStart(run, at);
   await adoptBinaryLog(folders, { target: targetOf(at), log: at.binaryLog, owner: at.owner });
   await folders.give(targetOf(at), at.owner);
   await stageCopy(folders, at);
   return await run.record.enter(at, "placing", "S10");
 }
 
-/** A new identity, and closed and quiet whoever starts it. */
-async function closeFirstStart(run: Run, memo: RebuildCheckpoint): Promise<void> {
+/** Makes the first start use a new server_uuid, read-only and without replication. */
+async function prepareFirstStart(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { folders, date } = run.options;
   const target = targetOf(memo);
   await folders.removeFile(`${target}/auto.cnf`);
@@ -207,55 +216,55 @@ async function closeFirstStart(run: Run, memo: RebuildCheckpoint): Promise<void>
   if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, memo.owner);
 }
 
-/** From the complete copy to the end; also what the next agent goes on with. */
+/** Installs the completed copy and finishes the rebuild. Also the entry point for a resume. */
 export async function continueRebuild(run: Run, memo: RebuildCheckpoint): Promise<string> {
   const { folders, host } = run.options;
   let at = memo;
   if (at.phase === "placing") {
-    await refuseServer(run);
+    await ensureStopped(run);
     await putInPlace(folders, at);
-    // From here on a server that runs was started on the new data.
-    await refuseServer(run);
+    // From here on, a running server must have started on the new data.
+    await ensureStopped(run);
     at = await run.record.enter(at, "starting", "S11");
   }
   if (at.phase === "starting") {
     await start(run, at);
     await removeWork(folders, at);
-    // The last moment for a cancel.
+    // The last point at which a cancel rolls back.
     at = await run.record.enter(at, "following", "S16");
     host.hurry();
-    run.task.say("S16 the monitor is on and the server is the agent's again");
+    run.task.say("The agent manages MySQL again; automatic restarts are resumed");
   }
   await follow(run, at);
   return await finish(run, at);
 }
 
-/** S11 to S15. */
+/** Starts the new server, verifies its data and resets its replication state. */
 async function start(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { host } = run.options;
   const { task } = run;
   await host.startServer();
-  task.say("S11 the server is started");
+  task.say("Started MySQL");
   const executed = await untilAnswers(run.options, task.signal);
-  task.say("S12 the server runs");
+  task.say("MySQL accepts connections");
   const { set, serverLacksSome } = gtidsOfCopy(executed, memo.gtids);
   const missing = missingFrom(set, memo.wanted);
   if (missing !== null) {
-    throw new Error(`The copy lacks transactions that the leader had: ${missing.slice(0, 500)}`);
+    throw new Error(`The new data lacks transactions of the primary: ${missing.slice(0, 500)}`);
   }
   await refuseIncomplete(host, memo);
-  task.say("S13 the server answers and has everything that the leader had when this began");
+  task.say("Verified: MySQL has every transaction that the primary had when the rebuild started");
   await host.forgetSource();
-  task.say("S14 it has forgotten whom the donor replicated from");
+  task.say("Reset the replication settings copied from the donor");
   if (serverLacksSome) {
     await host.setPurged(set);
-    task.say("S15 the purged transactions are set");
+    task.say("Set gtid_purged");
   } else {
-    task.say("S15 not needed: the copy knows its transactions itself");
+    task.say("gtid_purged needs no change");
   }
 }
 
-/** The donor may have changed since S3, and an older donor was not asked at all. */
+/** The donor's tables may have changed since the preflight, and older agents do not report them. */
 async function refuseIncomplete(host: Host, { method }: RebuildCheckpoint): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
   const problems = [
@@ -267,22 +276,22 @@ async function refuseIncomplete(host: Host, { method }: RebuildCheckpoint): Prom
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
 }
 
-/** S17 and S18: the agent itself points the server at the leader. */
+/** Waits for replication, which the agent configures. */
 async function follow(run: Run, memo: RebuildCheckpoint): Promise<void> {
   const { task } = run;
   if (!memo.member) {
-    task.say("S17 not needed: this node is in no cluster yet");
+    task.say("Replication was not started: this node is not in a cluster yet");
     task.say(
-      `S18 not needed: run "xenon cluster add ${run.options.host.self}" on a member next`,
+      `Next: run "xenon cluster add ${run.options.host.self}" on a cluster member`,
     );
     await run.record.write(memo, "S18");
     return;
   }
-  await until(run, "replicates from the leader", ({ follows }) => follows);
-  task.say("S17 it replicates from the leader");
+  await until(run, "start replicating", ({ follows }) => follows);
+  task.say("Replicating from the primary");
   await run.record.write(memo, "S17");
-  await until(run, "is in step with the leader", ({ inStep }) => inStep);
-  task.say("S18 it is in step with the leader");
+  await until(run, "catch up with the primary", ({ inStep }) => inStep);
+  task.say("Caught up with the primary");
   await run.record.write(memo, "S18");
 }
 
@@ -296,7 +305,7 @@ async function until(
   while (!holds(host.local())) {
     if (ticker.now() >= endsAt) {
       throw new Error(
-        `The new server has not got so far that it ${what}: ${host.local().sentence}`,
+        `Timed out waiting for the rebuilt server to ${what}: ${host.local().sentence}`,
       );
     }
     await ticker.wait(pollMs, run.task.signal);
@@ -309,7 +318,7 @@ async function finish(run: Run, memo: RebuildCheckpoint): Promise<string> {
   if (memo.keepOld) {
     const kept = await oldDirectories(folders, memo);
     if (kept.length > 0) {
-      task.say(`The old data is kept in ${kept.join(", ")}: remove it by hand`);
+      task.say(`The old data is kept in ${kept.join(", ")}: remove it when no longer needed`);
     }
   } else {
     const removed = await removeOld(folders, memo);
@@ -320,7 +329,6 @@ async function finish(run: Run, memo: RebuildCheckpoint): Promise<string> {
   return completed;
 }
 
-/** What a copy method reports to. */
 export function controlOf({ signal, progress, say }: Task): CopyControl {
   return { signal, progress, say };
 }

@@ -1,4 +1,4 @@
-/** The way back of a rebuild, interrupted and blocked. */
+/** Rollbacks of a rebuild that are interrupted or fail. */
 import assert from "node:assert/strict";
 import type { CopyMethod } from "../copy_method.ts";
 import {
@@ -17,7 +17,7 @@ const oldFiles = {
   "/db/data/shop/a.ibd": "old",
 };
 
-/** A copy with several entries, as each may be the one at which an agent is killed. */
+/** A copy with several entries, so that the agent can be killed at each of them. */
 function optionsWith(node: FakeNode): RebuildOptions {
   const method = methodOf(node);
   const copy: CopyMethod["copy"] = async (...parts) => {
@@ -29,14 +29,14 @@ function optionsWith(node: FakeNode): RebuildOptions {
   return { ...optionsOf(node), methods: [{ ...method, copy }] };
 }
 
-/** Runs until an operator cancels at S12 and the agent is killed at this move of the way back. */
+/** Cancels once the new server is up, and kills the agent at the given move of the rollback. */
 async function killedInUndo(node: FakeNode, killedAt: number) {
   const { task, journal, abort } = taskOf();
   const options = optionsWith(node);
   const killed = Promise.withResolvers<void>();
   let moves = 0;
   const say = (line: string) => {
-    if (line.startsWith("S12 ")) abort.abort(new Error("An operator canceled the job"));
+    if (line.startsWith("MySQL accepts")) abort.abort(new Error("An operator canceled the job"));
   };
   const move: Directories["move"] = (name, from, to) => {
     if (!abort.signal.aborted || ++moves < killedAt) return node.disk.move(name, from, to);
@@ -49,7 +49,7 @@ async function killedInUndo(node: FakeNode, killedAt: number) {
   return journal;
 }
 
-Deno.test("an agent that is killed anywhere on the way back leaves the next one only the way back", async () => {
+Deno.test("after a kill at any point of a rollback, the restarted agent finishes the rollback", async () => {
   for (let killedAt = 1; killedAt <= 7; killedAt++) {
     const node = new FakeNode(oldFiles);
     const { memo } = await killedInUndo(node, killedAt);
@@ -60,7 +60,7 @@ Deno.test("an agent that is killed anywhere on the way back leaves the next one 
   }
 });
 
-Deno.test("a rebuild that cannot be undone keeps the server apart, and the next agent tries again", async () => {
+Deno.test("after a failed rollback the server stays stopped, and a restarted agent retries", async () => {
   const node = new FakeNode(oldFiles);
   const { task, journal } = taskOf();
   const options = optionsOf(node, methodOf(node, "fails"));
@@ -71,13 +71,13 @@ Deno.test("a rebuild that cannot be undone keeps the server apart, and the next 
   const broken = { ...options, folders: { ...node.disk, move } };
   await assert.rejects(
     rebuild(broken, task, rebuildRequest),
-    /restart the agent, which tries again/,
+    /restart the agent to retry the rollback/,
   );
-  assert.match(journal.apart ?? "", /job 7 rebuilds it/);
+  assert.match(journal.apart ?? "", /job 7 is rebuilding it/);
   const next = taskOf(undefined, journal.memo, true);
   await assert.rejects(
     rebuild(options, next.task, rebuildRequest),
-    /the old data is in place again/,
+    /rolled back to the old data/,
   );
   assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);
   assert.equal(next.journal.apart, null);

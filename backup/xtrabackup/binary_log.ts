@@ -1,6 +1,6 @@
 /**
- * The binary log that xtrabackup brings from 8.0 on. The server reads its GTID set from that file, but the file
- * has the donor's base name and the copied index has the donor's path.
+ * Adapts the binary log that xtrabackup 8.0 and later includes in a copy. The server reads its GTID
+ * set from that file, but the file has the donor's base name and the index has the donor's path.
  */
 import type { LogLocation } from "../../mysql/server/server_variables.ts";
 import type { Directories, Owner } from "../ports.ts";

@@ -3,7 +3,7 @@ import { run } from "../../lib/process.ts";
 import { argumentsOf } from "../../mysql/server/server_process.ts";
 import { removeOldSends } from "./cleanup.ts";
 
-Deno.test("a half of a pipe that waits for the other half ends with the folder of its copy", async () => {
+Deno.test("a process blocked on a leftover FIFO is killed and its directory removed", async () => {
   const parent = Deno.makeTempDirSync({ prefix: "xenon-sends-" });
   try {
     const folder = `${parent}/send-1`;
@@ -14,7 +14,7 @@ Deno.test("a half of a pipe that waits for the other half ends with the folder o
     const started = Promise.withResolvers<number>();
     const waiting = run(words, { deadlineMs: 60_000, onStart: started.resolve });
     const pid = await started.promise;
-    // A process has no words of its own before it has taken up its program.
+    // A process shows its own arguments only after exec.
     while (!argumentsOf(pid).includes(`${folder}/pipe`)) {
       await new Promise((go) => setTimeout(go, 1));
     }

@@ -1,6 +1,6 @@
 /**
- * The words of Percona XtraBackup: argument lists, the option file that carries the password, and what
- * its output and its info files say. Pure. See its option reference and "xtrabackup_info" in its manual.
+ * Percona XtraBackup's command lines, the option file that carries the password, and parsers for
+ * its output and info files. See the option reference and "xtrabackup_info" in its manual.
  */
 import { format, parse } from "../../mysql/gtid.ts";
 import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
@@ -16,7 +16,7 @@ export interface ServerLocation {
 }
 
 export interface XtrabackupRequest {
-  /** Folder of xtrabackup and xbstream. */
+  /** The directory of xtrabackup and xbstream. */
   readonly toolFolder: string;
   /** See `optionFile`. */
   readonly optionFile: string;
@@ -35,19 +35,19 @@ export interface XtrabackupRequest {
 export interface PrepareRequest {
   readonly toolFolder: string;
   readonly folder: string;
-  /** As the tool takes it, such as "2GB". */
+  /** Such as "2GB". */
   readonly useMemory: string;
 }
 
-/** What the tool says about the copy that it took. */
+/** The content of `xtrabackup_info`. */
 export interface CopyInfo {
-  /** GTID set that the copy holds, in our order; empty where the server has no GTIDs. */
+  /** The copy's GTID set, normalized; empty if the server has no GTIDs. */
   readonly gtidSet: string;
   readonly toolVersion: string;
   readonly serverVersion: string;
 }
 
-/** Files that the tool writes last: a copy without them is not whole. */
+/** The files that xtrabackup writes last. A copy without them is incomplete. */
 export const infoFileNames = ["xtrabackup_checkpoints", "xtrabackup_info"] as const;
 export const positionFileName = "xtrabackup_binlog_info";
 
@@ -64,29 +64,29 @@ export function locksGlobally(server: Version): boolean {
 }
 
 /** Copies a running server to standard output. */
-export function backupCommand(wish: XtrabackupRequest): readonly string[] {
-  const { server } = wish;
-  const place = server.socket === null
+export function backupCommand(request: XtrabackupRequest): readonly string[] {
+  const { server } = request;
+  const connection = server.socket === null
     ? [`--host=${server.host}`, `--port=${server.port}`]
     : [`--socket=${server.socket}`];
   return [
-    `${wish.toolFolder}/xtrabackup`,
-    // The tool reads this option only where it comes first.
-    `--defaults-file=${wish.optionFile}`,
-    ...place,
+    `${request.toolFolder}/xtrabackup`,
+    // xtrabackup accepts this option only as the first argument.
+    `--defaults-file=${request.optionFile}`,
+    ...connection,
     `--user=${server.user}`,
     "--backup",
     // The check sends the versions of this host's software to Percona.
-    ...wish.hasVersionCheck === false ? [] : ["--no-version-check"],
-    ...wish.stopsApplier === true ? ["--safe-slave-backup"] : [],
-    `--throttle=${wish.throttle}`,
-    `--parallel=${wish.parallel}`,
+    ...request.hasVersionCheck === false ? [] : ["--no-version-check"],
+    ...request.stopsApplier === true ? ["--safe-slave-backup"] : [],
+    `--throttle=${request.throttle}`,
+    `--parallel=${request.parallel}`,
     "--stream=xbstream",
-    `--target-dir=${wish.workFolder}`,
+    `--target-dir=${request.workFolder}`,
   ];
 }
 
-/** Makes a copy fit to be started. It needs no server and no password. */
+/** Makes a copy startable. It needs no server and no password. */
 export function prepareCommand(
   { toolFolder, folder, useMemory }: PrepareRequest,
 ): readonly string[] {
@@ -100,7 +100,7 @@ export function prepareCommand(
   ];
 }
 
-/** Unpacks standard input into a folder that exists. */
+/** Unpacks standard input into an existing directory. */
 export function receiveCommand(
   { toolFolder, folder, parallel }: {
     readonly toolFolder: string;
@@ -112,8 +112,8 @@ export function receiveCommand(
 }
 
 /**
- * The options of the server and, after them, the password. The tool reads one file only when it is
- * told which, so ours includes the server's.
+ * The server's options followed by the password. With --defaults-file xtrabackup reads only one
+ * file, so this one includes the server's.
  */
 export function optionFile(
   serverFile: string,
@@ -125,30 +125,30 @@ export function optionFile(
     `!include ${serverFile}`,
     "[client]",
     `password=${quoted(password)}`,
-    // What the tool does by itself is left out, as old ones have no such option.
+    // The default is omitted, because old versions lack this option.
     ...(mode === "PREFERRED" ? [] : [`ssl-mode=${mode}`]),
     ...(caFile === null ? [] : [`ssl-ca=${quoted(caFile)}`]),
     "",
   ].join("\n");
 }
 
-/** Why this output is not that of a run that finished; null when it is. */
+/** Why the output does not show a successful run, or null. */
 export function whyUnfinished(output: string): string | null {
   const lines = output.split("\n").map((line) => line.trim()).filter((line) => line !== "");
   const last = lines.at(-1) ?? "";
   if (/(^|\s)completed OK!$/.test(last)) return null;
   const marker = 'its last line is not "completed OK!"';
-  return last === "" ? `${marker}: it wrote nothing` : `${marker}: ${lastError(lines) ?? last}`;
+  return last === "" ? `${marker}: no output` : `${marker}: ${lastError(lines) ?? last}`;
 }
 
-/** The tool logs much after an error, so the last line alone may say little. */
+/** xtrabackup keeps logging after an error, so the last line is often uninformative. */
 function lastError(lines: readonly string[]): string | undefined {
   return lines.findLast((line) => /\[ERROR\]|\berror:|\bfailed\b/i.test(line));
 }
 
 /**
- * Reads `xtrabackup_binlog_info`: file, position and GTID set, separated by tabs. A set of several
- * servers goes on in the next lines.
+ * Parses `xtrabackup_binlog_info`: file, position and GTID set, separated by tabs. A set with
+ * several UUIDs continues on the following lines.
  */
 export function readPosition(text: string): string {
   const fields = text.trimEnd().split("\t");
@@ -158,7 +158,7 @@ export function readPosition(text: string): string {
   return format(parse(fields.slice(2).join("")));
 }
 
-/** Reads `xtrabackup_info`: lines `name = value`, of which the position may take several. */
+/** Parses `xtrabackup_info`: `name = value` lines. The position can span several lines. */
 export function readInfo(text: string): CopyInfo {
   const value = (name: string) => new RegExp(`^${name} = (.*)$`, "m").exec(text)?.[1]?.trim() ?? "";
   const serverVersion = value("server_version");
@@ -169,7 +169,7 @@ export function readInfo(text: string): CopyInfo {
   return { gtidSet: format(parse(set)), toolVersion: value("tool_version"), serverVersion };
 }
 
-/** Reads the answer to `xtrabackup --version`, or undefined where it is another program's. */
+/** Parses `xtrabackup --version`; undefined for the output of another program. */
 export function readToolVersion(output: string): string | undefined {
   return /\bxtrabackup version (\d+\.\d+\.\d+\S*)/.exec(output)?.[1];
 }
@@ -184,7 +184,10 @@ export function toolVersionProblem(tool: string, server: Version): string | null
   return `${cannot}, which is newer: install Percona XtraBackup 8.0.${newerServersFrom} or newer`;
 }
 
-/** Before it, an 8.0 of the tool refuses a server of a later patch; see "supported versions" in its manual. */
+/**
+ * Earlier 8.0 releases refuse a server with a later patch level; see "supported versions" in the
+ * manual.
+ */
 const newerServersFrom = 34;
 
 /** The series of the tool is that of the server, except before MySQL 8. */

@@ -37,7 +37,7 @@ Deno.test("backupCommand() names the option file first and no password at all", 
   ]);
 });
 
-Deno.test("optionFile() says how the server is to be reached, where the user does", () => {
+Deno.test("optionFile() includes the configured TLS settings", () => {
   const text = optionFile("/my.cnf", "p", { mode: "VERIFY_CA", caFile: "/ca.pem" });
   assert.match(text, /\npassword="p"\nssl-mode=VERIFY_CA\nssl-ca="\/ca\.pem"\n$/);
 });
@@ -47,11 +47,11 @@ Deno.test("optionFile() includes the server's file and quotes the password", () 
   assert.equal(text, '!include /etc/mysql/my.cnf\n[client]\npassword="a\\"b\\\\c#d"\n');
 });
 
-Deno.test("whyUnfinished() wants the marker in the last line", () => {
+Deno.test("whyUnfinished() requires the marker in the last line", () => {
   const marker = "2026-11-25T18:43:17.1-00:00 0 [Note] [MY-011825] [Xtrabackup] completed OK!";
   assert.equal(whyUnfinished(`copying\n${marker}\n\n`), null);
   assert.equal(whyUnfinished("261125 18:43:17 completed OK!\n"), null);
-  assert.match(whyUnfinished("") ?? "", /it wrote nothing/);
+  assert.match(whyUnfinished("") ?? "", /no output/);
   assert.match(whyUnfinished(`${marker}\nsomething more`) ?? "", /something more/);
   assert.match(whyUnfinished("was not completed OK! I fear") ?? "", /last line is not/);
 });
@@ -61,7 +61,7 @@ Deno.test("whyUnfinished() shows the last error rather than the last line", () =
   assert.match(whyUnfinished(output) ?? "", /No space left/);
 });
 
-Deno.test("readPosition() joins a set that goes on in the next lines", () => {
+Deno.test("readPosition() joins a GTID set that spans several lines", () => {
   assert.equal(
     readPosition(`binlog.000003\t1234\t${two}:1-5,\n${one}:1-3\n`),
     `${one}:1-3,\n${two}:1-5`,
@@ -70,7 +70,7 @@ Deno.test("readPosition() joins a set that goes on in the next lines", () => {
   assert.equal(readPosition("binlog.000003\t1234\t\n"), "");
 });
 
-Deno.test("readPosition() refuses what is no position", () => {
+Deno.test("readPosition() refuses invalid text", () => {
   for (const text of ["", "binlog.000003 1234", "binlog.000003\tx\t", "b\t1\tnonsense"]) {
     assert.throws(() => readPosition(text), SyntaxError, text);
   }
@@ -93,7 +93,7 @@ Deno.test("readInfo() finds versions and the set over several lines", () => {
   assert.throws(() => readInfo("nothing here"), SyntaxError);
 });
 
-Deno.test("whyUnfit() wants the series of the server, and a tool that knows its patch", () => {
+Deno.test("toolVersionProblem() requires the server's series and support for its patch level", () => {
   const server = (text: string) => {
     const read = parseVersion(text);
     assert.ok(read.ok);
@@ -116,7 +116,7 @@ Deno.test("whyUnfit() wants the series of the server, and a tool that knows its 
   );
 });
 
-Deno.test("readToolVersion() knows the tool and no other program", () => {
+Deno.test("readToolVersion() recognizes only xtrabackup", () => {
   const line = "xtrabackup version 8.0.35-31 based on MySQL server 8.0.35 Linux (x86_64)";
   assert.equal(readToolVersion(line), "8.0.35-31");
   assert.equal(readToolVersion("mariadb-backup based on MariaDB server 10.11.19"), undefined);

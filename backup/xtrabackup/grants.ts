@@ -1,12 +1,12 @@
 /**
- * What xtrabackup needs to be granted at the server that it copies, and what of it an account lacks.
- * Pure. See "Connection and privileges needed" in the tool's manual.
+ * Checks an account for the privileges that xtrabackup needs on the donor. See "Connection and
+ * privileges needed" in its manual.
  */
 import { has } from "../../mysql/capabilities.ts";
 import type { Version } from "../../mysql/version.ts";
 
-const everywhere = ["RELOAD", "PROCESS", "LOCK TABLES", "REPLICATION CLIENT"] as const;
-/** Tables that the tool reads; it ends where one is refused. */
+const globalPrivileges = ["RELOAD", "PROCESS", "LOCK TABLES", "REPLICATION CLIENT"] as const;
+/** Tables that xtrabackup must be able to read. */
 const tables = [
   ["the table log_status", "performance_schema.log_status"],
   ["the table keyring_component_status", "performance_schema.keyring_component_status"],
@@ -15,8 +15,8 @@ const tables = [
 ] as const;
 
 /**
- * One sentence for each kind of grant that is missing, with the statement that gives it; none when
- * nothing is. `grants` are the lines of SHOW GRANTS, `account` is what CURRENT_USER() gives.
+ * One message per missing grant, with the GRANT statement. `grants` are the lines of SHOW GRANTS,
+ * and `account` is CURRENT_USER().
  */
 export function missingGrants(
   { grants, account, version }: {
@@ -26,31 +26,31 @@ export function missingGrants(
   },
 ): readonly string[] {
   const read = grants.map(readGrant).filter((grant) => grant !== null);
-  const granted = (privilege: string, places: readonly string[]) =>
-    read.some(({ privileges, place }) =>
-      places.includes(place) &&
+  const granted = (privilege: string, scopes: readonly string[]) =>
+    read.some(({ privileges, scope }) =>
+      scopes.includes(scope) &&
       (privileges.has(privilege) || privileges.has("ALL PRIVILEGES"))
     );
   const lacking = [
     ...has(version, "dynamic privileges") ? ["BACKUP_ADMIN"] : [],
-    ...everywhere,
+    ...globalPrivileges,
   ].filter((privilege) => !granted(privilege, ["*.*"]));
-  const unread = tables.filter(([word, table]) =>
-    has(version, word) && !granted("SELECT", ["*.*", "performance_schema.*", table])
+  const unread = tables.filter(([feature, table]) =>
+    has(version, feature) && !granted("SELECT", ["*.*", "performance_schema.*", table])
   );
-  const sentence = (privileges: string, place: string) =>
-    `${account} may not do what xtrabackup needs, it lacks ${privileges} on ${place}: run on the ` +
-    `leader "GRANT ${privileges} ON ${place} TO ${quotedAccount(account)}"`;
+  const message = (privileges: string, scope: string) =>
+    `${account} lacks ${privileges} on ${scope}, which xtrabackup needs: on the ` +
+    `primary, run "GRANT ${privileges} ON ${scope} TO ${quotedAccount(account)}"`;
   return [
-    ...lacking.length === 0 ? [] : [sentence(lacking.join(", "), "*.*")],
-    ...unread.map(([, table]) => sentence("SELECT", table)),
+    ...lacking.length === 0 ? [] : [message(lacking.join(", "), "*.*")],
+    ...unread.map(([, table]) => message("SELECT", table)),
   ];
 }
 
 /** The GRANT that an account needs before information_schema lists every table to it; null if it has it. */
 export function grantToSeeAllTables(grants: readonly string[], account: string): string | null {
   const selects = grants.map(readGrant).some((grant) =>
-    grant?.place === "*.*" &&
+    grant?.scope === "*.*" &&
     (grant.privileges.has("SELECT") || grant.privileges.has("ALL PRIVILEGES"))
   );
   const revoked = grants.some((line) => /^REVOKE (SELECT|ALL)\b/.test(line));
@@ -60,18 +60,18 @@ export function grantToSeeAllTables(grants: readonly string[], account: string):
 interface Grant {
   readonly privileges: ReadonlySet<string>;
   /** Without quotes: "*.*", "performance_schema.log_status". */
-  readonly place: string;
+  readonly scope: string;
 }
 
-/** Null for a line that grants a role, or takes something away. */
+/** Null for a role grant or a REVOKE line. */
 function readGrant(line: string): Grant | null {
-  const [, privileges = "", place = ""] = /^GRANT (.+?) ON (\S+) TO /.exec(line) ?? [];
-  if (place === "") return null;
-  const words = privileges.split(",").map((one) => one.trim().toUpperCase());
-  return { privileges: new Set(words), place: place.replaceAll("`", "") };
+  const [, privileges = "", scope = ""] = /^GRANT (.+?) ON (\S+) TO /.exec(line) ?? [];
+  if (scope === "") return null;
+  const names = privileges.split(",").map((one) => one.trim().toUpperCase());
+  return { privileges: new Set(names), scope: scope.replaceAll("`", "") };
 }
 
-/** `name@host` as a statement writes it. */
+/** Quotes `name@host` for SQL. */
 function quotedAccount(account: string): string {
   const at = account.lastIndexOf("@");
   const quoted = (part: string) => `'${part.replaceAll("'", "''")}'`;

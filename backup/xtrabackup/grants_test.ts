@@ -16,7 +16,7 @@ function missing(grants: readonly string[], version = "8.4.3") {
   return missingGrants({ grants, account, version: versionOf(version) });
 }
 
-Deno.test("missingGrants() finds nothing to say about an account that may do everything", () => {
+Deno.test("missingGrants() accepts an account with all privileges", () => {
   const all = [
     `GRANT SELECT, RELOAD, PROCESS, LOCK TABLES, REPLICATION CLIENT ON *.* ${to}`,
     `GRANT BACKUP_ADMIN,CLONE_ADMIN ON *.* ${to}`,
@@ -25,7 +25,7 @@ Deno.test("missingGrants() finds nothing to say about an account that may do eve
   assert.deepEqual(missing([`GRANT ALL PRIVILEGES ON *.* ${to} WITH GRANT OPTION`]), []);
 });
 
-Deno.test("missingGrants() names what is missing with the statements that give it", () => {
+Deno.test("missingGrants() returns the GRANT statements for missing privileges", () => {
   const [global = "", table = "", keys = "", members = "", ...rest] = missing([
     `GRANT PROCESS, LOCK TABLES ON *.* ${to}`,
   ]);
@@ -39,7 +39,7 @@ Deno.test("missingGrants() names what is missing with the statements that give i
   assert.match(members, /"GRANT SELECT ON performance_schema\.replication_group_members TO /);
 });
 
-Deno.test("missingGrants() takes a grant on the table, and not one on another", () => {
+Deno.test("missingGrants() accepts a table-level grant only for the right table", () => {
   const global =
     `GRANT BACKUP_ADMIN, RELOAD, PROCESS, LOCK TABLES, REPLICATION CLIENT ON *.* ${to}`;
   const table = (name: string) => `GRANT SELECT ON \`performance_schema\`.\`${name}\` ${to}`;
@@ -47,7 +47,7 @@ Deno.test("missingGrants() takes a grant on the table, and not one on another", 
   assert.deepEqual(missing(older, "8.0.23"), []);
   assert.match(
     missing(older, "8.0.24").join(),
-    /^[^,]*, it lacks SELECT on \S*keyring_component_st/,
+    /^\S* lacks SELECT on \S*keyring_component_st/,
   );
   assert.deepEqual(missing([...older, table("keyring_component_status")], "8.0.24"), []);
   assert.equal(
@@ -56,12 +56,12 @@ Deno.test("missingGrants() takes a grant on the table, and not one on another", 
   );
 });
 
-Deno.test("missingGrants() asks no old server for what it does not know", () => {
+Deno.test("missingGrants() does not require privileges that an old server lacks", () => {
   const grants = [`GRANT RELOAD, PROCESS, LOCK TABLES, REPLICATION CLIENT ON *.* ${to}`];
   assert.deepEqual(missing(grants, "5.7.44"), []);
 });
 
-Deno.test("grantToSeeAllTables() wants SELECT on everything, without a partial revoke", () => {
+Deno.test("grantToSeeAllTables() requires global SELECT without a partial revoke", () => {
   const all = `GRANT SELECT, INSERT ON *.* ${to}`;
   const wanted = "GRANT SELECT ON *.* TO 'copier'@'localhost'";
   assert.equal(grantToSeeAllTables([all], account), null);

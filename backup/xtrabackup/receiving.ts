@@ -1,4 +1,7 @@
-/** The joiner's tools of a copy over ssh: the folder it comes into, its completeness, its preparation. */
+/**
+ * The recipient's side of an xtrabackup copy: creates the target, checks completeness, runs
+ * --prepare.
+ */
 import { run, succeeded } from "../../lib/process.ts";
 import { describeEnd } from "../../lib/process_end.ts";
 import type { Copied, CopyRequest } from "../copy_method.ts";
@@ -15,13 +18,12 @@ import {
   whyUnfinished,
 } from "./commands.ts";
 
-/** Recovery of a large log takes its time. */
+/** Applying a large redo log can take hours. */
 const prepareMs = 24 * 3_600_000;
 const prepareTermMs = 5_000;
 const outputBytesMax = 262_144;
 const endMs = 5_000;
 
-/** The receiving half of a copy: unpacks the stream, prepares the files, reads the info files. */
 export class Receiving {
   readonly #toolFolder: string;
 
@@ -39,9 +41,9 @@ export class Receiving {
     if (Deno.uid() === 0) await Deno.chown(target, owner.uid, owner.gid);
   }
 
-  /** An sshd that lost its client without a word would keep unpacking for hours. */
+  /** If sshd silently lost its client, xbstream would keep running for hours. */
   endReceivers(target: string): Promise<void> {
-    const are = (words: readonly string[]) => unpacks(words, target);
+    const are = (args: readonly string[]) => unpacks(args, target);
     return killOrphans({ are, doing: `unpack into "${target}"`, endMs });
   }
 
@@ -50,12 +52,14 @@ export class Receiving {
     for (const name of infoFileNames) await read(name);
     const checkpoints = await read(infoFileNames[0]);
     if (!/^backup_type = full-backuped$/m.test(checkpoints)) {
-      throw new Error(`The copy in "${target}" is no full backup: see its ${infoFileNames[0]}`);
+      throw new Error(`The copy in "${target}" is not a full backup: see its ${infoFileNames[0]}`);
     }
     const position = readPosition(await read(positionFileName));
-    const told = readInfo(await read(infoFileNames[1])).gtidSet;
-    if (position !== told) {
-      throw new Error(`The copy in "${target}" names two positions: "${position}" and "${told}"`);
+    const recorded = readInfo(await read(infoFileNames[1])).gtidSet;
+    if (position !== recorded) {
+      throw new Error(
+        `The copy in "${target}" records two different GTID sets: "${position}" and "${recorded}"`,
+      );
     }
     return { gtids: position, bytes: await sizeOf(target) };
   }
@@ -64,8 +68,8 @@ export class Receiving {
     for await (const { name } of Deno.readDir(target)) {
       if (keyringConfigName.test(name)) await Deno.remove(`${target}/${name}`);
     }
-    const wish = { toolFolder: this.#toolFolder, folder: target, useMemory: limits.useMemory };
-    const result = await run(prepareCommand(wish), {
+    const request = { toolFolder: this.#toolFolder, folder: target, useMemory: limits.useMemory };
+    const result = await run(prepareCommand(request), {
       deadlineMs: prepareMs,
       termMs: prepareTermMs,
       stderrBytesMax: outputBytesMax,
@@ -85,12 +89,12 @@ async function readPart(target: string, name: string): Promise<string> {
   try {
     return await Deno.readTextFile(`${target}/${name}`);
   } catch (cause) {
-    throw new Error(`The copy in "${target}" is not whole as it has no ${name}`, { cause });
+    throw new Error(`The copy in "${target}" is incomplete: ${name} is missing`, { cause });
   }
 }
 
-/** Is this our own xbstream into this very folder? */
-function unpacks(words: readonly string[], target: string): boolean {
-  const into = words.includes("-x") && words.includes("-C") && words.includes(target);
-  return into && words.some((word) => /(^|\/)(xb|mb)stream$/.test(word));
+/** Whether these arguments are those of an xbstream that unpacks into `target`. */
+function unpacks(args: readonly string[], target: string): boolean {
+  const into = args.includes("-x") && args.includes("-C") && args.includes(target);
+  return into && args.some((arg) => /(^|\/)(xb|mb)stream$/.test(arg));
 }

@@ -1,39 +1,39 @@
-/** Why a copy did not arrive: judged from how both ends of the pipeline ended. Pure. */
+/** Determines why an xtrabackup stream failed, from the outcomes of both ends of the pipeline. */
 import type { ProcessResult } from "../../lib/process.ts";
 import { describeEnd } from "../../lib/process_end.ts";
 import { explainSsh, type SshIdentity, type SshTarget } from "./ssh.ts";
 import { whyUnfinished } from "./commands.ts";
 
-/** Both programs of a pipeline after their end. */
+/** The outcomes of both programs. */
 export interface SendEnds {
-  /** xtrabackup, here. */
+  /** The local xtrabackup. */
   readonly source: ProcessResult;
   /** ssh, with xbstream at its other end. */
   readonly sink: ProcessResult;
-  /** Which of them ended first, as far as can be seen: the other one is ended by the broken pipe. */
+  /** Which appeared to exit first. The other one then fails with a broken pipe. */
   readonly first: "source" | "sink";
-  /** Why we ended them ourselves, if we did. */
+  /** Why the agent stopped them, if it did. */
   readonly stopped: string | null;
 }
 
 const shownMax = 400;
 
 /**
- * The reason of a failure as the end of a sentence; null when both ends are content. Which of them ended
- * first says nothing then: xtrabackup may tidy up after its last byte. Whether everything is there, the
- * joiner sees by the files that are sent last.
+ * The reason for the failure; null if both ends succeeded. The exit order is then irrelevant, since
+ * xtrabackup may clean up after its last byte. The recipient checks completeness by the files that
+ * are sent last.
  */
 export function whyNotSent(
   ends: SendEnds,
-  place: SshTarget,
+  target: SshTarget,
   identity: SshIdentity,
 ): string | null {
   const source = sourceFault(ends.source);
-  const sink = sinkFault(ends.sink, place, identity);
-  // Both ends of a broken pipe end within a moment, so the first one seen may be the wrong one. What
-  // ssh complains about is never the fault of the sender.
-  const complaint = explainSsh(ends.sink.stderrTail, place, identity);
-  const blamed = sink !== null && (complaint !== null || ends.first === "sink") ? sink : source;
+  const sink = sinkFault(ends.sink, target, identity);
+  // Both ends of a broken pipe exit almost together, so the observed order may be wrong. An ssh
+  // error is never the sender's fault.
+  const sshError = explainSsh(ends.sink.stderrTail, target, identity);
+  const blamed = sink !== null && (sshError !== null || ends.first === "sink") ? sink : source;
   return ends.stopped ?? blamed ?? sink;
 }
 
@@ -48,14 +48,14 @@ function sourceFault(result: ProcessResult): string | null {
 
 function sinkFault(
   result: ProcessResult,
-  place: SshTarget,
+  target: SshTarget,
   identity: SshIdentity,
 ): string | null {
   if (isGood(result)) return null;
-  const explained = explainSsh(result.stderrTail, place, identity);
+  const explained = explainSsh(result.stderrTail, target, identity);
   if (explained !== null) return explained;
-  if (endedWith(result, 255)) return cut(`ssh to ${place.host} failed: ${lastLine(result)}`);
-  return cut(`xbstream on ${place.host} ${describeEnd(result)}: ${lastLine(result)}`);
+  if (endedWith(result, 255)) return cut(`ssh to ${target.host} failed: ${lastLine(result)}`);
+  return cut(`xbstream on ${target.host} ${describeEnd(result)}: ${lastLine(result)}`);
 }
 
 function isGood({ ended }: ProcessResult): boolean {
@@ -71,7 +71,7 @@ function prefixed(program: string, because: string | null): string | null {
 }
 
 function lastLine(result: ProcessResult): string {
-  return result.stderrTail.trimEnd().split("\n").at(-1)?.trim() || "it said nothing";
+  return result.stderrTail.trimEnd().split("\n").at(-1)?.trim() || "no error output";
 }
 
 function cut(text: string): string {

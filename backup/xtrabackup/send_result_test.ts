@@ -31,36 +31,36 @@ function why(ends: Partial<SendEnds>): string | null {
   return whyNotSent(whole, place, identity);
 }
 
-Deno.test("whyNotSent() is content with two good ends and the marker", () => {
+Deno.test("whyNotSent() accepts two successful exits with the marker", () => {
   assert.equal(why({}), null);
 });
 
-Deno.test("whyNotSent() wants the marker whatever the exit code says", () => {
+Deno.test("whyNotSent() requires the marker regardless of the exit code", () => {
   assert.match(why({ source: ended(good, "copied much\n") }) ?? "", /did not finish/);
 });
 
-Deno.test("whyNotSent() blames a killed tool and not the stream that it left cut", () => {
+Deno.test("whyNotSent() reports a killed xtrabackup, not the truncated stream", () => {
   const source = ended({ how: "signal", signal: "SIGKILL" }, "copying\n");
   const because = why({ source, sink: ended(failed, "xb_stream_read_chunk(): wrong chunk\n") });
-  assert.match(because ?? "", /^xtrabackup was ended by SIGKILL .*copying/);
+  assert.match(because ?? "", /^xtrabackup was terminated by SIGKILL .*copying/);
 });
 
-Deno.test("whyNotSent() blames what ssh complains about, even where the pipe broke first", () => {
+Deno.test("whyNotSent() reports an ssh error even if the pipe broke first", () => {
   const sink = ended({ how: "exit", code: 255 }, "Timeout, server joiner not responding.\n");
   assert.match(why({ source: ended(brokenPipe), sink }) ?? "", /the connection to joiner .* broke/);
 });
 
-Deno.test("whyNotSent() blames the receiver that ended first, and shows its last words", () => {
+Deno.test("whyNotSent() reports a receiver that exited first, with its last error line", () => {
   const sink = ended(failed, "xbstream: something odd\n");
   const because = why({ source: ended(brokenPipe), sink, first: "sink" });
-  assert.match(because ?? "", /^xbstream on joiner ended with exit code 1 .*something odd/);
+  assert.match(because ?? "", /^xbstream on joiner exited with code 1 .*something odd/);
 });
 
-Deno.test("whyNotSent() lets the sender tidy up after the receiver has everything", () => {
+Deno.test("whyNotSent() lets the sender exit after the receiver", () => {
   assert.equal(why({ first: "sink" }), null);
 });
 
-Deno.test("whyNotSent() names a missing tool, and a stop of our own before all else", () => {
+Deno.test("whyNotSent() reports a missing tool, and a cancel before anything else", () => {
   const source = ended({ how: "exit", code: 127 }, "sh: 1: exec: /x/xtrabackup: not found\n");
   assert.match(why({ source }) ?? "", /xtrabackup-bindir on the donor/);
   assert.equal(why({ source, stopped: "it was canceled" }), "it was canceled");

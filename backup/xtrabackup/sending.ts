@@ -1,4 +1,4 @@
-/** The donor's tools: its xtrabackup, its login at another host, and one private folder a copy. */
+/** The donor's side of an xtrabackup copy: preflight checks, and the stream over ssh. */
 import { removeSoon } from "../files/directory.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
@@ -27,21 +27,21 @@ import {
 } from "./commands.ts";
 
 export interface SendingSettings {
-  /** Folder of xtrabackup on this host. */
+  /** The directory of xtrabackup on this host. */
   readonly toolFolder: string;
   readonly identity: SshIdentity;
   readonly server: ServerLocation;
-  /** Gives the server's password. It is written only into a file that goes with the copy. */
+  /** The MySQL password. It is written only to a private file that is removed after the copy. */
   readonly password: () => string;
-  /** How the tool reaches the server; it prefers TLS unless it is told. */
+  /** TLS settings for xtrabackup's connection. By default it prefers TLS. */
   readonly transport?: SourceTransport;
   /** The option file of the server. */
   readonly defaultsFile: string;
-  /** A folder of this agent; each copy makes one of its own in it. */
+  /** Each copy creates a private subdirectory here. */
   readonly parentFolder: string;
 }
 
-/** A login and the folder of xbstream behind it. */
+/** An ssh login and the directory of xbstream on that host. */
 export interface SendDestination extends SshTarget {
   readonly toolFolder: string;
 }
@@ -57,12 +57,11 @@ const versionMs = 15_000;
 const helpBytesMax = 1024 ** 2;
 const loginMs = 20_000;
 const askMs = 5_000;
-/** A copy of many terabytes. */
+/** Long enough for many terabytes. */
 const sendMs = 14 * 24 * 3_600_000;
-/** The tool may wait long for its lock, and says nothing meanwhile. */
+/** xtrabackup can wait long for its lock without sending anything. */
 const silenceMs = 600_000;
 
-/** The sending half of a copy: what speaks against it, and the stream over ssh. */
 export class Sending {
   readonly #settings: SendingSettings;
 
@@ -70,7 +69,7 @@ export class Sending {
     this.#settings = settings;
   }
 
-  /** Problems of this host and of the login, each with its next step. */
+  /** Checks the tool, the privileges and the ssh login. Each problem includes its remedy. */
   async check(destination: SendDestination): Promise<{
     readonly problems: readonly string[];
     readonly toolVersion: string | null;
@@ -89,7 +88,7 @@ export class Sending {
     return { problems: [...tool, ...grants, ...login === null ? [] : [login]], toolVersion };
   }
 
-  /** Sends one copy. Nothing of it stays on this host, the password least of all. */
+  /** Streams one copy, and removes its temporary files afterwards. */
   async send(
     order: SendOrder,
     control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
@@ -105,7 +104,7 @@ export class Sending {
       const options = `${workFolder}/options.cnf`;
       const text = optionFile(defaultsFile, password(), transport);
       Deno.writeTextFileSync(options, text, { mode: 0o600, createNew: true });
-      const wish = {
+      const request = {
         ...{ toolFolder, optionFile: options, server, workFolder, parallel, throttle },
         hasVersionCheck: await hasVersionCheck(toolFolder),
         stopsApplier: applier !== null,
@@ -116,7 +115,7 @@ export class Sending {
         parallel,
       });
       return await sendCopy({
-        source: backupCommand(wish),
+        source: backupCommand(request),
         sink: sshCommand(destination, identity, receive),
         place: destination,
         identity,
@@ -125,7 +124,7 @@ export class Sending {
     } catch (error) {
       return { because: messageOf(error), bytes: 0 };
     } finally {
-      // The password goes first. What cannot be removed now goes with the next start of the agent.
+      // Remove the password first. Anything left is removed at the next agent start.
       await removeSoon(`${workFolder}/options.cnf`);
       await removeSoon(workFolder);
     }
@@ -151,7 +150,8 @@ export class Sending {
         const [status] = rowsOf(
           await again.query(dialect.showReplicaStatus, { deadlineMs: askMs }),
         );
-        // A donor that was promoted meanwhile has no applier, and one that failed is left to the agent.
+        // A donor that was promoted meanwhile has no applier. A failed applier is left to the
+        // agent.
         if (status === undefined || text(status, "Last_SQL_Errno") !== "0") return;
         await again.query(dialect.startApplier, { deadlineMs: loginMs });
       },
@@ -169,7 +169,7 @@ export class Sending {
     });
   }
 
-  /** The tool would find out in the middle of its work, one after the other. */
+  /** xtrabackup itself would report missing privileges one at a time, in the middle of the copy. */
   async #whyNotGranted(): Promise<readonly string[]> {
     const { user } = this.#settings.server;
     try {
@@ -185,7 +185,7 @@ export class Sending {
       return missingGrants({ grants: lines.map(String), account, version: read.version });
     } catch (error) {
       const because = messageOf(error);
-      return [`MySQL does not say what ${user} is granted: ${because}`];
+      return [`Cannot read the privileges of ${user}: ${because}`];
     }
   }
 
@@ -197,9 +197,9 @@ export class Sending {
     ]);
     const result = await run(command, { deadlineMs: loginMs, ownSession: true });
     if (succeeded(result)) return null;
-    const said = result.stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
+    const lastLine = result.stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
     return explainSsh(result.stderrTail, destination, identity) ??
-      `ssh to ${destination.host} failed: ${said || "it said nothing"}`;
+      `ssh to ${destination.host} failed: ${lastLine || "no error output"}`;
   }
 }
 
@@ -210,7 +210,7 @@ async function hasVersionCheck(toolFolder: string): Promise<boolean> {
   return !succeeded(result) || result.stdoutTail.includes("--no-version-check");
 }
 
-/** The version of the xtrabackup in a folder, or null. */
+/** The version of the xtrabackup in a directory, or null. */
 export async function toolVersionIn(toolFolder: string): Promise<string | null> {
   const result = await run([`${toolFolder}/xtrabackup`, "--version"], { deadlineMs: versionMs });
   return readToolVersion(`${result.stdoutTail}\n${result.stderrTail}`) ?? null;

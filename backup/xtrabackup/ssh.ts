@@ -1,6 +1,6 @@
 /**
- * How a donor reaches the sshd of a joiner: the argument list, and what its complaints mean. Pure.
- * Nobody is there to be asked, so a host key must be known and a login must need no password.
+ * Builds the ssh command from the donor to the recipient, and explains ssh errors. It runs
+ * unattended, so the host key must be known and the login must not need a password.
  */
 
 /** A login on another host. */
@@ -12,22 +12,22 @@ export interface SshTarget {
 
 /** How this host logs in elsewhere. */
 export interface SshIdentity {
-  /** File of the private key; null for those that ssh finds by itself. */
+  /** The private key file; null for ssh's defaults. */
   readonly key: string | null;
-  /** File of known host keys; null for those that ssh finds by itself. */
+  /** The known_hosts file; null for ssh's defaults. */
   readonly knownHosts: string | null;
   /** Compresses what is sent. */
   readonly compress: boolean;
 }
 
 const connectSeconds = 10;
-/** A dead link is noticed after this many unanswered questions, one every interval. */
+/** A dead connection is detected after `aliveCountMax` unanswered keepalives. */
 const aliveSeconds = 5;
 const aliveCountMax = 3;
 
-/** Runs a command on another host. Values are quoted for the shell that sshd gives every command to. */
+/** Runs a command on another host. Arguments are quoted, because sshd passes them to a shell. */
 export function sshCommand(
-  place: SshTarget,
+  target: SshTarget,
   identity: SshIdentity,
   remote: readonly string[],
 ): readonly string[] {
@@ -42,115 +42,120 @@ export function sshCommand(
     "ControlMaster=no",
     "ControlPath=none",
     `Compression=${identity.compress ? "yes" : "no"}`,
-    ...(identity.key === null ? [] : [`IdentityFile=${fileWord(identity.key)}`]),
+    ...(identity.key === null ? [] : [`IdentityFile=${quotedPath(identity.key)}`]),
     ...(identity.key === null ? [] : ["IdentitiesOnly=yes"]),
     ...(identity.knownHosts === null
       ? []
-      : [`UserKnownHostsFile=${fileWord(identity.knownHosts)}`, "GlobalKnownHostsFile=none"]),
+      : [`UserKnownHostsFile=${quotedPath(identity.knownHosts)}`, "GlobalKnownHostsFile=none"]),
   ];
   return [
     "ssh",
     "-T",
     ...options.flatMap((option) => ["-o", option]),
     "-p",
-    String(place.port),
+    String(target.port),
     "-l",
-    place.user,
+    target.user,
     "--",
-    place.host,
+    target.host,
     remote.map(quoted).join(" "),
   ];
 }
 
-/** Why a value cannot name a login; null when it can. A dash in front would be read as an option. */
+/** Why the target is invalid, or null. A leading dash would be read as an option. */
 export function sshTargetProblem({ user, host, port }: SshTarget): string | null {
-  if (!/^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/.test(user)) return `${JSON.stringify(user)} is no user`;
-  if (!/^[A-Za-z0-9:][A-Za-z0-9.:%_-]{0,254}$/.test(host)) {
-    return `${JSON.stringify(host)} is no host`;
+  if (!/^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/.test(user)) {
+    return `${JSON.stringify(user)} is not a valid user name`;
   }
-  return Number.isInteger(port) && port > 0 && port < 65_536 ? null : `${port} is no port`;
+  if (!/^[A-Za-z0-9:][A-Za-z0-9.:%_-]{0,254}$/.test(host)) {
+    return `${JSON.stringify(host)} is not a valid host name`;
+  }
+  return Number.isInteger(port) && port > 0 && port < 65_536 ? null : `${port} is not a valid port`;
 }
 
-/** What a complaint of ssh means and what helps; null where ssh does not complain. */
+/** Explains a known error in ssh's output, with the remedy; null if there is none. */
 export function explainSsh(
   stderr: string,
-  place: SshTarget,
+  target: SshTarget,
   identity: SshIdentity,
 ): string | null {
-  const known = complaints.find(({ words }) => words.test(stderr));
-  return known?.say(place, identity) ?? null;
+  const known = knownErrors.find(({ pattern }) => pattern.test(stderr));
+  return known?.explain(target, identity) ?? null;
 }
 
-interface Complaint {
-  readonly words: RegExp;
-  readonly say: (place: SshTarget, identity: SshIdentity) => string;
+interface KnownError {
+  readonly pattern: RegExp;
+  readonly explain: (target: SshTarget, identity: SshIdentity) => string;
 }
 
-/** The first that matches counts. */
-const complaints: readonly Complaint[] = [
+/** The first match is used. */
+const knownErrors: readonly KnownError[] = [
   {
-    words: /exec: ssh: not found/,
-    say: () => "the donor has no ssh: install openssh-client there",
+    pattern: /exec: ssh: not found/,
+    explain: () => "the donor has no ssh: install openssh-client there",
   },
   {
-    words: /REMOTE HOST IDENTIFICATION HAS CHANGED/,
-    say: (place, identity) =>
-      `the host key of ${at(place)} is not the one that is known for it: somebody may be in ` +
-      `between. If the host was set up anew, run "ssh-keygen${knownHostsOption(identity)} -R ` +
-      `'${knownName(place)}'", then ${learnKey(place, identity)}`,
+    pattern: /REMOTE HOST IDENTIFICATION HAS CHANGED/,
+    explain: (target, identity) =>
+      `the host key of ${at(target)} has changed, which may be a man-in-the-middle attack. ` +
+      `If the host was reinstalled, run "ssh-keygen${knownHostsOption(identity)} -R ` +
+      `'${knownName(target)}'", then ${learnKey(target, identity)}`,
   },
   {
-    words: /Host key verification failed|No .* host key is known/,
-    say: (place, identity) =>
-      `the host key of ${at(place)} is not known here: ${learnKey(place, identity)}`,
+    pattern: /Host key verification failed|No .* host key is known/,
+    explain: (target, identity) =>
+      `the host key of ${at(target)} is not known here: ${learnKey(target, identity)}`,
   },
   {
-    words: /Permission denied \(|Too many authentication failures/,
-    say: ({ user, host, port }, { key }) =>
-      `${user}@${host} accepts none of our keys: run "ssh-copy-id${
+    pattern: /Permission denied \(|Too many authentication failures/,
+    explain: ({ user, host, port }, { key }) =>
+      `${user}@${host} rejected the donor's ssh keys: run "ssh-copy-id${
         key === null ? "" : ` -i ${key}`
       } -p ${port} ${user}@${host}" as the agent's user`,
   },
   {
-    words: /bad permissions|UNPROTECTED PRIVATE KEY/,
-    say: (_, { key }) => `others can read the private key: run "chmod 600 ${key ?? "KEY"}"`,
+    pattern: /bad permissions|UNPROTECTED PRIVATE KEY/,
+    explain: (_, { key }) =>
+      `other users can read the private key: run "chmod 600 ${key ?? "KEY"}"`,
   },
   {
-    words: /Connection refused/,
-    say: (place) => `no sshd listens at ${at(place)}: start it, or correct [backup] ssh-port there`,
+    pattern: /Connection refused/,
+    explain: (target) =>
+      `no sshd listens at ${at(target)}: start it, or correct [backup] ssh-port there`,
   },
   {
-    words: /Could not resolve hostname/,
-    say: ({ host }) => `the name "${host}" is unknown here: correct [backup] ssh-host there`,
+    pattern: /Could not resolve hostname/,
+    explain: ({ host }) =>
+      `the donor cannot resolve "${host}": correct [backup] ssh-host on the recipient`,
   },
   {
-    words: /timed out|No route to host|Network is unreachable/,
-    say: (place) => `${at(place)} cannot be reached: check the network and the firewall`,
+    pattern: /timed out|No route to host|Network is unreachable/,
+    explain: (target) => `${at(target)} cannot be reached: check the network and the firewall`,
   },
   {
-    words: /Timeout, server .* not responding|Connection (reset|closed)|Broken pipe|client_loop/,
-    say: (place) => `the connection to ${at(place)} broke`,
+    pattern: /Timeout, server .* not responding|Connection (reset|closed)|Broken pipe|client_loop/,
+    explain: (target) => `the connection to ${at(target)} broke`,
   },
   {
-    words: /xbstream: (command )?not found|xbstream: No such file/,
-    say: ({ host }) =>
-      `xbstream is not where [backup] xtrabackup-bindir of ${host} says: install Percona XtraBackup`,
+    pattern: /xbstream: (command )?not found|xbstream: No such file/,
+    explain: ({ host }) =>
+      `xbstream was not found in [backup] xtrabackup-bindir on ${host}: install Percona XtraBackup`,
   },
   {
-    words: /Errcode: 13\b|OS errno 13\b/,
-    say: ({ user, host }) =>
-      `${user} cannot write there on ${host}: [backup] ssh-user must be the user of its mysqld`,
+    pattern: /Errcode: 13\b|OS errno 13\b/,
+    explain: ({ user, host }) =>
+      `${user} cannot write to the target directory on ${host}: [backup] ssh-user must be the user of its mysqld`,
   },
   {
-    words: /No space left on device|Errcode: 28\b|OS errno 28\b/,
-    say: ({ host }) => `the disk of ${host} is full`,
+    pattern: /No space left on device|Errcode: 28\b|OS errno 28\b/,
+    explain: ({ host }) => `the disk of ${host} is full`,
   },
 ];
 
-function learnKey(place: SshTarget, identity: SshIdentity): string {
+function learnKey(target: SshTarget, identity: SshIdentity): string {
   const file = identity.knownHosts ?? "~/.ssh/known_hosts";
-  const port = place.port === 22 ? "" : `-p ${place.port} `;
-  return `run "ssh-keyscan ${port}${place.host} >> ${file}" as the agent's user, and compare with ` +
+  const port = target.port === 22 ? "" : `-p ${target.port} `;
+  return `run "ssh-keyscan ${port}${target.host} >> ${file}" as the agent's user, and compare with ` +
     `what "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub" shows on that host`;
 }
 
@@ -167,11 +172,11 @@ function at({ host, port }: SshTarget): string {
   return `${host} port ${port}`;
 }
 
-/** ssh splits the value of this option at blanks, and knows percent signs. */
-function fileWord(path: string): string {
+/** ssh splits this option's value at spaces and expands percent signs. */
+function quotedPath(path: string): string {
   return `"${path.replaceAll("%", "%%")}"`;
 }
 
-function quoted(word: string): string {
-  return /^[A-Za-z0-9_\/.,:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+function quoted(arg: string): string {
+  return /^[A-Za-z0-9_\/.,:=@-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", `'\\''`)}'`;
 }

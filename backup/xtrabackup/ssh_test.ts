@@ -10,7 +10,7 @@ import {
 const place: SshTarget = { user: "mysql", host: "192.168.0.2", port: 22 };
 const identity: SshIdentity = { key: null, knownHosts: null, compress: false };
 
-Deno.test("sshCommand() asks nobody, accepts known host keys only, and ends a dead link", () => {
+Deno.test("sshCommand() never prompts, accepts only known host keys, and sends keepalives", () => {
   const command = sshCommand(place, identity, ["/usr/bin/xbstream", "-x"]);
   assert.equal(command[0], "ssh");
   for (const option of ["BatchMode=yes", "StrictHostKeyChecking=yes", "ServerAliveCountMax=3"]) {
@@ -20,12 +20,12 @@ Deno.test("sshCommand() asks nobody, accepts known host keys only, and ends a de
   assert.deepEqual(command.slice(-7), end);
 });
 
-Deno.test("sshCommand() quotes what the shell at the other end must not read", () => {
+Deno.test("sshCommand() quotes arguments for the remote shell", () => {
   const command = sshCommand(place, identity, ["x", "-C", "/a b/$(reboot)/it's"]);
   assert.equal(command.at(-1), `x -C '/a b/$(reboot)/it'\\''s'`);
 });
 
-Deno.test("sshCommand() takes a key and known hosts of its own", () => {
+Deno.test("sshCommand() uses the configured key and known_hosts file", () => {
   const own = { key: "/k/id 1", knownHosts: "/k/hosts", compress: true };
   const command = sshCommand(place, own, ["true"]);
   for (
@@ -39,19 +39,19 @@ Deno.test("sshCommand() takes a key and known hosts of its own", () => {
   ) assert.ok(command.includes(option), option);
 });
 
-Deno.test("whyNoPlace() refuses what ssh would read as an option or a command", () => {
+Deno.test("sshTargetProblem() refuses values that ssh would read as an option or a command", () => {
   assert.equal(sshTargetProblem(place), null);
   assert.equal(sshTargetProblem({ ...place, host: "fd21::2" }), null);
   for (const host of ["", "-oProxyCommand=x", "a b", "a;b", "$(x)"]) {
-    assert.match(sshTargetProblem({ ...place, host }) ?? "", /is no host/, host);
+    assert.match(sshTargetProblem({ ...place, host }) ?? "", /is not a valid host/, host);
   }
   for (const user of ["", "-l", "a b", "a@b"]) {
-    assert.match(sshTargetProblem({ ...place, user }) ?? "", /is no user/, user);
+    assert.match(sshTargetProblem({ ...place, user }) ?? "", /is not a valid user/, user);
   }
-  assert.match(sshTargetProblem({ ...place, port: 0 }) ?? "", /is no port/);
+  assert.match(sshTargetProblem({ ...place, port: 0 }) ?? "", /is not a valid port/);
 });
 
-Deno.test("explainSsh() names the next command for each complaint", () => {
+Deno.test("explainSsh() gives the remedy for each known error", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     [
       "No ED25519 host key is known for 192.168.0.2 and you have requested strict checking.\n" +
@@ -60,7 +60,7 @@ Deno.test("explainSsh() names the next command for each complaint", () => {
     ],
     [
       "@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @\nHost key verification failed.",
-      /not the one that is known .* "ssh-keygen -R '192\.168\.0\.2'"/,
+      /has changed, .* "ssh-keygen -R '192\.168\.0\.2'"/,
     ],
     ["mysql@192.168.0.2: Permission denied (publickey).", /run "ssh-copy-id -p 22 mysql@192/],
     ["ssh: connect to host h port 22: Connection refused", /no sshd listens/],
@@ -76,7 +76,7 @@ Deno.test("explainSsh() names the next command for each complaint", () => {
   assert.equal(explainSsh("anything else", place, identity), null);
 });
 
-Deno.test("explainSsh() writes another port as ssh-keygen and ssh-keyscan want it", () => {
+Deno.test("explainSsh() formats a non-default port for ssh-keygen and ssh-keyscan", () => {
   const other = { ...place, port: 2222 };
   const changed = explainSsh("REMOTE HOST IDENTIFICATION HAS CHANGED", other, identity) ?? "";
   assert.match(changed, /-R '\[192\.168\.0\.2\]:2222'/);

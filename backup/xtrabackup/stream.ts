@@ -1,7 +1,7 @@
 /**
- * Sends a copy of the server beside this agent to another host: xtrabackup, a pipe of the kernel, and
- * ssh with xbstream at its other end. No byte of the copy passes through this process; how far it is
- * stands in /proc. Both programs run in sessions of their own and are ended together.
+ * Streams the local server's data to another host: xtrabackup, a FIFO, and ssh with xbstream at the
+ * far end. No data passes through the agent; progress is read from /proc. Both programs run in
+ * their own sessions and are stopped together.
  */
 import { run, type RunOptions } from "../../lib/process.ts";
 import { whyNotSent } from "./send_result.ts";
@@ -14,13 +14,13 @@ export interface StreamRequest {
   readonly sink: readonly string[];
   readonly place: SshTarget;
   readonly identity: SshIdentity;
-  /** A private folder that exists. */
+  /** An existing private directory. */
   readonly workFolder: string;
 }
 
 export interface SendLimits {
   readonly deadlineMs: number;
-  /** No byte for so long is a failure. */
+  /** The stream fails if no data moves for this long. */
   readonly silenceMs: number;
   readonly signal: AbortSignal;
   readonly onBytes: (bytes: number) => void;
@@ -35,10 +35,10 @@ export interface SendResult {
 
 type Side = "source" | "sink";
 
-const lookEveryMs = 250;
-/** What is still on its way when the sender has failed is not worth more. */
+const progressEveryMs = 250;
+/** How long the receiver may keep running after the sender has failed. */
 const lingerMs = 5_000;
-/** xtrabackup gives its locks back and ends its sessions after its last byte. */
+/** xtrabackup releases its locks and closes its sessions after its last byte. */
 const tidyMs = 60_000;
 const termMs = 3_000;
 const fifoMs = 5_000;
@@ -51,17 +51,17 @@ const redirected: Readonly<Record<Side, readonly string[]>> = {
   sink: ["sh", "-c", 'exec "$@" <"$0"'],
 };
 
-/** Runs the pipeline to its end. It never throws for what its programs do. */
-export async function sendCopy(wish: StreamRequest, limits: SendLimits): Promise<SendResult> {
+/** Runs the pipeline to completion. Failures of its programs are returned, not thrown. */
+export async function sendCopy(request: StreamRequest, limits: SendLimits): Promise<SendResult> {
   const startedAt = performance.now();
-  const pipeline = new Pipeline(wish, limits);
+  const pipeline = new Pipeline(request, limits);
   const because = await pipeline.run();
   const durationMs = Math.round(performance.now() - startedAt);
   return { because, bytes: pipeline.bytes, durationMs };
 }
 
 class Pipeline {
-  readonly #wish: StreamRequest;
+  readonly #request: StreamRequest;
   readonly #limits: SendLimits;
   readonly #stop = new AbortController();
   readonly #groups = new Map<Side, number>();
@@ -71,8 +71,8 @@ class Pipeline {
   #bytes = 0;
   #movedAt = performance.now();
 
-  constructor(wish: StreamRequest, limits: SendLimits) {
-    this.#wish = wish;
+  constructor(request: StreamRequest, limits: SendLimits) {
+    this.#request = request;
     this.#limits = limits;
   }
 
@@ -81,24 +81,24 @@ class Pipeline {
   }
 
   async run(): Promise<string | null> {
-    const { workFolder, source, sink, place, identity } = this.#wish;
+    const { workFolder, source, sink, place, identity } = this.#request;
     const pipe = `${workFolder}/pipe`;
     const made = await run(["mkfifo", "-m", "600", "--", pipe], { deadlineMs: fifoMs });
     if (made.ended.how !== "exit" || made.ended.code !== 0) {
-      return `a pipe cannot be made in "${workFolder}": ${made.stderrTail.trim()}`;
+      return `cannot create a FIFO in "${workFolder}": ${made.stderrTail.trim()}`;
     }
     const cancel = () => this.#end("it was canceled");
     this.#limits.signal.addEventListener("abort", cancel, { once: true });
     if (this.#limits.signal.aborted) cancel();
-    const watch = setInterval(() => this.#look(), lookEveryMs);
+    const watch = setInterval(() => this.#checkProgress(), progressEveryMs);
     try {
       const [sourceEnd, sinkEnd] = await Promise.all([
         this.#side("source", [...redirected.source, pipe, ...source]),
         this.#side("sink", [...redirected.sink, pipe, ...sink]),
       ]);
       const ends = { source: sourceEnd, sink: sinkEnd };
-      const told = { ...ends, first: this.#first ?? "source", stopped: this.#stopped };
-      return whyNotSent(told, place, identity);
+      const outcome = { ...ends, first: this.#first ?? "source", stopped: this.#stopped };
+      return whyNotSent(outcome, place, identity);
     } finally {
       clearInterval(watch);
       clearTimeout(this.#linger);
@@ -120,7 +120,7 @@ class Pipeline {
     this.#endGroup(side);
     const failed = result.ended.how !== "exit" || result.ended.code !== 0;
     this.#first ??= side;
-    // Without a receiver nothing is worth sending. A receiver still takes what is on its way.
+    // Stop at once if the receiver fails. If the sender fails, let the receiver drain the pipe.
     if (side === "sink" && failed) this.#stop.abort();
     else if (side === "sink") this.#stopIn(tidyMs);
     else if (failed) this.#stopIn(lingerMs);
@@ -131,7 +131,7 @@ class Pipeline {
     this.#linger ??= setTimeout(() => this.#stop.abort(), milliseconds);
   }
 
-  /** Children of a program that was killed would go on and hold the pipe open. */
+  /** Children of a killed program would keep running and hold the pipe open. */
   #endGroup(side: Side): void {
     const group = this.#groups.get(side);
     this.#groups.delete(side);
@@ -139,7 +139,7 @@ class Pipeline {
     try {
       Deno.kill(-group, "SIGKILL");
     } catch {
-      // Nobody of that group is left, as it should be.
+      // The process group is already gone.
     }
   }
 
@@ -149,7 +149,7 @@ class Pipeline {
   }
 
   /** Progress: what ssh has read from the pipe. */
-  #look(): void {
+  #checkProgress(): void {
     const pid = this.#groups.get("sink");
     const bytes = pid === undefined ? 0 : bytesReadBy(pid);
     if (bytes > this.#bytes) {
@@ -168,7 +168,7 @@ function bytesReadBy(pid: number): number {
   try {
     return Number(/^rchar: (\d+)$/m.exec(Deno.readTextFileSync(`/proc/${pid}/io`))?.[1] ?? 0);
   } catch {
-    // It ended, or it belongs to somebody else; then only its end is known.
+    // It exited or belongs to another user; progress is then unknown.
     return 0;
   }
 }

@@ -21,13 +21,13 @@ async function send(source: string, sink = receiver) {
   }
 }
 
-Deno.test("sendCopy() lets the sender tidy up after its last byte", async () => {
+Deno.test("sendCopy() lets the sender clean up after its last byte", async () => {
   const tidying = "echo all; exec >&-; sleep 1; echo 'completed OK!' >&2";
   assert.equal((await send(tidying)).because, null);
 });
 
-Deno.test("sendCopy() ends a sender whose receiver failed, and says why that did", async () => {
+Deno.test("sendCopy() stops the sender if the receiver fails, and reports the receiver's error", async () => {
   const result = await send("sleep 60", ["sh", "-c", "echo 'no space' >&2; exit 1"]);
-  assert.match(result.because ?? "", /xbstream on here ended with exit code 1.*no space/);
+  assert.match(result.because ?? "", /xbstream on here exited with code 1.*no space/);
   assert.ok(result.durationMs < 30_000);
 });

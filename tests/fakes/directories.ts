@@ -1,13 +1,13 @@
-/** A file system in memory for the tests of moves and rebuilds: paths, trees and a full disk. */
+/** An in-memory file system for tests of moves and rebuilds. */
 import { ownPrefix } from "../../backup/files/locations.ts";
 import type { Directories, Owner } from "../../backup/ports.ts";
 
 export interface MemoryDirectories extends Directories {
   /** Every file with its text, by path. */
   readonly files: Map<string, string>;
-  /** Fails the move with this number, counted from 1; then the disk is well again. */
+  /** The one move that fails, counted from 1. */
   failMove: number | null;
-  /** Folders whose names were changed by moves since they were put on disk. */
+  /** Directories changed by moves since their last sync. */
   readonly unsynced: Set<string>;
   /** Where another file system is mounted. */
   readonly mounts: Set<string>;
@@ -15,7 +15,7 @@ export interface MemoryDirectories extends Directories {
 
 const root: Owner = { uid: 0, gid: 0 };
 
-/** Folders exist by their files and by `make`. */
+/** A directory exists if it contains a file or was created with `make`. */
 export function memoryDirectories(files: Readonly<Record<string, string>>): MemoryDirectories {
   const known = new Map(Object.entries(files));
   const made = new Set<string>();

@@ -1,4 +1,4 @@
-/** A node of three whose server is what its data folder holds, for the tests of rebuilds. */
+/** A fake node in a cluster of three, for rebuild tests. Its data is an in-memory directory. */
 import type { CopyMethod } from "../../backup/copy_method.ts";
 import { type MemoryDirectories, memoryDirectories } from "./directories.ts";
 import { type Inventory, plainInventory } from "../../backup/inventory.ts";
@@ -8,7 +8,7 @@ import type { RebuildRequest } from "../../backup/rebuild/checks.ts";
 
 export const own = "00000000-0000-0000-0000-00000000000a";
 export const others = "00000000-0000-0000-0000-00000000000b";
-/** What a command without options asks for. */
+/** The request of a command without options. */
 export const rebuildRequest: RebuildRequest = {
   from: null,
   method: "auto",
@@ -18,7 +18,6 @@ export const rebuildRequest: RebuildRequest = {
 };
 export const oldFiles = { "/db/data/ibdata1": "old", "/db/data/shop/a.ibd": "old" };
 
-/** A node of three with a server that is what its data folder holds. */
 export class FakeNode {
   readonly disk: MemoryDirectories;
   readonly calls: string[] = [];
@@ -91,7 +90,7 @@ export class FakeNode {
   }
 }
 
-/** What the members tell when all three are well. */
+/** The survey of three healthy members. */
 export function surveyOf(executed: string, replicates = true): Survey {
   const member = (id: string, role: string) => ({
     id,
@@ -115,7 +114,7 @@ export function surveyOf(executed: string, replicates = true): Survey {
   };
 }
 
-/** A method that writes one file; it fails or hangs as the test wants. */
+/** A method that writes one file, fails or hangs. */
 export function methodOf(
   node: FakeNode,
   copying: "works" | "fails" | "hangs" = "works",
@@ -174,7 +173,7 @@ export function taskOf(abort = new AbortController(), memo: Checkpoint = null, r
     progress: () => {},
     remember: ({ step, memo, apart = null, word = "NONE" }) => {
       words.push(word);
-      // As JSON, which is what a journal keeps.
+      // Round-trip through JSON, as a real journal does.
       journal.memo = JSON.parse(JSON.stringify(memo));
       journal.apart = apart;
       journal.step = step;

@@ -1,4 +1,4 @@
-/** A backup and a host without data in temporary folders, for the tests of restores: real files and checksums. */
+/** A backup and an empty host in temporary directories, for restore tests. */
 import { contentsOf } from "../../backup/files/checksums.ts";
 import { plainInventory } from "../../backup/inventory.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
@@ -46,7 +46,7 @@ export class Place implements Disposable {
     return this;
   }
 
-  /** Writes a file into the data folder. */
+  /** Writes a file into the data directory. */
   write(name: string, text: string): void {
     Deno.writeTextFileSync(`${this.data}/${name}`, text);
   }
@@ -121,7 +121,7 @@ export class Place implements Disposable {
   }
 }
 
-/** A job that remembers, as its journal would. */
+/** A job that records its checkpoints. */
 export function task(place: Place, change: Partial<RestoreTask> = {}) {
   const memos: unknown[] = [];
   const apart: (string | null)[] = [];

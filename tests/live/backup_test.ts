@@ -91,7 +91,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     joiner.signalAgent("SIGKILL");
     await joiner.agentGone();
     await joiner.startAgent();
-    assert.match((await rebuild).stderrTail, /rolled back, the old data is in place again/);
+    assert.match((await rebuild).stderrTail, /rolled back, rolled back to the old data/);
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
@@ -102,7 +102,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     await lab.network.fault(parted([joiner.host.name], [donor.host.name]));
     const result = await rebuild;
     await lab.network.heal();
-    assert.match(result.stderrTail, /the old data is in place again and nothing was lost/);
+    assert.match(result.stderrTail, /rolled back to the old data, nothing was lost/);
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },

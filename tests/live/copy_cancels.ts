@@ -59,7 +59,7 @@ export async function cancelHeld(joiner: HostNode, hold: Hold): Promise<void> {
     const canceled = await joiner.xenon(["jobs", "cancel"], jobMs);
     assert.ok(succeeded(canceled), describeResult(canceled));
   }
-  assert.match((await rebuild).stderrTail, /the old data is in place again and nothing was lost/);
+  assert.match((await rebuild).stderrTail, /rolled back to the old data, nothing was lost/);
   const back = await poll(patienceMs, async () => {
     return (await joiner.status())?.mysql.serverUuid === before ? true : null;
   });

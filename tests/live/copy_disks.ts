@@ -71,7 +71,7 @@ async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): P
   await run(["dd", "if=/dev/zero", `of=${filler}`, "bs=1M", "status=none"], { deadlineMs: fillMs });
   assert.match(
     (await rebuild).stderrTail,
-    /the disk of .* is full.*the old data is in place again/,
+    /the disk of .* is full.*rolled back to the old data/,
   );
 }
 

@@ -50,7 +50,7 @@ Deno.test("temporary servers leave the keyring of the real server alone", async 
   });
   await test.step("a backup of encrypted data is refused before it begins", async () => {
     const said = refusal(await lab.xenon(replica, backup, jobLimit));
-    assert.match(said, /nothing was touched: clone: encrypted data \(xenon_demo\.secret\)/);
+    assert.match(said, /nothing was changed: clone: encrypted data \(xenon_demo\.secret\)/);
   });
   await test.step("a rebuilt replica reads them, also after a key rotation and a restart", async () => {
     ok(await lab.xenon(replica, ["mysql", "rebuildme"], jobLimit));

@@ -123,7 +123,7 @@ async function externalTablespaces(
 
   const backup = ["mysql", "backup", "--to", backups, ...from];
   const said = refusal(await lab.xenon(replica, backup, jobLimit));
-  assert.match(said, /nothing was touched: clone: tablespaces outside .*\/xenon_demo\/far/);
+  assert.match(said, /nothing was changed: clone: tablespaces outside .*\/xenon_demo\/far/);
   const moveIn = (name: string) =>
     unlogged(
       ...[...said.matchAll(/"(ALTER TABLE .*?)"/g)].slice(0, 2).map(([, one = ""]) =>
@@ -147,7 +147,7 @@ async function failAfterCopy(
   const running = begin();
   const resume = await holdCopyBelow(node.sandbox.dataFolder, patienceMs);
   await sql(donor, "CREATE TABLE xenon_demo.late (n INT) ENGINE=MyISAM").finally(resume);
-  assert.match(refusal(await running), /incomplete: .*the old data is in place again/);
+  assert.match(refusal(await running), /incomplete: .*rolled back to the old data/);
   await sql(donor, "DROP TABLE xenon_demo.late");
 }
 

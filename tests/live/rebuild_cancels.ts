@@ -49,7 +49,7 @@ export const cancels: Readonly<Record<string, Cancel>> = {
         [Symbol.asyncDispose]: () => Promise.resolve(other.signalAgent("SIGCONT")),
       }),
     reach: async (ward, { joiner, other }, job) => {
-      await ward.said(joiner, job, /^S2 /);
+      await ward.said(joiner, job, /^Donor: /);
       other.signalAgent("SIGSTOP");
     },
     becomes: "asBefore",
@@ -61,7 +61,7 @@ export const cancels: Readonly<Record<string, Cancel>> = {
   },
   "while the donor catches up (S7), which a locked table keeps it from": {
     hold: lockTable,
-    reach: (ward, { joiner }, job) => ward.said(joiner, job, /^S6 /),
+    reach: (ward, { joiner }, job) => ward.said(joiner, job, /^Stopped MySQL/),
     becomes: "asBefore",
   },
   "while the new server starts (S11 to S15), which is frozen": {

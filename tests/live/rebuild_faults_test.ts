@@ -30,7 +30,7 @@ async function killAgentInCopy(ward: RebuildLab): Promise<void> {
   const before = await uuidOf(joiner);
   const job = await ward.begin(joiner);
   await ward.holdCopy(joiner, job);
-  await ward.said(joiner, job, /^S9 copying/);
+  await ward.said(joiner, job, /^Copying data/);
   joiner.signalAgent("SIGKILL");
   await joiner.agentGone();
   await joiner.startAgent();
@@ -71,7 +71,7 @@ async function loseDonor(ward: RebuildLab): Promise<void> {
   const before = await uuidOf(joiner);
   const job = await ward.begin(joiner, { from: donor.id });
   const goOn = await ward.holdCopy(joiner, job);
-  await ward.said(joiner, job, /^S9 copying/);
+  await ward.said(joiner, job, /^Copying data/);
   // Its agent would start it again.
   donor.signalAgent("SIGSTOP");
   await donor.signalServer("SIGKILL");
@@ -79,7 +79,7 @@ async function loseDonor(ward: RebuildLab): Promise<void> {
   const { job: ended } = await ward.ended(joiner, job);
   donor.signalAgent("SIGCONT");
   assert.equal(ended.state, "failed");
-  assert.match(ended.sentence, /the old data is in place again and nothing was lost/);
+  assert.match(ended.sentence, /rolled back to the old data, nothing was lost/);
   await asBefore(ward, joiner, before);
 }
 
@@ -109,7 +109,7 @@ async function fillDisk(ward: RebuildLab): Promise<void> {
   const { job: ended } = await ward.ended(joiner, job);
   disk.empty();
   assert.equal(ended.state, "failed");
-  assert.match(ended.sentence, /the old data is in place again and nothing was lost/);
+  assert.match(ended.sentence, /rolled back to the old data, nothing was lost/);
   await asBefore(ward, joiner, before);
 }
 

@@ -53,7 +53,7 @@ async function breakLink(
   // The first job of this node. Else the copy might be over before the link is cut.
   const goOn = await holdCopy({ dataFolder: joiner.dataFolder, job: 1, patienceMs });
   const copying = await poll(patienceMs, async () => {
-    return (await joiner.status())?.sentence.includes("(S9)") ? true : null;
+    return (await joiner.status())?.sentence.includes("(copying data)") ? true : null;
   });
   assert.ok(copying, await lab.sentences());
   await lab.network.fault(parted([joiner.host.name], [donor.host.name]));
@@ -61,7 +61,7 @@ async function breakLink(
   const result = await running;
   assert.match(
     result.stderrTail,
-    /the old data is in place again and nothing was lost/,
+    /rolled back to the old data, nothing was lost/,
     describeResult(result),
   );
   await lab.network.heal();

@@ -39,7 +39,7 @@ async function rebuildFollower(ward: RebuildLab): Promise<void> {
   assert.ok(succeeded(result), describeResult(result));
   const steps = [...result.stdoutTail.matchAll(/^S(\d+) /gm)].map(([, number]) => Number(number));
   assert.deepEqual([...new Set(steps)], Array.from({ length: 18 }, (_, index) => index + 1));
-  assert.match(result.stdoutTail, /^S8 old data moved aside to .*\/\.xenon-old-\d+$/m);
+  assert.match(result.stdoutTail, /^Moved the old data to .*\/\.xenon-old-\d+$/m);
   assert.match(result.stdoutTail, /^completed OK!$/m);
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
@@ -53,7 +53,7 @@ async function rebuildEmptied(ward: RebuildLab): Promise<void> {
   Deno.removeSync(joiner.sandbox.dataFolder, { recursive: true });
   const refused = await lab.xenon(joiner, ["mysql", "rebuildme", "--dry-run"], long);
   assert.ok(succeeded(refused), describeResult(refused));
-  assert.match(refused.stdoutTail, /^would do S8 not needed: there is no old data$/m);
+  assert.match(refused.stdoutTail, /^Would skip \(there is no old data\): move the old data.*$/m);
   const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--method=clone"], long);
   assert.ok(succeeded(result), describeResult(result));
   await ward.whole();
@@ -78,7 +78,7 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
   const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--force"], long);
   assert.ok(succeeded(result), describeResult(result));
   const [, folder = "", log] =
-    /^Saved what exists only here to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
+    /^Saved the transactions that the primary lacks to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
       .exec(result.stdoutTail) ?? [];
   if (log === undefined) {
     assert.match(Deno.readTextFileSync(`${folder}/extra.sql`), new RegExp(`${uuid}:1'.*`, "i"));
@@ -111,7 +111,10 @@ async function addNewHost(ward: RebuildLab): Promise<void> {
   const again = await lab.xenon(node, ["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(again), describeResult(again));
   for (const folder of [node.sandbox.dataFolder, ...host.logFolders]) {
-    assert.match(again.stdoutTail, new RegExp(`^S8 .*${folder}/\\.xenon-old-2\\b`, "m"));
+    assert.match(
+      again.stdoutTail,
+      new RegExp(`^Moved the old data .*${folder}/\\.xenon-old-2\\b`, "m"),
+    );
     const names = [...Deno.readDirSync(folder)].map(({ name }) => name);
     assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], folder);
     assert.notDeepEqual(names, [], folder);

@@ -280,7 +280,7 @@ const faults: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
       throttle: slow,
       limits: { onBytes: once(() => killTool(lab)) },
     });
-    assert.match(because ?? "", /xtrabackup was ended by SIGKILL/);
+    assert.match(because ?? "", /xtrabackup was terminated by SIGKILL/);
   },
   "output without its last line is no copy, whatever the exit code says": async (lab) => {
     const tool = `${lab.toolFolder}/xtrabackup`;

@@ -60,8 +60,8 @@ await testWithHosts(
       ok(await replica.xenon(["mysql", "shutdown"], jobMs));
       assert.ok(await replica.serverGone());
       const said = ok(await replica.xenon(["mysql", "rebuildme", "--force"], jobMs));
-      assert.match(said, /^S9 copying .* by xtrabackup$/m);
-      assert.match(said, /^S15 not needed/m);
+      assert.match(said, /^Copying data from .* with xtrabackup$/m);
+      assert.match(said, /^gtid_purged needs no change/m);
       assert.ok(namesIn(logs).includes("other-name.000001"), namesIn(logs).join());
       await assertSameData([primary, replica, other]);
     });
