@@ -28,7 +28,7 @@ export function readFixed(rows: unknown): FixedSettings {
   return Object.fromEntries(fixedNames.map((name) => [name, text(row, name)]));
 }
 
-/** A program that cannot try the file system, as its data folder is gone, says 2 where 0 is set. */
+/** Without a data directory mysqld cannot test the file system, and reports 2 instead of 0. */
 function meantBy(name: string, value: string | undefined): string | undefined {
   return name === "lower_case_table_names" && value === "2" ? "0" : value;
 }

@@ -74,7 +74,7 @@ Deno.test("a start command ends with the leadership that it belongs to", async (
   const hooks = createHooks(() => ({ ...unchecked, start: "sleep 60", stop: null, limitMs }));
   const started = hooks.leaderStart({}, { signal: leadership.signal });
   leadership.abort(new Error("over"));
-  await assert.rejects(started, /was no longer wanted/);
+  await assert.rejects(started, /was canceled/);
 });
 
 Deno.test("a hook without a command succeeds, and does not run the other hook's command", async () => {

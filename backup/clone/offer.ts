@@ -20,7 +20,7 @@ export const offerSchema = v.object({
 
 export type CloneOffer = Readonly<v.InferOutput<typeof offerSchema>>;
 
-/** Asked on the donor; changes nothing. */
+/** Run on the donor; read-only. */
 export const offerQueries = {
   settings: "SELECT @@version AS version, @@innodb_page_size AS page_size, " +
     "@@innodb_data_file_path AS data_file_path, @@character_set_server AS character_set, " +

@@ -141,7 +141,7 @@ function blockedProblem(donor: string, self: string, { members }: Survey): strin
     `with --from=${donor}, and add ${leaving} again`;
 }
 
-/** Reads this node before the primary; see `extraOf`. */
+/** Reads this node before the primary; see `errantTransactions`. */
 async function readClusterState({ host, wish }: CheckOptions) {
   const local = await freshLocal(host);
   return { local, survey: await host.survey(wish.from) };

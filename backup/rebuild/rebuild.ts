@@ -39,7 +39,7 @@ async function begin(run: Run, wish: RebuildRequest): Promise<string> {
   if (!wish.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
   const result = await checkRebuild({ ...options, wish, job: task.number, control });
   if (result.kind === "problems") throw refusal(task, result.problems);
-  const { memo, method } = result.checked;
+  const { method } = result.checked;
   task.say(`Preflight checks passed; method: ${method.name}`);
   if (wish.dryRun) return printPlan(task, result.checked);
   const saved = await save(run, result.checked);

@@ -17,8 +17,28 @@ const newFiles = ["/db/data/ibdata1", "/db/data/mysqld-auto.cnf"];
 
 const handedBack = "The agent manages MySQL again; automatic restarts are resumed";
 const output = [
-"Primary: c:1","Donor: b:1 (healthy replica, 0 s behind)","Preflight checks passed; method: clone",
-"This node is a learner during the rebuild: it does not vote or run for election","Automatic restarts of MySQL are paused","Stopped MySQL","Donor b:1 is ready","Moved the old data to /db/data/.xenon-old-7","Copying data from b:1 with clone","Copied","The new data needs no prepare phase","Started MySQL","MySQL accepts connections","Verified: MySQL has every transaction that the primary had when the rebuild started","Reset the replication settings copied from the donor","gtid_purged needs no change",handedBack,"Replicating from the primary","Caught up with the primary","Removed the old data in /db/data/.xenon-old-7","This node was rebuilt from b:1 in 0 s"];
+  "Primary: c:1",
+  "Donor: b:1 (healthy replica, 0 s behind)",
+  "Preflight checks passed; method: clone",
+  "This node is a learner during the rebuild: it does not vote or run for election",
+  "Automatic restarts of MySQL are paused",
+  "Stopped MySQL",
+  "Donor b:1 is ready",
+  "Moved the old data to /db/data/.xenon-old-7",
+  "Copying data from b:1 with clone",
+  "Copied",
+  "The new data needs no prepare phase",
+  "Started MySQL",
+  "MySQL accepts connections",
+  "Verified: MySQL has every transaction that the primary had when the rebuild started",
+  "Reset the replication settings copied from the donor",
+  "gtid_purged needs no change",
+  handedBack,
+  "Replicating from the primary",
+  "Caught up with the primary",
+  "Removed the old data in /db/data/.xenon-old-7",
+  "This node was rebuilt from b:1 in 0 s",
+];
 
 Deno.test("rebuild() reports all steps in order", async () => {
   const node = new FakeNode();

@@ -80,7 +80,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     Deno.writeTextFileSync(`${foreign}/letter`, "dear");
     for (const to of [foreign, `${node.dataFolder}/backups`]) {
       const result = await node.xenon(["mysql", "backup", "--to", to], jobMs);
-      assert.match(result.stderrTail, /nothing was touched/);
+      assert.match(result.stderrTail, /nothing was changed/);
     }
     assert.deepEqual(namesIn(foreign), ["letter"]);
   },
@@ -91,7 +91,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     joiner.signalAgent("SIGKILL");
     await joiner.agentGone();
     await joiner.startAgent();
-    assert.match((await rebuild).stderrTail, /rolled back, rolled back to the old data/);
+    assert.match((await rebuild).stderrTail, /rolled back to the old data/);
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
@@ -123,7 +123,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       const removed = await leader.xenon(["cluster", "remove", "--wait", node.id], jobMs);
       assert.ok(succeeded(removed), describeResult(removed));
       const refused = await node.xenon(["mysql", "restore", "--from", backupsOf(lab)], jobMs);
-      assert.match(refused.stderrTail, /nothing was touched/);
+      assert.match(refused.stderrTail, /nothing was changed/);
       await fillNewHost(node, { donor: leader.id, sending: (joiner) => sending(lab, joiner) });
       await quiet(lab);
       await node.becomeNew();

@@ -26,7 +26,7 @@ export const holds: Readonly<Record<string, Hold>> = {
   "before the purged transactions are set (S14), which then happens all the same (S15)": async (
     joiner,
   ) => {
-    const before = timesSaid(joiner, "S13");
+    const before = timesLogged(joiner, "Verified:");
     await pidOf(joiner, preparing);
     // The old server is stopped, so this is the new one. It answers long after its process is there.
     assert.ok(await poll(patienceMs, async () => await joiner.serverGone(0) ? null : true));
@@ -35,14 +35,15 @@ export const holds: Readonly<Record<string, Hold>> = {
     joiner.signalAgent("SIGCONT");
     const waits = await poll(
       patienceMs,
-      () => Promise.resolve(timesSaid(joiner, "S13") > before || null),
+      () => Promise.resolve(timesLogged(joiner, "Verified:") > before || null),
     );
     assert.ok(waits, "the job waits in S14");
-    const settings = timesSaid(joiner, "S15");
+    const settings = timesLogged(joiner, "Set gtid_purged");
     return {
       async [Symbol.asyncDispose]() {
         await lock.close();
-        const set = () => Promise.resolve(timesSaid(joiner, "S15") > settings || null);
+        const set = () =>
+          Promise.resolve(timesLogged(joiner, "Set gtid_purged") > settings || null);
         assert.ok(await poll(patienceMs, set), "S15 follows");
       },
     };
@@ -76,8 +77,8 @@ async function pidOf(node: HostNode, line: RegExp): Promise<number> {
 }
 
 /** How often the jobs of the node said so far that this step is done. */
-function timesSaid({ logPath }: HostNode, step: string): number {
-  return Deno.readTextFileSync(logPath).split(`"${step} `).length;
+function timesLogged({ logPath }: HostNode, start: string): number {
+  return Deno.readTextFileSync(logPath).split(`"${start}`).length;
 }
 
 /** As soon as the server answers: it can forget no source and empty no binary log then. */

@@ -64,7 +64,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       ] as const
     ) {
       const said = refusal(await lab.xenon(node, words, jobLimit));
-      assert.match(said, /nothing was touched/);
+      assert.match(said, /nothing was changed/);
       const tables = ["a (ARCHIVE)", "c (CSV)", "g (MRG_MYISAM)", "h (MEMORY)", "m 1 (MyISAM)"];
       for (const table of tables) assert.ok(said.includes(`shop.${table}`), said);
       assert.doesNotMatch(said, /BLACKHOLE/);

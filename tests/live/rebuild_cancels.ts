@@ -101,7 +101,7 @@ export async function cancelOnce(ward: RebuildLab, cancel: Cancel): Promise<void
     assert.equal(await uuidOf(joiner), before);
     assert.deepEqual(leftovers(joiner), []);
   } else {
-    assert.match(sentence, /the new server runs .* it stays; the old data is kept in /);
+    assert.match(sentence, /not rolled back, because the new server .*; the old data is kept in /);
     assert.notEqual(await uuidOf(joiner), before);
     assert.deepEqual(leftovers(joiner), [`.xenon-old-${job}`]);
     Deno.removeSync(`${joiner.sandbox.dataFolder}/.xenon-old-${job}`, { recursive: true });

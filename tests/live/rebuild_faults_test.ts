@@ -36,7 +36,7 @@ async function killAgentInCopy(ward: RebuildLab): Promise<void> {
   await joiner.startAgent();
   const { job: ended, lines } = await ward.ended(joiner, job);
   assert.equal(ended.state, "failed");
-  assert.match(lines.join("\n"), /restarted while the rebuild was at "copying": rolling back/);
+  assert.match(lines.join("\n"), /restarted in the rebuild phase "copying": rolling back/);
   await asBefore(ward, joiner, before);
 }
 
@@ -59,7 +59,7 @@ async function killAgentAfterCopy(ward: RebuildLab): Promise<void> {
   assert.equal(ended.state, "done", ended.sentence);
   assert.match(
     lines.join("\n"),
-    /restarted while the rebuild was at "(placing|starting|following)": going on/,
+    /restarted in the rebuild phase "(placing|starting|following)": resuming/,
   );
   await ward.whole();
   assert.notEqual(await uuidOf(joiner), before);

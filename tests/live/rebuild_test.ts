@@ -37,8 +37,7 @@ async function rebuildFollower(ward: RebuildLab): Promise<void> {
   const before = await uuidOf(joiner);
   const result = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
   assert.ok(succeeded(result), describeResult(result));
-  const steps = [...result.stdoutTail.matchAll(/^S(\d+) /gm)].map(([, number]) => Number(number));
-  assert.deepEqual([...new Set(steps)], Array.from({ length: 18 }, (_, index) => index + 1));
+  assert.match(result.stdoutTail, /^Donor: [^]*^Stopped MySQL[^]*^Copied [^]*^Caught up/m);
   assert.match(result.stdoutTail, /^Moved the old data to .*\/\.xenon-old-\d+$/m);
   assert.match(result.stdoutTail, /^completed OK!$/m);
   assert.notEqual(await uuidOf(joiner), before);
@@ -74,7 +73,10 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
   await connection.query("FLUSH PRIVILEGES", { deadlineMs: statementMs });
   await connection.close();
   const refused = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
-  assert.match(refused.stderrTail, /exists? only here.*max-allowed-local-trx-count allows 0/);
+  assert.match(
+    refused.stderrTail,
+    /that the primary lacks, but backup.max-allowed-local-trx-count is 0/,
+  );
   const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--force"], long);
   assert.ok(succeeded(result), describeResult(result));
   const [, folder = "", log] =
@@ -91,10 +93,10 @@ async function refuseWrongNodes(ward: RebuildLab): Promise<void> {
   const { lab } = ward;
   const { leader, joiner } = await ward.cast();
   const leading = await lab.xenon(leader, ["mysql", "rebuildme"], long);
-  assert.match(leading.stderrTail, /This node leads: hand over first/);
+  assert.match(leading.stderrTail, /This node is the primary/);
   const [port = 0] = findFreePorts(1);
   const nobody = await lab.xenon(joiner, ["mysql", "rebuildme", `--from=127.0.0.1:${port}`], long);
-  assert.match(nobody.stderrTail, /cannot be copied as its agent does not answer/);
+  assert.match(nobody.stderrTail, /cannot be the donor: its agent is not responding/);
 }
 
 async function addNewHost(ward: RebuildLab): Promise<void> {

@@ -387,6 +387,9 @@ Deno.test("a server that is a service is managed by systemctl and killed by its 
 
   await test.step("a service manager that refuses is quoted", async () => {
     const other = new MysqlServer({ kind: "service", service: "x", systemctl, pidFile, errorLog });
-    await assert.rejects(() => other.start(), /service "x": .* exit code 5 .* no such unit x/);
+    await assert.rejects(
+      () => other.start(),
+      /service "x": .* exited with code 5 .* no such unit x/,
+    );
   });
 });

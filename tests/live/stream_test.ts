@@ -195,7 +195,7 @@ const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     await other.makeHostKey();
     lab.keys.know(other);
     const { because } = await lab.send(lab.target("changed-key"));
-    assert.match(because ?? "", /is not the one that is known .* "ssh-keygen -f .* -R /);
+    assert.match(because ?? "", /has changed, .* "ssh-keygen -f .* -R /);
     lab.keys.forget();
     lab.keys.know(lab.sshd);
   },
@@ -203,7 +203,7 @@ const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     const keys = await SshKeys.make(`${lab.folder.path}/stranger`);
     keys.know(lab.sshd);
     const { because } = await lab.send(lab.target("wrong-login"), { identity: keys.identity });
-    assert.match(because ?? "", /accepts none of our keys: run "ssh-copy-id -i /);
+    assert.match(because ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
   },
   "a missing sshd is named": async (lab) => {
     await lab.sshd.stop();
