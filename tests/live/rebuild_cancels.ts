@@ -49,7 +49,7 @@ export const cancels: Readonly<Record<string, Cancel>> = {
         [Symbol.asyncDispose]: () => Promise.resolve(other.signalAgent("SIGCONT")),
       }),
     reach: async (ward, { joiner, other }, job) => {
-      await ward.said(joiner, job, /^S2 /);
+      await ward.said(joiner, job, /^Donor: /);
       other.signalAgent("SIGSTOP");
     },
     becomes: "asBefore",
@@ -61,7 +61,7 @@ export const cancels: Readonly<Record<string, Cancel>> = {
   },
   "while the donor catches up (S7), which a locked table keeps it from": {
     hold: lockTable,
-    reach: (ward, { joiner }, job) => ward.said(joiner, job, /^S6 /),
+    reach: (ward, { joiner }, job) => ward.said(joiner, job, /^Stopped MySQL/),
     becomes: "asBefore",
   },
   "while the new server starts (S11 to S15), which is frozen": {
@@ -101,7 +101,7 @@ export async function cancelOnce(ward: RebuildLab, cancel: Cancel): Promise<void
     assert.equal(await uuidOf(joiner), before);
     assert.deepEqual(leftovers(joiner), []);
   } else {
-    assert.match(sentence, /the new server runs .* it stays; the old data is kept in /);
+    assert.match(sentence, /not rolled back, because the new server .*; the old data is kept in /);
     assert.notEqual(await uuidOf(joiner), before);
     assert.deepEqual(leftovers(joiner), [`.xenon-old-${job}`]);
     Deno.removeSync(`${joiner.sandbox.dataFolder}/.xenon-old-${job}`, { recursive: true });

@@ -37,9 +37,8 @@ async function rebuildFollower(ward: RebuildLab): Promise<void> {
   const before = await uuidOf(joiner);
   const result = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
   assert.ok(succeeded(result), describeResult(result));
-  const steps = [...result.stdoutTail.matchAll(/^S(\d+) /gm)].map(([, number]) => Number(number));
-  assert.deepEqual([...new Set(steps)], Array.from({ length: 18 }, (_, index) => index + 1));
-  assert.match(result.stdoutTail, /^S8 old data moved aside to .*\/\.xenon-old-\d+$/m);
+  assert.match(result.stdoutTail, /^Donor: [^]*^Stopped MySQL[^]*^Copied [^]*^Caught up/m);
+  assert.match(result.stdoutTail, /^Moved the old data to .*\/\.xenon-old-\d+$/m);
   assert.match(result.stdoutTail, /^completed OK!$/m);
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
@@ -53,7 +52,7 @@ async function rebuildEmptied(ward: RebuildLab): Promise<void> {
   Deno.removeSync(joiner.sandbox.dataFolder, { recursive: true });
   const refused = await lab.xenon(joiner, ["mysql", "rebuildme", "--dry-run"], long);
   assert.ok(succeeded(refused), describeResult(refused));
-  assert.match(refused.stdoutTail, /^would do S8 not needed: there is no old data$/m);
+  assert.match(refused.stdoutTail, /^Would skip \(there is no old data\): move the old data.*$/m);
   const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--method=clone"], long);
   assert.ok(succeeded(result), describeResult(result));
   await ward.whole();
@@ -74,11 +73,14 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
   await connection.query("FLUSH PRIVILEGES", { deadlineMs: statementMs });
   await connection.close();
   const refused = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
-  assert.match(refused.stderrTail, /exists? only here.*max-allowed-local-trx-count allows 0/);
+  assert.match(
+    refused.stderrTail,
+    /that the primary lacks, but backup.max-allowed-local-trx-count is 0/,
+  );
   const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--force"], long);
   assert.ok(succeeded(result), describeResult(result));
   const [, folder = "", log] =
-    /^Saved what exists only here to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
+    /^Saved the transactions that the primary lacks to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
       .exec(result.stdoutTail) ?? [];
   if (log === undefined) {
     assert.match(Deno.readTextFileSync(`${folder}/extra.sql`), new RegExp(`${uuid}:1'.*`, "i"));
@@ -91,10 +93,10 @@ async function refuseWrongNodes(ward: RebuildLab): Promise<void> {
   const { lab } = ward;
   const { leader, joiner } = await ward.cast();
   const leading = await lab.xenon(leader, ["mysql", "rebuildme"], long);
-  assert.match(leading.stderrTail, /This node leads: hand over first/);
+  assert.match(leading.stderrTail, /This node is the primary/);
   const [port = 0] = findFreePorts(1);
   const nobody = await lab.xenon(joiner, ["mysql", "rebuildme", `--from=127.0.0.1:${port}`], long);
-  assert.match(nobody.stderrTail, /cannot be copied as its agent does not answer/);
+  assert.match(nobody.stderrTail, /cannot be the donor: its agent is not responding/);
 }
 
 async function addNewHost(ward: RebuildLab): Promise<void> {
@@ -111,7 +113,10 @@ async function addNewHost(ward: RebuildLab): Promise<void> {
   const again = await lab.xenon(node, ["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(again), describeResult(again));
   for (const folder of [node.sandbox.dataFolder, ...host.logFolders]) {
-    assert.match(again.stdoutTail, new RegExp(`^S8 .*${folder}/\\.xenon-old-2\\b`, "m"));
+    assert.match(
+      again.stdoutTail,
+      new RegExp(`^Moved the old data .*${folder}/\\.xenon-old-2\\b`, "m"),
+    );
     const names = [...Deno.readDirSync(folder)].map(({ name }) => name);
     assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], folder);
     assert.notDeepEqual(names, [], folder);
