@@ -1,4 +1,4 @@
-/** A message of the protocol that an operator's command has to say, to a member or to this node itself. */
+/** Sends a Raft message for an operator's command, to another member or to this node. */
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Peers } from "../ports.ts";
@@ -7,14 +7,14 @@ import { decodeEnvelope, encodeEnvelope } from "../rpc/wire_raft.ts";
 export interface AskOptions {
   readonly self: NodeId;
   readonly peers: Peers;
-  /** A message for this node itself, answered like a peer would. */
+  /** Delivers a message to this node. */
   readonly own: (envelope: Envelope) => Promise<Message>;
   readonly deadlineMs: number;
 }
 
 export type MemberReply =
   | { readonly message: Message }
-  /** `name`: what kind of error an agent answered with; null where none answered. */
+  /** `name` is the kind of error that the agent returned; null if it did not respond. */
   | { readonly because: string; readonly name: string | null };
 
 const silences: ReadonlySet<string> = new Set(["refused", "timeout", "unreachable", "canceled"]);

@@ -1,10 +1,12 @@
-/** The steps of a founding, as its founder tells them to every node: promise, store, go. */
+/**
+ * The three steps of a bootstrap, which the initiating node sends to all nodes: promise, store, go.
+ */
 import type { BootstrapMessage, Envelope, Message } from "../../raft/message.ts";
 import type { Bootstrap, Member, Membership, NodeId } from "../../raft/types.ts";
 import type { FormationOptions, Formed, NodeInfo } from "./node_info.ts";
 import { askMember } from "./ask_member.ts";
 
-/** Another founding of some of these nodes is not over or was not given up; nothing was changed. */
+/** Another bootstrap has reserved some of these nodes. Nothing was changed. */
 export interface BootstrapConflict {
   readonly kind: "contested";
   readonly because: readonly string[];
@@ -12,8 +14,8 @@ export interface BootstrapConflict {
 }
 
 /**
- * Promise, store, go: each step everywhere before the next one anywhere, the first two here before
- * anywhere else. So a founding that this node has not stored can be given up, whatever came between.
+ * Each step completes on all nodes before the next begins, and this node takes the first two before
+ * any other. A bootstrap that this node has not stored can therefore always be aborted.
  */
 export async function bootstrapCluster(
   options: FormationOptions,
@@ -25,11 +27,11 @@ export async function bootstrapCluster(
   const { cluster } = stored;
   const ids = nodes.map((node) => node.id as NodeId);
   const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
-  const gone = refusals(await tellEach(options, ids, go));
+  const missed = refusals(await sendToAll(options, ids, go));
   const sentences = [
-    `Founded cluster ${cluster} of ${ids.join(", ")}`,
-    `${first.id} stands first, as it holds what all the others hold`,
-    ...gone.map((because) => `${because}: it will hear of it from the leader`),
+    `Bootstrapped cluster ${cluster} of ${ids.join(", ")}`,
+    `${first.id} runs for election first, because it has every transaction of the others`,
+    ...missed.map((because) => `${because}: the leader will notify it`),
   ];
   return { kind: "done", sentences };
 }
@@ -52,13 +54,13 @@ export async function storeList(
   const cluster = begun?.cluster ?? options.newUuid();
   if (begun === undefined) {
     const founding = { cluster, founder: options.self, members: ids };
-    const promised = await tellHereFirst(options, ids, { kind: "foundingPromise", founding });
-    if (promised.some(isRefused)) return await givenUp(options, { ids, cluster, told: promised });
+    const promised = await sendLocalFirst(options, ids, { kind: "foundingPromise", founding });
+    if (promised.some(isRefused)) return await abort(options, { ids, cluster, verdicts: promised });
   }
   try {
     await adoption?.before(cluster);
   } catch (error) {
-    if (begun === undefined) await tellEach(options, ids, { kind: "foundingRelease", cluster });
+    if (begun === undefined) await sendToAll(options, ids, { kind: "foundingRelease", cluster });
     throw error;
   }
   const adoptedPrimary = (begun?.adoptedPrimary ?? adoption?.adoptedPrimary) as NodeId | undefined;
@@ -70,37 +72,37 @@ export async function storeList(
     ...nodes.every(({ priority }) => priority !== undefined) ? { ownAccounts: true } : {},
   };
   const store = { kind: "foundingStore", membership, begun: begun !== undefined } as const;
-  const stored = await tellHereFirst(options, ids, store);
+  const stored = await sendLocalFirst(options, ids, store);
   if (!stored.some(isRefused)) return { kind: "stored", cluster };
   const onlyAsked = begun === undefined && stored.length === 1;
-  if (onlyAsked) return await givenUp(options, { ids, cluster, told: stored });
+  if (onlyAsked) return await abort(options, { ids, cluster, verdicts: stored });
   return { kind: "incomplete", because: refusals(stored) };
 }
 
-/** Nobody was asked to store the list but this node, which refused: everybody is free again. */
-async function givenUp(
+/** No node has stored the list, so all promises are released. */
+async function abort(
   options: FormationOptions,
-  { ids, cluster, told }: {
+  { ids, cluster, verdicts }: {
     readonly ids: readonly NodeId[];
     readonly cluster: string;
-    readonly told: readonly Told[];
+    readonly verdicts: readonly Verdict[];
   },
 ): Promise<Formed | BootstrapConflict> {
-  await tellEach(options, ids, { kind: "foundingRelease", cluster });
-  const others = told.filter(isRefused).flatMap(({ founding }) => founding ?? [])
+  await sendToAll(options, ids, { kind: "foundingRelease", cluster });
+  const others = verdicts.filter(isRefused).flatMap(({ founding }) => founding ?? [])
     .filter((other) => other.cluster !== cluster);
-  // Several nodes may be promised to the same one.
+  // Several nodes may be reserved for the same bootstrap.
   const rivals = [...new Map(others.map((other) => [other.cluster, other])).values()];
   const [rival] = rivals;
-  if (rival === undefined) return { kind: "refused", because: refusals(told) };
-  const way =
-    `finish that with "xenon cluster add" on ${rival.founder}, with the nodes named there`;
-  return { kind: "contested", because: [...refusals(told), way], rivals };
+  if (rival === undefined) return { kind: "refused", because: refusals(verdicts) };
+  const fix =
+    `complete that bootstrap with "xenon cluster add" on ${rival.founder}, with the same nodes`;
+  return { kind: "contested", because: [...refusals(verdicts), fix], rivals };
 }
 
 /**
- * Asks the founders of others' foundings to give them up. A founder stores its list before anybody
- * else, so without its own promise nobody ever will, and the promises of the others can end too.
+ * Asks the initiators of other bootstraps to abort them. An initiator stores the list first, so
+ * once it has released its own promise, the other promises can be released too.
  */
 export async function abortRivalBootstraps(
   options: FormationOptions,
@@ -108,9 +110,9 @@ export async function abortRivalBootstraps(
 ): Promise<void> {
   for (const { cluster, founder, members } of rivals) {
     const release = { kind: "foundingRelease", cluster } as const;
-    const { refused, membership } = await tell(options, founder, release);
+    const { refused, membership } = await send(options, founder, release);
     if (refused !== null || membership?.cluster === cluster) continue;
-    await tellEach(options, members.filter((id) => id !== founder), release);
+    await sendToAll(options, members.filter((id) => id !== founder), release);
   }
 }
 
@@ -119,62 +121,62 @@ function memberOf(node: NodeInfo): Member {
   return { id: node.id as NodeId, member: node.member, kind };
 }
 
-interface Told {
+interface Verdict {
   readonly id: NodeId;
   readonly refused: string | null;
   readonly founding: Bootstrap | null;
   readonly membership: Membership | null;
 }
 
-/** This node first, and nobody else where it refuses. */
-async function tellHereFirst(
+/** Sends to this node first, and to the others only if it accepts. */
+async function sendLocalFirst(
   options: FormationOptions,
   ids: readonly NodeId[],
   message: BootstrapMessage,
-): Promise<readonly Told[]> {
-  const own = await tell(options, options.self, message);
+): Promise<readonly Verdict[]> {
+  const own = await send(options, options.self, message);
   if (isRefused(own)) return [own];
   const others = ids.filter((id) => id !== options.self);
-  return [own, ...await tellEach(options, others, message)];
+  return [own, ...await sendToAll(options, others, message)];
 }
 
-function tellEach(
+function sendToAll(
   options: FormationOptions,
   ids: readonly NodeId[],
   message: BootstrapMessage,
-): Promise<readonly Told[]> {
-  return Promise.all(ids.map((id) => tell(options, id, message)));
+): Promise<readonly Verdict[]> {
+  return Promise.all(ids.map((id) => send(options, id, message)));
 }
 
-async function tell(
+async function send(
   options: FormationOptions,
   to: NodeId,
   message: BootstrapMessage,
-): Promise<Told> {
+): Promise<Verdict> {
   const { member } = options.introduce();
   const envelope: Envelope = { cluster: null, from: options.self, member, to, message };
-  const heard = await askMember(options, envelope);
-  return "because" in heard ? unknown(to, heard.because) : verdictOf(to, heard.message);
+  const reply = await askMember(options, envelope);
+  return "because" in reply ? unknown(to, reply.because) : verdictOf(to, reply.message);
 }
 
-function verdictOf(id: NodeId, message: Message): Told {
+function verdictOf(id: NodeId, message: Message): Verdict {
   if (message.kind === "verdict") return { id, ...message };
-  return unknown(id, `an answer of kind ${message.kind} was not expected`);
+  return unknown(id, `unexpected answer of kind ${message.kind}`);
 }
 
-function unknown(id: NodeId, refused: string): Told {
+function unknown(id: NodeId, refused: string): Verdict {
   return { id, refused, founding: null, membership: null };
 }
 
-function isRefused({ refused }: Told): boolean {
+function isRefused({ refused }: Verdict): boolean {
   return refused !== null;
 }
 
-function refusals(told: readonly Told[]): readonly string[] {
-  return told.filter(isRefused).map(({ id, refused }) => `${id}: ${refused}`);
+function refusals(verdicts: readonly Verdict[]): readonly string[] {
+  return verdicts.filter(isRefused).map(({ id, refused }) => `${id}: ${refused}`);
 }
 
-/** Members that stored the list and did not hear the last word of the founding hear it now. */
+/** Sends the last step to members that stored the list but missed that step. */
 export async function finishBootstrap(
   options: FormationOptions,
   self: NodeInfo,
@@ -185,5 +187,5 @@ export async function finishBootstrap(
   const first = waiting.find((node) => !node.witness);
   if (first === undefined) return;
   const go = { kind: "foundingGo", cluster, first: first.id as NodeId } as const;
-  await tellEach(options, waiting.map((node) => node.id as NodeId), go);
+  await sendToAll(options, waiting.map((node) => node.id as NodeId), go);
 }

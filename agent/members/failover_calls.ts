@@ -1,6 +1,7 @@
 /**
- * "cluster failover" as the agent of the node serves it that shall lead: it asks every member what it holds
- * and whom it hears, and goes on without those that are lost for good where an operator gave them up.
+ * Serves `cluster failover` on the node that is to be promoted. It asks every member for its GTID
+ * set and its leader, then forces a new quorum without the members that the operator has declared
+ * lost.
  */
 import type { Envelope, Message, SurveyReply } from "../../raft/message.ts";
 import {
@@ -29,20 +30,19 @@ export interface FailoverOptions {
   readonly store: Pick<Store, "current">;
   readonly peers: Peers;
   readonly log: Log;
-  /** The ways into the own protocol. */
+  /** Access to the local Raft node. */
   readonly exchanges: Pick<Exchanges, "ask" | "operator">;
 }
 
-/** Whoever is silent for so long is given up, so an agent that is only slow gets its time. */
+/** A member that does not respond can be evicted, so this allows for slow agents. */
 const deadlineMs = 3_000;
 
-interface Found {
+interface Survey {
   readonly surveyed: SurveyResult;
   readonly assessment: Assessment;
   readonly silence: ReadonlyMap<NodeId, string>;
 }
 
-/** The methods about a majority that may be lost. */
 export class FailoverCalls {
   readonly #options: FailoverOptions;
 
@@ -52,19 +52,19 @@ export class FailoverCalls {
 
   methods(): RpcMethods {
     return serve({
-      "cluster.survey": async () => this.#told(await this.#survey()),
-      "cluster.failover": (params) => this.#goOn(params),
+      "cluster.survey": async () => this.#report(await this.#survey()),
+      "cluster.failover": (params) => this.#forceQuorum(params),
     });
   }
 
-  /** Asks the members of the own list, then those that only a newer one has. */
-  async #survey(): Promise<Found> {
+  /** Asks the members of the local list, then any others that appear in newer lists. */
+  async #survey(): Promise<Survey> {
     const { config, store } = this.#options;
     const answers = new Map<NodeId, MemberReply>();
     let asked = idsOf(store.current.durable.membership);
     while (asked.length > 0) {
-      const heard = await this.#askEach(asked, { kind: "survey" });
-      for (const [id, one] of heard) answers.set(id, one);
+      const answer = await this.#askEach(asked, { kind: "survey" });
+      for (const [id, one] of answer) answers.set(id, one);
       const lists = [...repliesOf(answers).values()].map(({ membership }) => membership);
       asked = [...new Set(lists.flatMap(idsOf))].filter((id) => !answers.has(id));
     }
@@ -80,7 +80,7 @@ export class FailoverCalls {
     return { surveyed, assessment, silence };
   }
 
-  #told({ surveyed, assessment, silence }: Found): FailoverSurvey {
+  #report({ surveyed, assessment, silence }: Survey): FailoverSurvey {
     const { config } = this.#options;
     const { membership, silent, electable, refused } = assessment;
     const own = surveyed.get(config.id);
@@ -90,7 +90,7 @@ export class FailoverCalls {
         (last, one) => last === null || one.term > last.term ? one : last,
         null,
       );
-    // A former leader heard none since it was elected.
+    // A former leader has received no heartbeat since its election.
     const silences = [...surveyed].flatMap(([id, reply]) =>
       reply.lastLeader?.id === id ? [] : reply.leaderSilentMs ?? []
     );
@@ -102,7 +102,7 @@ export class FailoverCalls {
       refused: refused === null
         ? null
         : { sentence: reasonMessage(refused), reasons: chain(refused) },
-      silent: silent.map((id) => ({ id, because: silence.get(id) ?? "it does not answer" })),
+      silent: silent.map((id) => ({ id, because: silence.get(id) ?? "it does not respond" })),
       lastLeader,
       silentMs: silences.length === 0 ? null : Math.min(...silences),
       held,
@@ -114,8 +114,8 @@ export class FailoverCalls {
     };
   }
 
-  /** The same survey again, as minutes may lie between the question and the operator's answer. */
-  async #goOn({ without }: Params<"cluster.failover">): Promise<unknown> {
+  /** Repeats the survey, because the operator may have taken minutes to confirm. */
+  async #forceQuorum({ without }: Params<"cluster.failover">): Promise<unknown> {
     const { config, log, exchanges } = this.#options;
     const { surveyed, assessment } = await this.#survey();
     const { membership, silent, refused } = assessment;
@@ -124,35 +124,38 @@ export class FailoverCalls {
       .concat(without.filter((id): id is NodeId => !silent.includes(id as NodeId)));
     if (changed.length > 0) throw refusal({ name: "survivors_changed", nodes: changed });
     const list = listWithout(config.id, assessment, surveyed);
-    const whom = without.join(", ");
-    log.write("warning", `An operator gives ${whom} up: going on without a majority`, {});
+    const evicted = without.join(", ");
+    log.write("warning", `Forced failover: an operator evicts ${evicted} without a quorum`, {});
     const { term = 0, epoch } = membership;
     const message = { kind: "override", membership: list, before: { term, epoch } } as const;
-    // What this node refuses nobody else stores.
+    // If this node refuses the list, no other node stores it.
     await this.#store([config.id], message);
     try {
       await this.#store(idsOf(list).filter((id) => id !== config.id), message);
     } catch (error) {
       const begun =
-        `${whom} are given up all the same, also if they come back: finish it with the ` +
-        "same command";
+        `the eviction of ${evicted} has begun and stays in effect even if they return: ` +
+        "repeat the command to complete it";
       throw new RpcError("refused", `${messageOf(error)}; ${begun}`);
     }
-    const stood = await exchanges.operator((request, at) => ({ kind: "stand", at, request }));
-    if (stood.refused !== null) throw new RpcError("refused", stood.refused);
-    return { sentences: [`This node leads now, without ${whom}`] };
+    const elected = await exchanges.operator((request, at) => ({ kind: "stand", at, request }));
+    if (elected.refused !== null) throw new RpcError("refused", elected.refused);
+    return { sentences: [`${config.id} is now the leader, without ${evicted}`] };
   }
 
   async #store(ids: readonly NodeId[], message: Message): Promise<void> {
     const answers = await this.#askEach(ids, message);
-    const failed = [...answers].flatMap(([id, heard]) => {
-      if ("because" in heard) return [`${id}: ${heard.because}`];
-      if (heard.message.kind !== "verdict") return [`${id}: an answer that was not expected`];
-      const { refused } = heard.message;
+    const failed = [...answers].flatMap(([id, answer]) => {
+      if ("because" in answer) return [`${id}: ${answer.because}`];
+      if (answer.message.kind !== "verdict") return [`${id}: unexpected answer`];
+      const { refused } = answer.message;
       return refused === null ? [] : [`${id}: ${refused}`];
     });
     if (failed.length === 0) return;
-    throw new RpcError("refused", `the new member list is not stored by all: ${failed.join("; ")}`);
+    throw new RpcError(
+      "refused",
+      `some members did not store the new member list: ${failed.join("; ")}`,
+    );
   }
 
   async #askEach(
@@ -176,21 +179,21 @@ function idsOf(membership: Membership | null): readonly NodeId[] {
   return membership?.members.map(({ id }) => id) ?? [];
 }
 
-/** Whoever lost its state file is another member, and holds no vote of this one. */
+/** A node that lost its state file is a different member, and has no vote. */
 function repliesOf(answers: ReadonlyMap<NodeId, MemberReply>): ReadonlyMap<NodeId, SurveyReply> {
   return new Map(
-    [...answers].flatMap(([id, heard]): [NodeId, SurveyReply][] => {
-      if (!("message" in heard) || heard.message.kind !== "surveyReply") return [];
-      return heard.message.unfitName === "state_file_new" ? [] : [[id, heard.message]];
+    [...answers].flatMap(([id, answer]): [NodeId, SurveyReply][] => {
+      if (!("message" in answer) || answer.message.kind !== "surveyReply") return [];
+      return answer.message.unfitName === "state_file_new" ? [] : [[id, answer.message]];
     }),
   );
 }
 
-/** An agent that answers with an error is not lost, unless it is of another cluster by now. */
+/** An agent that returns an error is not lost, unless it now belongs to another cluster. */
 function refuseUnclear(answers: ReadonlyMap<NodeId, MemberReply>): void {
-  const errors = [...answers].flatMap(([node, heard]) =>
-    "because" in heard && heard.name !== null && heard.name !== "wrongCluster"
-      ? [{ node, because: heard.because, reason: heard.name }]
+  const errors = [...answers].flatMap(([node, answer]) =>
+    "because" in answer && answer.name !== null && answer.name !== "wrongCluster"
+      ? [{ node, because: answer.because, reason: answer.name }]
       : []
   );
   const outdated = errors.filter(({ reason }) => reason === "invalidParams");

@@ -1,4 +1,4 @@
-/** What the agent of the named node does for "cluster failover", against members that answer, or do not. */
+/** `cluster failover` on the target's agent, with reachable and unreachable members. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
 import type { Envelope, Message, SurveyReply } from "../../raft/message.ts";
@@ -41,9 +41,9 @@ function survey(changes: Partial<SurveyReply> = {}): SurveyReply {
   };
 }
 
-/** The agent of `c`, which is asked to lead. */
+/** The agent of `c`, the failover target. */
 class Named {
-  /** Who was told to store the new list, in this order. */
+  /** The nodes that were sent the new list, in order. */
   readonly stored: string[] = [];
   stood = 0;
   readonly #peers: Readonly<Record<string, PeerAnswer | SurveyReply>>;
@@ -86,7 +86,7 @@ class Named {
   }
 }
 
-Deno.test("the survey names who is silent, who led last and what would be left", async () => {
+Deno.test("the survey reports the unreachable members, the last leader and the new quorum", async () => {
   const told = v.parse(surveySchema, await new Named({ [d]: survey() }).call("cluster.survey"));
   assert.ok(told !== null);
   assert.deepEqual(told.silent.map(({ id }) => id), [a, b, e]);
@@ -94,13 +94,13 @@ Deno.test("the survey names who is silent, who led last and what would be left",
   assert.deepEqual(told.next, { members: [c, d], n: 2, q: 2, k: 0 });
 });
 
-Deno.test("the new list is stored here first, then by the others, and then this node stands", async () => {
+Deno.test("the new list is stored here first, then by the others, before the election", async () => {
   const named = new Named({ [d]: survey() });
   await named.call("cluster.failover", { without: [a, b, e] });
   assert.deepEqual([named.stored, named.stood], [[c, d], 1]);
 });
 
-Deno.test("nothing is stored where the operator agreed to something else", async () => {
+Deno.test("nothing is stored if the operator confirmed other evictions", async () => {
   const named = new Named({ [d]: survey() });
   await assert.rejects(
     named.call("cluster.failover", { without: [a, b, d, e] }),
@@ -111,7 +111,7 @@ Deno.test("nothing is stored where the operator agreed to something else", async
   assert.deepEqual([...named.stored, ...led.stored], []);
 });
 
-Deno.test("an agent that answers with an error is not given up", async () => {
+Deno.test("an agent that answers with an error is not evicted", async () => {
   const busy = { failed: { kind: "rpc", name: "busy", because: "too many calls" } } as PeerAnswer;
   const named = new Named({ [d]: busy });
   await assert.rejects(
@@ -120,7 +120,7 @@ Deno.test("an agent that answers with an error is not given up", async () => {
   );
 });
 
-Deno.test("an agent of an earlier version has to be updated first", async () => {
+Deno.test("an agent of an earlier version must be upgraded first", async () => {
   const named = new Named({ [d]: outdated });
   await assert.rejects(
     named.call("cluster.survey"),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { NodeId } from "../../raft/types.ts";
-import { addMembers, joinIdle } from "./formation.ts";
+import { addMembers } from "./formation.ts";
+import { joinIdle } from "./join.ts";
 import type { FormationOptions, NodeInfo } from "./node_info.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
@@ -24,7 +25,7 @@ function introduction(id: string, change: Partial<NodeInfo> = {}): NodeInfo {
   };
 }
 
-/** This node is the first; the others introduce themselves when they are asked. */
+/** The first node is the local one; the others answer with their node info. */
 function options(
   [self, ...others]: readonly NodeInfo[],
   leader?: NodeInfo,
@@ -37,7 +38,7 @@ function options(
     peers: {
       call: (id) => Promise.resolve({ ok: others.find((node) => node.id === id) }),
     },
-    own: () => Promise.reject(new Error("nobody founds anything here")),
+    own: () => Promise.reject(new Error("no bootstrap is expected")),
     prove: () => Promise.resolve([]),
     newUuid: () => "c",
     clock: { after: () => () => {} },
@@ -46,10 +47,10 @@ function options(
 }
 
 const lacks = new RegExp(
-  `b:1 lacks ${uuid}:1-5, which the binary logs of a:1 have no more: .*"xenon mysql rebuildme"`,
+  `b:1 lacks ${uuid}:1-5, which a:1 has purged: .*"xenon mysql rebuildme"`,
 );
 
-Deno.test("a copy that is older than the binary logs is refused before it joins", async () => {
+Deno.test("a node that lacks purged transactions is refused before it joins", async () => {
   const member = { cluster: "c", members: ["a:1"], held: `${uuid}:1-9`, purged: `${uuid}:1-5` };
   const self = introduction("a:1", member);
   const formed = await addMembers(options([self, introduction("b:1")]), ["b:1"]);
@@ -59,7 +60,7 @@ Deno.test("a copy that is older than the binary logs is refused before it joins"
   assert.equal((await addMembers(options([self, copied]), ["b:1"])).kind, "join");
 });
 
-Deno.test("a member that the leader's list has no more is added again, whatever this node knows", async () => {
+Deno.test("a removed member is added again, even if the local list still has it", async () => {
   const self = introduction("a:1", { cluster: "c", members: ["a:1", "b:1", "l:1"] });
   const leader = introduction("l:1", { cluster: "c", members: ["a:1", "l:1"] });
   const removed = introduction("b:1", { cluster: "c" });
@@ -70,7 +71,7 @@ Deno.test("a member that the leader's list has no more is added again, whatever 
 
 const witness = (id: string) => introduction(id, { witness: true });
 
-Deno.test("a witness joins two servers, also with the second one, and no single one", async () => {
+Deno.test("a witness can join two servers, or together with the second, but not one", async () => {
   const joins = async (members: readonly NodeInfo[], ...others: readonly NodeInfo[]) => {
     const [self = witness("none"), ...rest] = members.map((node) => ({
       ...node,
@@ -99,14 +100,14 @@ Deno.test("a witness is refused as an idle node", async () => {
   assert.match(formed.because.join(), /no MySQL that could replicate/);
 });
 
-Deno.test("a founding is refused where one copy could never catch up with the first leader's", async () => {
+Deno.test("a bootstrap is refused if one node could never catch up", async () => {
   const self = introduction("a:1", { held: `${uuid}:1-9`, purged: `${uuid}:1-5` });
   const formed = await addMembers(options([self, introduction("b:1")]), ["b:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.because.join(), lacks);
 });
 
-Deno.test("a node whose agent has just started is asked again until it has seen its server", async () => {
+Deno.test("a node whose agent has just started is asked again until it has polled MySQL", async () => {
   const self = introduction("a:1", { cluster: "c", members: ["a:1"] });
   const unseen = { starting: true, problems: ["its MySQL is unknown"] };
   const answers = [introduction("b:1", unseen), introduction("b:1", unseen), introduction("b:1")];
@@ -127,7 +128,7 @@ Deno.test("a node whose agent has just started is asked again until it has seen 
   assert.deepEqual(waits, [100, 100]);
 });
 
-Deno.test("a node that never sees its server is refused with what it says", async () => {
+Deno.test("a node that cannot poll MySQL is refused with its reason", async () => {
   const self = introduction("a:1", { cluster: "c", members: ["a:1"] });
   const unseen = introduction("b:1", { starting: true, problems: ["its MySQL is unknown"] });
   const asked: FormationOptions = {
@@ -145,7 +146,7 @@ Deno.test("a node that never sees its server is refused with what it says", asyn
   });
 });
 
-Deno.test("a cluster of one is founded by somebody who says so, and by no slip", async () => {
+Deno.test("a single-node cluster needs --alone", async () => {
   const slip = await addMembers(options([introduction("a:1")]), ["a:1"]);
   assert.ok(slip.kind === "refused");
   assert.match(slip.because.join(), /a:1 is this node.*name one of its members.*--alone/);
@@ -153,10 +154,10 @@ Deno.test("a cluster of one is founded by somebody who says so, and by no slip",
     alone: true,
   });
   assert.ok(both.kind === "refused");
-  assert.match(both.because.join(), /--alone founds a cluster of a:1 only/);
+  assert.match(both.because.join(), /--alone bootstraps a cluster of a:1 only/);
 });
 
-Deno.test("cluster add of a member, said on a new node, joins the cluster of that member", async () => {
+Deno.test("cluster add of a member, run on a new node, joins the cluster of that member", async () => {
   const calls: unknown[] = [];
   const member = introduction("b:1", { cluster: "c", members: ["b:1"] });
   const asked: FormationOptions = {
@@ -174,41 +175,41 @@ Deno.test("cluster add of a member, said on a new node, joins the cluster of tha
   assert.deepEqual(formed, {
     kind: "done",
     report: [],
-    sentences: ["b:1 belongs to cluster c: this node joins that one", "a:1 joined"],
+    sentences: ["b:1 belongs to cluster c: this node joins it", "a:1 joined"],
   });
 });
 
-Deno.test("nothing is founded or joined that was not proven, and who uses old settings is named", async () => {
+Deno.test("a failed preflight blocks a bootstrap or join, and names nodes that need a reload", async () => {
   const config = { vip: "", heartbeatMs: 1, electionMs: 2, listensLocally: "", outdated: true };
   const corrected = introduction("b:1", { config });
-  const prove = () => Promise.resolve(["b:1 cannot log in at the MySQL of a:1"]);
+  const prove = () => Promise.resolve(["b:1 cannot log in to MySQL on a:1"]);
   for (const cluster of [{}, { cluster: "c", members: ["a:1"] }]) {
     const asked = { ...options([introduction("a:1", cluster), corrected]), prove };
     const formed = await addMembers(asked, ["b:1"]);
     assert.ok(formed.kind === "refused");
-    assert.equal(formed.because[0], "b:1 cannot log in at the MySQL of a:1");
-    assert.match(formed.because[1] ?? "", /^b:1 does not use all .*xenon config reload/);
+    assert.equal(formed.because[0], "b:1 cannot log in to MySQL on a:1");
+    assert.match(formed.because[1] ?? "", /^b:1 has configuration changes .*xenon config reload/);
   }
 });
 
-Deno.test("a name that nobody answers at may be local to its own host, and an address is not", async () => {
+Deno.test("a refused connection suggests /etc/hosts for a host name, but not for an address", async () => {
   const because = "Node refused the connection: no agent runs there";
   const refusals = await Promise.all(["db2:8801", "10.0.0.2:8801"].map(async (id) => {
     const call = () => Promise.resolve({ failed: { kind: "refused", because } });
     const formed = await addMembers({ ...options([introduction("a:1")]), peers: { call } }, [id]);
     return formed.kind === "refused" ? formed.because.join() : "";
   }));
-  assert.match(refusals[0] ?? "", /no agent runs there; .*\/etc\/hosts .* db2 is 127\.0\.1\.1/);
-  assert.equal(refusals[1], `10.0.0.2:8801 does not take part: ${because}`);
+  assert.match(refusals[0] ?? "", /no agent runs there; .*\/etc\/hosts .* db2 to 127\.0\.1\.1/);
+  assert.equal(refusals[1], `10.0.0.2:8801 is unavailable: ${because}`);
 });
 
-Deno.test("a cluster in which no node would take writes is not founded", async () => {
+Deno.test("a cluster in which no node would accept writes is not bootstrapped", async () => {
   const closed = ["a:1", "b:1"].map((id) => introduction(id, { takesNoWrites: true }));
   const witness = introduction("w:1", { witness: true });
   const formed = await addMembers(options([...closed, witness]), ["b:1", "w:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(
     formed.because.join(),
-    /^none of them would take writes: set \[raft\] priority above 0/,
+    /^no node would accept writes: set \[raft\] priority above 0/,
   );
 });

@@ -1,6 +1,6 @@
 /**
- * "cluster add", "addidle", "remove" and "removeidle" as an agent serves them: a founding where there is no cluster
- * yet, else one change after the other through the leader.
+ * Serves `cluster add`, `addidle`, `remove` and `removeidle`: a bootstrap if there is no cluster
+ * yet, otherwise one membership change at a time through the leader.
  */
 import type { MemberChange } from "../../raft/event.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -11,14 +11,10 @@ import type { Clock } from "../ports.ts";
 import { noLeaderError } from "../operations/no_leader.ts";
 import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
-import { addMembers, joinIdle } from "./formation.ts";
+import { addMembers } from "./formation.ts";
+import { joinIdle } from "./join.ts";
 import { fetchNodeInfos, type FormationOptions, type Formed, type NodeInfo } from "./node_info.ts";
-import {
-  examine,
-  type PreflightNodes,
-  type PreflightResult,
-  runPreflight as proveAll,
-} from "./preflight.ts";
+import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -29,43 +25,42 @@ import { serve } from "../rpc/serve.ts";
 
 export interface MembershipOptions
   extends Omit<FormationOptions, "prove">, Omit<PreflightCallsOptions, "self"> {
-  /** Asks the own protocol for a change; not refused means that it is stored. */
+  /** Submits a change to the local Raft node. If it is not refused, it has been stored. */
   readonly change: (change: MemberChange) => Promise<OperatorAnswer>;
-  /** Which members stored the list of the leader, as sentences. */
+  /** Describes which members have stored the leader's member list. */
   readonly spread: () => readonly string[];
-  /** What a change is going to cost, by the list before it. */
+  /** Describes the impact of a change that has not been made yet. */
   readonly means: (change: KnownChange) => readonly string[];
-  /** By the list that this node has. */
+  /** According to the local member list. */
   readonly isWitness: (id: string) => boolean;
   readonly clock: Clock;
 }
 
-/** How soon a change is asked for again that another one held up. */
-const againMs = 50;
-/** How soon somebody who lost his leader looks for the next one. */
+/** The retry delay while another change is in progress. */
+const retryMs = 50;
+/** The polling interval while there is no leader. */
 const nextLeaderMs = 200;
-/** The leader that was asked leads no more: the next one goes on with the change, or has never heard of it. */
+/** The leader stepped down. The next one either continues the change or does not know it. */
 const leaderLost = new Set(["leader_resigned", "not_leading"]);
-/** Of calls: nobody knows what became of the question. */
-const leaderSilent = new Set(["refused", "timeout", "unreachable"]);
-const asWitness = "as witness, and gets its vote as soon as the servers acknowledge for it";
+/** Call failures that leave the outcome unknown. */
+const leaderUnreachable = new Set(["refused", "timeout", "unreachable"]);
+const asWitness = "as witness, and can vote once the servers wait for enough acknowledgements";
 const notProtected = "The cluster has not started, and the servers are not protected yet";
 
-/** The membership methods of one agent. */
 export class MembershipCalls {
   readonly #options: MembershipOptions & FormationOptions;
-  readonly #proof: PreflightCalls;
+  readonly #preflight: PreflightCalls;
 
   constructor(options: MembershipOptions) {
-    const proof = new PreflightCalls(options);
-    this.#proof = proof;
-    const prove = (company: PreflightNodes) => proveAll({ ...options, own: proof }, company);
+    const preflight = new PreflightCalls(options);
+    this.#preflight = preflight;
+    const prove = (nodes: PreflightNodes) => runPreflight({ ...options, own: preflight }, nodes);
     this.#options = { ...options, prove };
   }
 
   methods(): RpcMethods {
     return {
-      ...this.#proof.methods(),
+      ...this.#preflight.methods(),
       ...serve({
         "cluster.add": (params) => this.#add(params),
         "cluster.planAdd": (params) => this.#planAdd(params),
@@ -80,9 +75,9 @@ export class MembershipCalls {
   }
 
   async #planAdd(
-    { nodes, ...wish }: Params<"cluster.planAdd">,
+    { nodes, ...request }: Params<"cluster.planAdd">,
   ): Promise<Returned<"cluster.planAdd">> {
-    const formed = await addMembers(this.#options, nodes, { ...wish, dryRun: true });
+    const formed = await addMembers(this.#options, nodes, { ...request, dryRun: true });
     const { report = [] } = formed;
     if (formed.kind === "done") return { report, sentences: formed.sentences };
     if (formed.kind !== "join") return { report, sentences: [], obstacles: formed.because };
@@ -95,18 +90,18 @@ export class MembershipCalls {
     return { report, sentences: [...errantWarnings(formed.joiners), ...sentences] };
   }
 
-  async #add({ nodes, ...wish }: Params<"cluster.add">): Promise<Report> {
+  async #add({ nodes, ...request }: Params<"cluster.add">): Promise<Report> {
     return await this.#join(
-      await addMembers(this.#options, nodes, wish),
-      { idle: false, as: "as learner and gets its vote once it is in step with the leader" },
+      await addMembers(this.#options, nodes, request),
+      { idle: false, as: "as learner, and can vote once it has caught up with the primary" },
     );
   }
 
-  /** Can all members still work together? Changes nothing. */
+  /** Runs the preflight among the existing members. Changes nothing. */
   async #examine(): Promise<PreflightResult> {
     const { members } = this.#options.introduce();
     const { nodes } = await fetchNodeInfos(this.#options, members);
-    const parts = { ...this.#options, own: this.#proof };
+    const parts = { ...this.#options, own: this.#preflight };
     const leader = this.#options.leader();
     return await examine(parts, { members: [], strangers: nodes, leader, existing: true });
   }
@@ -114,7 +109,7 @@ export class MembershipCalls {
   async #addIdle(nodes: readonly string[]): Promise<Report> {
     return await this.#join(
       await joinIdle(this.#options, nodes),
-      { idle: true, as: "as idle: it replicates, and never votes, stands or acknowledges" },
+      { idle: true, as: "as idle: it replicates, but never votes, leads or acknowledges" },
     );
   }
 
@@ -131,7 +126,7 @@ export class MembershipCalls {
         });
       case "incomplete": {
         const because = formed.because.join("; ");
-        const sentence = `The founding is not complete, add the same nodes again: ${because}`;
+        const sentence = `The bootstrap is incomplete, add the same nodes again: ${because}`;
         throw new RpcError("refused", sentence);
       }
       case "interrupted":
@@ -181,18 +176,18 @@ export class MembershipCalls {
       ),
       ({ id, witness }) =>
         `${id} leaves: ` +
-        (witness === true ? "its vote ends" : "its acknowledgements stop, then its vote"),
+        (witness === true ? "it stops voting" : "it stops acknowledging commits, then voting"),
     );
   }
 
   #removeIdle(nodes: readonly string[]): Promise<Report> {
     return this.#changeAll(
       nodes.map((id) => ({ kind: "remove", id: id as NodeId, onlyIdle: true }) as const),
-      ({ id }) => `${id} is no member any more; it had no vote`,
+      ({ id }) => `${id} is no longer a member; it had no vote`,
     );
   }
 
-  /** One after the other; what was done before a refusal is said with it. */
+  /** Applies the changes in order. A refusal also lists the changes that were made before it. */
   async #changeAll(
     changes: readonly KnownChange[],
     done: (change: KnownChange) => string,
@@ -211,7 +206,7 @@ export class MembershipCalls {
     return { sentences: [...sentences, ...stored] };
   }
 
-  /** Tells where the list is stored by now, as the leader says. A leader that is lost meanwhile is no reason to fail. */
+  /** Returns the leader's report. If the leader fails meanwhile, this retries with the next one. */
   async #throughLeader(change: KnownChange): Promise<readonly string[]> {
     const { clock, deadlineMs, introduce, leader } = this.#options;
     if (leader() === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
@@ -224,7 +219,7 @@ export class MembershipCalls {
         if (clock.now() >= giveUpAt) throw new RpcError("refused", answer.because);
         await wait(clock, nextLeaderMs);
       } while (leader() === "");
-      // With the word of a leader comes its list.
+      // The new leader's first heartbeat has brought its member list.
       if (isDone(change, introduce())) return [];
     }
   }
@@ -242,7 +237,7 @@ export class MembershipCalls {
       }
     }
 
-    // It may wait for its turn first, and then for a majority.
+    // The leader may wait for another change first, and then for a quorum.
     const answer = await callPeer(peers, leader, {
       method: "cluster.change",
       params: change,
@@ -250,20 +245,20 @@ export class MembershipCalls {
     });
     if ("failed" in answer) {
       const { kind, because, name } = answer.failed;
-      return { because, lost: leaderSilent.has(kind) || name === "busy" };
+      return { because, lost: leaderUnreachable.has(kind) || name === "busy" };
     }
     return answer.ok;
   }
 
-  /** Only the leader's own agent gets here, or an agent that has just stopped leading. */
+  /** Runs on the leader, or on a node that has just stepped down. */
   async #changeHere(change: KnownChange): Promise<{ readonly sentences: readonly string[] }> {
     const { clock, deadlineMs } = this.#options;
     const giveUpAt = clock.now() + deadlineMs;
     let means = this.#options.means(change);
     let answer = await this.#options.change(change);
-    // One change at a time: this one waits for its turn instead of being refused.
+    // Only one change can be in progress, so this one waits instead of being refused.
     while (answer.refused !== null && answer.passing && clock.now() < giveUpAt) {
-      await wait(clock, againMs);
+      await wait(clock, retryMs);
       means = this.#options.means(change);
       answer = await this.#options.change(change);
     }
@@ -276,7 +271,7 @@ export class MembershipCalls {
 
 type ChangeAnswer =
   | { readonly sentences: readonly string[] }
-  /** lost: the leader is, and the change may go on under the next one. */
+  /** `lost`: the leader failed, and the next one may continue the change. */
   | { readonly because: string; readonly lost: boolean };
 
 function addition({ id, member, witness }: NodeInfo, idle: boolean): KnownChange {
@@ -289,7 +284,7 @@ function errantWarnings(joiners: readonly Joiner[] = []): readonly string[] {
   );
 }
 
-/** Is the list of this node already as the change wants it? */
+/** Whether the local member list already reflects the change. */
 function isDone(change: MemberChange, { members, idle }: NodeInfo): boolean {
   if (change.kind === "remove") return !members.includes(change.id);
   return members.includes(change.id) && idle.includes(change.id) === change.idle;

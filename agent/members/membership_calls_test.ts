@@ -9,19 +9,19 @@ import type { RpcError } from "../rpc/wire_rpc.ts";
 const self = "10.0.0.1:8801" as NodeId;
 const other = "10.0.0.2:8801";
 
-Deno.test("a change that another one holds up waits for its turn", async () => {
+Deno.test("a change waits for one that is in progress", async () => {
   const leader = new Leader([passing, passing, done]);
   const result = await leader.remove(other);
   assert.deepEqual(result, {
     sentences: [
-      `${other} leaves: its acknowledgements stop, then its vote`,
+      `${other} leaves: it stops acknowledging commits, then voting`,
       "Two voters are left",
     ],
   });
   assert.equal(leader.asked.length, 3);
 });
 
-Deno.test("a change that waited hears why it is refused for good", async () => {
+Deno.test("a change that waited reports its final refusal", async () => {
   const leader = new Leader([passing, { refused: "it is no member", passing: false }]);
   await assert.rejects(leader.remove(other), (error: RpcError) => {
     assert.equal(error.message, `${other}: it is no member`);
@@ -35,9 +35,9 @@ Deno.test("a change waits no longer than its deadline", async () => {
   assert.ok(leader.now >= deadlineMs && leader.now < 2 * deadlineMs, `waited ${leader.now} ms`);
 });
 
-Deno.test("a change whose leader gives up goes on with the next one", async () => {
+Deno.test("a change whose leader steps down continues with the next one", async () => {
   const leader = new Leader([gaveUp, {
-    refused: "I do not lead",
+    refused: "not the leader",
     name: "not_leading",
     passing: false,
   }]);
@@ -52,13 +52,13 @@ Deno.test("a change that the next leader has in its list already is done", async
   assert.equal(leader.asked.length, 1);
 });
 
-Deno.test("a change does not wait for ever for a leader that stays", async () => {
+Deno.test("a change times out if no new leader is elected", async () => {
   const leader = new Leader([], gaveUp);
   await assert.rejects(leader.remove(other), /the leader gave up/);
   assert.ok(leader.now >= 2 * deadlineMs && leader.now < 3 * deadlineMs, `waited ${leader.now} ms`);
 });
 
-Deno.test("a node that is in no cluster says so, and not that nobody leads", async () => {
+Deno.test("a node outside a cluster reports that, rather than a missing leader", async () => {
   const node = new Leader([]);
   node.leader = "";
   await assert.rejects(node.remove(other), /this node is in no cluster.*cluster add/);
@@ -76,7 +76,7 @@ const gaveUp: OperatorAnswer = {
   passing: false,
 };
 
-/** An agent that leads: its protocol gives these answers, and its clock jumps to the next timer. */
+/** A leader whose Raft node gives these answers, and its clock jumps to the next timer. */
 class Leader {
   now = 0;
   leader: NodeId | "" = self;

@@ -1,4 +1,4 @@
-/** The member list in sentences for operators: where it is stored, and what a removal costs. */
+/** Messages about membership changes: their impact, and which members have stored them. */
 import type { MemberChange } from "../../raft/event.ts";
 import { memberOf, quorumOf, voters } from "../../raft/quorum.ts";
 import type { Config, Membership, NodeId } from "../../raft/types.ts";
@@ -9,38 +9,37 @@ export function isWitness(membership: Membership | null, id: string): boolean {
   return memberOf(membership, id as NodeId)?.kind === "witness";
 }
 
-/** A change, and of a node that is added what it says of itself. */
 export type KnownChange = MemberChange & { readonly witness?: boolean };
 
-/** What a change is going to cost, by the list before it; mostly nothing. */
+/** `membership` is the list before the change. Most changes need no warning. */
 export function describeChangeImpact(
   membership: Membership | null,
   change: KnownChange,
 ): readonly string[] {
   if (membership === null) return [];
   return change.kind === "remove"
-    ? removalMeans(membership, change)
+    ? removalImpact(membership, change)
     : change.witness === true
-    ? witnessMeans(membership)
+    ? witnessImpact(membership)
     : [];
 }
 
-/** One sentence where another witness goes for it, or where it helps nobody. */
-function witnessMeans(membership: Membership): readonly string[] {
+/** Warns if the witness replaces another one, or adds no failure tolerance. */
+function witnessImpact(membership: Membership): readonly string[] {
   const before = membership.members.find(({ kind }) => kind === "witness");
   if (before !== undefined) {
-    return [`${before.id} was the witness until now, and leaves: a cluster has one`];
+    return [`${before.id} is no longer the witness, and leaves: a cluster can have only one`];
   }
   const { n, q } = quorumOf(voters(membership).length);
   const grown = quorumOf(n + 1);
   if (n < 2 || grown.n - grown.q > n - q) return [];
   return [
-    `${grown.n} voters survive no more losses than ${n}: a witness helps an even number of servers`,
+    `${grown.n} voters tolerate no more failures than ${n}: a witness helps with an even number of servers`,
   ];
 }
 
-/** One sentence where few voters stay, none elsewhere. */
-function removalMeans(
+/** Warns if fewer than three voters remain. */
+function removalImpact(
   membership: Membership,
   change: MemberChange & { readonly kind: "remove" },
 ): readonly string[] {
@@ -49,14 +48,14 @@ function removalMeans(
   if (memberOf(membership, change.id) === undefined || stay.length === votes.length) return [];
   const { n, k } = quorumOf(stay.length);
   if (k > 0 || n === 0) return [];
-  if (n === 1) return ["One voter is left (n=1): nothing survives its loss, and nobody takes over"];
+  if (n === 1) return ["One voter is left (n=1): there is no replica and no failover"];
   return [
-    "Two voters are left (n=2, k=0): writes no longer wait for acknowledgements, so a loss of the " +
-    "leader may lose writes, and neither can take over without the other",
+    "Two voters are left (n=2, k=0): commits no longer wait for acknowledgements, so a failure " +
+    "of the primary can lose writes, and an election needs both nodes",
   ];
 }
 
-/** One sentence for those that stored the list, one for those that have not yet; none elsewhere. */
+/** Empty unless this node is the leader. */
 export function describeListPropagation(config: Config, state: State): readonly string[] {
   const { membership } = state.durable;
   if (state.role !== "leader" || membership === null) return [];
@@ -67,5 +66,5 @@ export function describeListPropagation(config: Config, state: State): readonly 
   const stored = `Member list ${membership.epoch} is stored on ${ids(true)}`;
   return missing === ""
     ? [stored]
-    : [stored, `Not yet on ${missing}: it comes with the leader's next heartbeat that arrives`];
+    : [stored, `Not yet on ${missing}: the next heartbeat delivers it`];
 }

@@ -10,14 +10,14 @@ function listOf(...kinds: readonly string[]): Membership {
   return { cluster: "c", epoch: 1, members } as unknown as Membership;
 }
 
-Deno.test("a removal that leaves two voters or one says what that costs", () => {
+Deno.test("a removal that leaves two voters or one warns about the impact", () => {
   const [two = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), remove);
-  assert.match(two, /^Two voters .*no longer wait for acknowledgements.*may lose writes/);
+  assert.match(two, /^Two voters .*no longer wait for acknowledgements.*can lose writes/);
   const [one = ""] = describeChangeImpact(listOf("voter", "voter", "idle"), remove);
   assert.match(one, /^One voter .*nothing survives its loss/);
 });
 
-Deno.test("a removal that costs no safety says nothing", () => {
+Deno.test("a removal that keeps three voters gives no warning", () => {
   assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), remove), []);
   assert.deepEqual(describeChangeImpact(listOf("voter", "idle", "voter"), remove), []);
   assert.deepEqual(describeChangeImpact(null, remove), []);
@@ -25,11 +25,11 @@ Deno.test("a removal that costs no safety says nothing", () => {
 
 const add = { kind: "add", id: "d", member: "", idle: false, witness: true } as KnownChange;
 
-Deno.test("a witness that joins says whom it replaces, and where it helps nobody", () => {
+Deno.test("a witness that joins warns if it replaces another, or adds no tolerance", () => {
   assert.deepEqual(describeChangeImpact(listOf("voter", "voter"), add), []);
   assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), add), []);
   const [replaced = ""] = describeChangeImpact(listOf("voter", "voter", "witness"), add);
-  assert.match(replaced, /^c was the witness until now, and leaves/);
+  assert.match(replaced, /^c is no longer the witness, and leaves/);
   const [vain = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), add);
-  assert.match(vain, /^4 voters survive no more losses than 3/);
+  assert.match(vain, /^4 voters tolerate no more failures than 3/);
 });

@@ -1,4 +1,4 @@
-/** What nodes say about themselves before a cluster is founded or joined, and how they are asked. */
+/** The information that nodes exchange before a bootstrap or a join. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { needRestart, whyIneligible } from "../../mysql/eligibility.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
@@ -14,77 +14,79 @@ import { heldOf } from "../watch/view.ts";
 import { wait } from "../../lib/clock.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 
-/** How often, and how many times, an agent that has just started is asked: five seconds at most. */
+/** An agent that has just started is polled for up to five seconds. */
 const startingEveryMs = 100;
 const startingAsksMax = 50;
 
-/** What is known of a node's own server. */
-interface Seen {
+/** The state of the local MySQL. */
+interface LocalServer {
   readonly facts: ServerFacts | null;
   readonly view: ServerView;
-  /** Its transactions that no leader has. */
+  /** Its errant GTID set. */
   readonly errant: string;
 }
 
-/** What a node says about itself before it belongs anywhere. */
 export interface NodeInfo extends Traits {
   readonly member: string;
   readonly cluster: string | null;
-  /** Ids of the members of its cluster, without one that leaves; empty without a cluster. */
+  /** The member IDs, without a leaving one; empty outside a cluster. */
   readonly members: readonly string[];
-  /** Those of them that are idle. */
+  /** The idle members among them. */
   readonly idle: readonly string[];
-  /** Its configuration says that it stays idle: it never gets a vote. */
+  /** It is configured never to vote. */
   readonly superIdle: boolean;
-  /** Its configuration says that it never takes writes. */
+  /** It is configured never to accept writes. */
   readonly takesNoWrites: boolean;
-  /** A founding was begun here and not completed. */
+  /** It has an incomplete bootstrap. */
   readonly founding: boolean;
   readonly witness: boolean;
   readonly held: string;
-  /** What its binary logs do not have any more. */
+  /** Its gtid_purged. */
   readonly purged: string;
-  /** Why its server cannot be managed; empty when it can. */
+  /** Why its MySQL cannot be a member. */
   readonly problems: readonly string[];
-  /** Those of the problems with which a running primary can be adopted, and restarted after a switchover. */
+  /**
+   * The problems that a running primary may keep during an adoption, until a switchover and
+   * restart.
+   */
   readonly needRestart?: readonly string[] | undefined;
-  /** Its [raft] priority. Absent from agents up to 0.2.0, which do not know the steps of an adoption either. */
+  /** Its [raft] priority. Agents up to 0.2.0 omit it, and do not support adoption either. */
   readonly priority?: number | undefined;
-  /** As in its member list. */
+  /** From its member list. */
   readonly adoptedPrimary?: string | undefined;
-  /** Its agent has just started and has not looked at its server yet. */
+  /** Its agent has not polled MySQL yet. */
   readonly starting: boolean;
 }
 
 export interface FormationOptions {
   readonly self: NodeId;
-  /** Id of the present leader; empty when nobody is known to lead. */
+  /** The current leader; empty if unknown. */
   readonly leader: () => string;
   readonly peers: Peers;
   readonly introduce: () => NodeInfo;
-  /** A founding step for this node itself, answered like a peer would. */
+  /** Delivers a bootstrap step to this node. */
   readonly own: (envelope: Envelope) => Promise<Message>;
-  /** Everything that stands against nodes that are to work together, beside what they say of themselves. */
+  /** Runs the preflight, and returns the problems. */
   readonly prove: (company: PreflightNodes) => Promise<readonly string[]>;
   readonly newUuid: () => string;
   readonly clock: Pick<Clock, "after">;
   readonly deadlineMs: number;
 }
 
-/** What happened, one sentence a node, or the reasons why nothing did. */
+/** The result of `cluster add`. */
 export type Formed =
   /** The existing replication and the planned changes, as lines for a terminal. */
   & { readonly report?: readonly string[] }
   & (
     | { readonly kind: "done"; readonly sentences: readonly string[] }
     | { readonly kind: "refused"; readonly because: readonly string[] }
-    /** Some nodes stored the list and some did not: the same command again completes it. */
+    /** Only some nodes stored the list. Repeating the command completes the bootstrap. */
     | { readonly kind: "incomplete"; readonly because: readonly string[] }
     /** A step on a server failed. No cluster has started, and the command can be repeated. */
     | { readonly kind: "interrupted"; readonly because: readonly string[] }
     /** A replica has to catch up first. */
     | { readonly kind: "pending"; readonly because: readonly string[] }
-    /** This node is in a cluster already: the named strangers must be added by its leader. */
+    /** The cluster exists, and its leader must add the new nodes (`strangers`). */
     | {
       readonly kind: "join";
       readonly strangers: readonly NodeInfo[];
@@ -92,14 +94,17 @@ export type Formed =
     }
   );
 
-/** The words of this node about itself. */
+/** Whether the node is in a cluster whose bootstrap is complete. */
+export function isMember(node: NodeInfo | undefined): node is NodeInfo {
+  return node !== undefined && node.cluster !== null && !node.founding;
+}
 export function localNodeInfo(
   { config, traits, durable }: {
     readonly config: Config;
     readonly traits: ConfigTraits;
     readonly durable: Durable;
   },
-  { facts, view, errant }: Seen,
+  { facts, view, errant }: LocalServer,
 ): NodeInfo {
   const { membership, member, founding } = durable;
   const all = membership?.members ?? [];
@@ -130,7 +135,7 @@ function isUnseen({ unfit }: ServerView): boolean {
   return typeof unfit === "object" && unfit?.name === "server_unseen";
 }
 
-/** What the leader knows of the cluster: the list here may lack its last change. Null without a leader. */
+/** The leader's info, because the local member list may be out of date. Null without a leader. */
 export async function ofLeader(options: FormationOptions): Promise<NodeInfo | null> {
   const leader = options.leader();
   if (leader === "") return null;
@@ -138,7 +143,7 @@ export async function ofLeader(options: FormationOptions): Promise<NodeInfo | nu
   return "node" in answer ? answer.node : null;
 }
 
-/** Asks all of them at once, this node included. */
+/** Queries all nodes in parallel, including this one. */
 export async function fetchNodeInfos(
   options: FormationOptions,
   others: readonly string[],
@@ -148,7 +153,7 @@ export async function fetchNodeInfos(
   readonly silent: readonly NodeUnreachable[];
 }> {
   const ids = [...new Set([options.self as string, ...others])].sort();
-  const asked = await Promise.all(ids.map((id) => patiently(options, id)));
+  const asked = await Promise.all(ids.map((id) => fetchWhenReady(options, id)));
   const nodes = asked.flatMap((one) => "node" in one ? [one.node] : []);
   return {
     self: nodes.find((node) => node.id === options.self),
@@ -157,16 +162,15 @@ export async function fetchNodeInfos(
   };
 }
 
-/** A named node that does not take part, and why not. */
 export interface NodeUnreachable {
   readonly id: string;
   readonly because: string;
 }
 
-type Introduced = { readonly node: NodeInfo } | NodeUnreachable;
+type NodeReply = { readonly node: NodeInfo } | NodeUnreachable;
 
-/** An agent that was started a moment ago is asked again until it has seen its server. */
-async function patiently(options: FormationOptions, id: string): Promise<Introduced> {
+/** Retries until an agent that has just started has polled its MySQL. */
+async function fetchWhenReady(options: FormationOptions, id: string): Promise<NodeReply> {
   let answer = await fetchNodeInfo(options, id);
   for (let time = 1; time < startingAsksMax && "node" in answer && answer.node.starting; time++) {
     await wait(options.clock, startingEveryMs);
@@ -175,27 +179,25 @@ async function patiently(options: FormationOptions, id: string): Promise<Introdu
   return answer;
 }
 
-/** What one node says of itself, or why it does not. */
 export async function fetchNodeInfo(
   options: Pick<FormationOptions, "self" | "introduce" | "peers" | "deadlineMs">,
   id: string,
-): Promise<Introduced> {
+): Promise<NodeReply> {
   if (id === options.self) return { node: options.introduce() };
   const { peers, deadlineMs } = options;
   const answer = await callPeer(peers, id, { method: "node.introduce", params: {}, deadlineMs });
-  if ("failed" in answer) return { id, because: whyNot(id, answer.failed) };
+  if ("failed" in answer) return { id, because: describeFailure(id, answer.failed) };
   if (answer.ok.id !== id) {
-    const because = `${id} calls itself ${answer.ok.id}: name it by its server.endpoint`;
+    const because = `${id} is named ${answer.ok.id}: use its server.endpoint`;
     return { id, because };
   }
   return { node: answer.ok };
 }
 
-/** The way out of a cluster that was founded by mistake. */
-export const leaveFirst = 'if that one was a mistake, "xenon cluster leave" on it comes first';
+export const leaveFirst = 'if that is a mistake, run "xenon cluster leave" on it first';
 
-/** An agent that is in a cluster refuses the calls of members of every other one. */
-function whyNot(
+/** An agent in a cluster refuses calls from members of other clusters. */
+function describeFailure(
   id: string,
   failed: { readonly kind: string; readonly because: string },
 ): string {
@@ -203,10 +205,10 @@ function whyNot(
     return `${id} belongs to another cluster: ${failed.because}; ${leaveFirst}`;
   }
   const { host } = parseEndpoint(id) ?? { host: "" };
-  // Debian's installer writes the own name so, and an agent listens by its name.
+  // Debian's installer maps the host name to 127.0.1.1, and an agent listens on its name.
   const local = failed.kind === "refused" && !isLoopback(host) && !isIpv4(host) && !isIpv6(host)
-    ? `; if one does run there, /etc/hosts of that host may say that ${host} is 127.0.1.1: write the ` +
-      "address that the others know, then restart it"
+    ? `; if an agent runs there, its /etc/hosts may map ${host} to 127.0.1.1: map it to the ` +
+      "network address, then restart the agent"
     : "";
-  return `${id} does not take part: ${failed.because}${local}`;
+  return `${id} is unavailable: ${failed.because}${local}`;
 }

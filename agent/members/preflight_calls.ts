@@ -1,6 +1,6 @@
 /**
- * What a node does for the proof that it can work with others: it lets them log in at its server for a
- * moment, and visits their agents and servers from where it stands. `preflight.ts` leads it.
+ * One node's part in the preflight (see preflight.ts): it provides a temporary account on its
+ * MySQL, and probes the agents and servers of the other nodes.
  */
 import type { ListenAddress } from "../../mysql/client/listen_address.ts";
 import type { LoginProbeResult } from "../../mysql/client/login_probe.ts";
@@ -16,22 +16,21 @@ export interface PreflightCallsOptions {
   readonly clock: Pick<Clock, "after">;
   /** Null for a witness. */
   readonly trials: TemporaryAccountsPort | null;
-  /** Where replicas find the server of this node. */
+  /** The address at which replicas connect to this node's MySQL. */
   readonly source: { readonly host: string; readonly port: number };
-  /** Does this node belong to a cluster? */
+  /** Whether this node belongs to a cluster. */
   readonly member: () => boolean;
 }
 
-/** A node that lets others in for a moment. */
+/** How other nodes can test a login to this one. */
 export interface Admission {
   readonly host: string;
   readonly port: number;
-  /** With whose name they log in; null where there is nothing to try. */
+  /** The account to use; null if there is nothing to test. */
   readonly user: string | null;
   readonly door: ListenAddress | null;
 }
 
-/** Whom to visit. */
 export interface LoginProbeTarget {
   readonly id: string;
   readonly host: string;
@@ -39,12 +38,11 @@ export interface LoginProbeTarget {
   readonly user: string | null;
 }
 
-/** A login and a call go on side by side, and both are over by then. */
+/** The timeout of the login and of the agent call, which run in parallel. */
 export const loginProbeMs = 8_000;
-/** Whoever asked for an account is gone after so long, or has forgotten it. */
+/** A temporary account is dropped after this time, in case the caller has failed. */
 const dismissAfterMs = 30_000;
 
-/** One agent's part of the proof. */
 export class PreflightCalls {
   readonly #options: PreflightCallsOptions;
 
@@ -60,12 +58,12 @@ export class PreflightCalls {
     });
   }
 
-  /** Lets others in until `dismiss`, or for half a minute. */
+  /** Provides an account until `dismiss`, or for 30 seconds. */
   async admit({ existing }: { readonly existing: boolean }): Promise<Admission> {
     const { trials, source: { host, port }, member, clock } = this.#options;
     if (trials === null) return { host, port, user: null, door: null };
     const user = await trials.admit({ member: member(), existing });
-    // A server that was slow to say it is no reason to leave the account there.
+    // The timer starts first, so that the account is dropped even if the next query is slow.
     if (user !== null) clock.after(dismissAfterMs, () => void this.dismiss(user).catch(() => {}));
     const door = await trials.door().catch(() => null);
     return { host, port, user, door };
@@ -75,7 +73,7 @@ export class PreflightCalls {
     await this.#options.trials?.dismiss(user);
   }
 
-  /** Visits all of them at once. */
+  /** Probes all nodes in parallel. */
   async visit(
     nodes: readonly LoginProbeTarget[],
   ): Promise<{ readonly sights: readonly Probe[] }> {
@@ -87,7 +85,7 @@ export class PreflightCalls {
     return { sights };
   }
 
-  /** An agent that answers at all can be reached, whatever it says. */
+  /** Any response, even an error, shows that the agent is reachable. */
   async #call(id: string): Promise<string | null> {
     const call = { method: "node.ping", params: {}, deadlineMs: loginProbeMs } as const;
     const answer = await callPeer(this.#options.peers, id, call);

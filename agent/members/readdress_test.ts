@@ -5,7 +5,7 @@ import { applyAddresses, whyNotReaddressed } from "./readdress.ts";
 
 const [a, b, z] = ["a:1", "b:1", "z:1"] as [NodeId, NodeId, NodeId];
 
-Deno.test("readdressed() renames a member everywhere, keeps the vote, and can be repeated", () => {
+Deno.test("applyAddresses() renames a member everywhere, keeps the vote, and can be repeated", () => {
   const members = [a, b].map((id) => ({ id, member: `of ${id}`, kind: "voter" as const }));
   const override = { term: 2, former: [{ id: a, since: 0 }], shut: 1 };
   const stored: Stored = {

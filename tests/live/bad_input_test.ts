@@ -129,7 +129,7 @@ Deno.test("cluster add refuses agents that do not take part", async (test) => {
   await test.step("a name that is not the agent's own", async () => {
     const own = renamed.id.replace("127.0.0.1", "localhost");
     await refused(asked, [renamed], [
-      new RegExp(`${renamed.id} calls itself ${own}: name it by its server\\.endpoint`),
+      new RegExp(`${renamed.id} is named ${own}: use its server\\.endpoint`),
     ]);
   });
   await test.step("a host that accepts and never answers", async () => {
@@ -154,7 +154,7 @@ Deno.test("cluster add takes no node out of another cluster", async () => {
   ]);
   await Promise.all([seen(founder), seen(foreign)]);
   const alone = await foreign.xenon("cluster", "add", foreign.id, "--alone");
-  assert.match(alone.stdoutTail, /^Founded cluster /, describeResult(alone));
+  assert.match(alone.stdoutTail, /^Bootstrapped cluster /, describeResult(alone));
   await foreign.until((status) => status?.role === "LEADER");
   const { cluster } = await foreign.status() ?? {};
   await refused({ founder, fresh }, [foreign.id], [
@@ -319,7 +319,7 @@ async function executed(node: WardNode): Promise<string> {
 /** A founding after everything that was refused. */
 async function foundedOf(founder: WardNode, other: WardNode): Promise<void> {
   const result = await founder.xenon("cluster", "add", other.id);
-  assert.match(result.stdoutTail, /^Founded cluster .*\n.* stands first/, describeResult(result));
+  assert.match(result.stdoutTail, /^Bootstrapped cluster .*\n.* runs for election first/, describeResult(result));
   await founder.until((status) => status?.role === "LEADER" && status.members.length === 2);
   await other.until((status) => status?.leader === founder.id);
 }

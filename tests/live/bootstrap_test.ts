@@ -40,7 +40,7 @@ Deno.test("three nodes that are told the same at the same time become one cluste
 
 async function foundWithout(founder: WardNode, fresh: WardNode): Promise<void> {
   const result = await founder.xenon("cluster", "add", fresh.id);
-  assert.match(result.stdoutTail, /^Founded cluster /, describeResult(result));
+  assert.match(result.stdoutTail, /^Bootstrapped cluster /, describeResult(result));
   await founder.until((status) => status?.role === "LEADER");
   await fresh.until((status) => status?.leader === founder.id);
 }

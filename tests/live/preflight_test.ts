@@ -67,7 +67,7 @@ await testWithHosts(
     });
     await test.step("then they found a cluster", async () => {
       const result = await add(ids);
-      assert.match(result.stdoutTail, /^Founded cluster /, describeResult(result));
+      assert.match(result.stdoutTail, /^Bootstrapped cluster /, describeResult(result));
       const open = await poll(
         upMs,
         async () =>

@@ -18,7 +18,7 @@ Deno.test("an idle node replicates and never acknowledges until it is made a vot
   ]);
   await refused(one.xenon("cluster", "addidle", spare.id), /is in no cluster yet/);
   await allSeen([one, two, spare, stayer]);
-  await refused(one.xenon("cluster", "add", `${two.id},${stayer.id}`), /stays idle/);
+  await refused(one.xenon("cluster", "add", `${two.id},${stayer.id}`), /cannot vote/);
   await done(one.xenon("cluster", "add", two.id));
   const leader = await leading([one, two]);
 

@@ -41,7 +41,7 @@ Deno.test("a witness joins two servers under writes, and one of them may be lost
   // Its host is gone for good.
   await witness.endAgent();
   const replaced = await say(second, "add", other.id, "--wait");
-  assert.match(replaced, new RegExp(`${witness.id} was the witness until now, and leaves`));
+  assert.match(replaced, new RegExp(`${witness.id} is no longer the witness, and leaves`));
   await second.until((status) => status?.quorum.n === 3 && status.witness === other.id);
   await acknowledged(ledger, performance.now());
   await workload.stop();
@@ -50,7 +50,7 @@ Deno.test("a witness joins two servers under writes, and one of them may be lost
 
   await settingForAll([leader, second, other]);
 
-  assert.match(await say(second, "remove", other.id, "--wait"), /its vote ends\n[^]*Two voters/);
+  assert.match(await say(second, "remove", other.id, "--wait"), /it stops voting\n[^]*Two voters/);
   await second.until((status) => status?.quorum.n === 2 && status.members.length === 2);
 });
 
