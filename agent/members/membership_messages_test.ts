@@ -14,7 +14,7 @@ Deno.test("a removal that leaves two voters or one warns about the impact", () =
   const [two = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), remove);
   assert.match(two, /^Two voters .*no longer wait for acknowledgements.*can lose writes/);
   const [one = ""] = describeChangeImpact(listOf("voter", "voter", "idle"), remove);
-  assert.match(one, /^One voter .*nothing survives its loss/);
+  assert.match(one, /^One voter .*no replica and no failover/);
 });
 
 Deno.test("a removal that keeps three voters gives no warning", () => {

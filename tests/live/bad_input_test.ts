@@ -123,7 +123,9 @@ Deno.test("cluster add refuses agents that do not take part", async (test) => {
 
   await test.step("another secret", async () => {
     await refused(asked, [stranger], [
-      new RegExp(`${stranger.id} did not prove that it knows the cluster secret: its rpc\\.secret-file`),
+      new RegExp(
+        `${stranger.id} did not prove that it knows the cluster secret: its rpc\\.secret-file`,
+      ),
     ]);
   });
   await test.step("a name that is not the agent's own", async () => {
@@ -158,7 +160,7 @@ Deno.test("cluster add takes no node out of another cluster", async () => {
   await foreign.until((status) => status?.role === "LEADER");
   const { cluster } = await foreign.status() ?? {};
   await refused({ founder, fresh }, [foreign.id], [
-    new RegExp(`${foreign.id} belongs to cluster ${cluster} already`),
+    new RegExp(`${foreign.id} already belongs to cluster ${cluster}`),
   ]);
   await foundedOf(founder, fresh);
   const before = await founder.status();
@@ -319,7 +321,11 @@ async function executed(node: WardNode): Promise<string> {
 /** A founding after everything that was refused. */
 async function foundedOf(founder: WardNode, other: WardNode): Promise<void> {
   const result = await founder.xenon("cluster", "add", other.id);
-  assert.match(result.stdoutTail, /^Bootstrapped cluster .*\n.* runs for election first/, describeResult(result));
+  assert.match(
+    result.stdoutTail,
+    /^Bootstrapped cluster .*\n.* runs for election first/,
+    describeResult(result),
+  );
   await founder.until((status) => status?.role === "LEADER" && status.members.length === 2);
   await other.until((status) => status?.leader === founder.id);
 }

@@ -16,7 +16,7 @@ Deno.test("an idle node replicates and never acknowledges until it is made a vot
     ward.start(),
     ward.start({ edit: superIdle }),
   ]);
-  await refused(one.xenon("cluster", "addidle", spare.id), /is in no cluster yet/);
+  await refused(one.xenon("cluster", "addidle", spare.id), /is not in a cluster/);
   await allSeen([one, two, spare, stayer]);
   await refused(one.xenon("cluster", "add", `${two.id},${stayer.id}`), /cannot vote/);
   await done(one.xenon("cluster", "add", two.id));
