@@ -55,7 +55,7 @@ const cases: readonly (readonly [Purpose, ServerFacts, readonly RegExp[]])[] = [
       /error 1062/,
     ],
   ],
-  // As a KILL leaves an applier that waited for the rest of a transaction.
+  // The state after a KILL of an applier that was waiting for the rest of a transaction.
   ["stand", followerWith({ replication: { applier: "stopped", applierErrorNumber: 13121 } }), []],
   ["stand", followerWith({ replication: { delaySeconds: 3600 } }), [
     /delayed replica \(SOURCE_DELAY = 3600/,

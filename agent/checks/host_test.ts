@@ -161,6 +161,6 @@ Deno.test("a witness has no server to be checked", () => {
 
 Deno.test("a finding carries the change for --fix", () => {
   const login = loginWith(serverWith({ gtidMode: "OFF" }), placeWith());
-  const mends = checkHost(hostWith({ login })).flatMap(({ mend }) => mend ?? []);
-  assert.deepEqual(mends, [{ kind: "line", name: "gtid_mode", value: "ON" }]);
+  const fixes = checkHost(hostWith({ login })).flatMap(({ autoFix }) => autoFix ?? []);
+  assert.deepEqual(fixes, [{ kind: "line", name: "gtid_mode", value: "ON" }]);
 });

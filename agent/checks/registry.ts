@@ -93,7 +93,7 @@ export interface Finding<Name extends string = CheckName> {
   /** The fix needs a MySQL restart. */
   readonly restart?: boolean;
   /** What `xenon doctor --fix` can apply. */
-  readonly mend?: SettingFix | null;
+  readonly autoFix?: SettingFix | null;
   /**
    * In status: the clock time from which the finding reduces failure tolerance. The default is at
    * once. A delay allows for a change that an operator is making node by node.

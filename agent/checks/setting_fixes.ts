@@ -13,14 +13,14 @@ export function remedyFor(
   { name, value, live, first }: Omit<Recommendation, "problem">,
   version: Version,
   { written, persisted, ownLines, ownFile, file }: OptionPlace,
-): { readonly fix: string; readonly restart: boolean; readonly mend: SettingFix | null } {
-  const manual = (fix: string) => ({ fix, restart: true, mend: null });
+): { readonly fix: string; readonly restart: boolean; readonly autoFix: SettingFix | null } {
+  const manual = (fix: string) => ({ fix, restart: true, autoFix: null });
   const before = first ? `${first}; then ` : "";
   if (has(version, "SET PERSIST") && (live || persisted.has(name))) {
     const literal = /^(\d+|ON|OFF)$/.test(value) ? value : `'${value}'`;
     const sql = `SET PERSIST${live ? "" : "_ONLY"} ${name} = ${literal}`;
-    const mend = live && !first ? { kind: "statement", sql } as const : null;
-    return { fix: `${before}run in MySQL: ${sql}`, restart: !live, mend };
+    const autoFix = live && !first ? { kind: "statement", sql } as const : null;
+    return { fix: `${before}run in MySQL: ${sql}`, restart: !live, autoFix };
   }
   const present = written.get(name.replaceAll("_", "-"));
   if (present !== undefined && isSame(present, value)) {
@@ -30,7 +30,7 @@ export function remedyFor(
     return manual(`${ownFile} sets it, but a later option file overrides it: remove ${name} there`);
   }
   const fix = `${before}add "${name} = ${value}" to [mysqld] in ${ownFile ?? file}`;
-  return { ...manual(fix), mend: first || ownFile === null ? null : { kind: "line", name, value } };
+  return { ...manual(fix), autoFix: first || ownFile === null ? null : { kind: "line", name, value } };
 }
 
 const switches: Readonly<Record<string, string>> = { TRUE: "ON", 1: "ON", FALSE: "OFF", 0: "OFF" };

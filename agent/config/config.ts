@@ -16,7 +16,7 @@ import {
   settings,
 } from "./config_schema.ts";
 import { type Config, shapeConfig, type Values } from "./config_shape.ts";
-import { explainSyntax, mendTyping, readValue } from "./config_typing.ts";
+import { explainSyntax, normalizeToml, readValue } from "./config_typing.ts";
 
 const charactersMax = 256 * 1024;
 
@@ -65,7 +65,7 @@ export function parseConfig(text: string): ConfigResult {
 
 /** Like `parseConfig`, and also returns the raw values. */
 export function readConfigText(typed: string): DetailedResult {
-  const text = mendTyping(typed);
+  const text = normalizeToml(typed);
   const document = parseToml(text);
   if ("problem" in document) return { kind: "wrong", problems: [document.problem] };
   const places = findPlaces(text);

@@ -7,7 +7,7 @@ import type { Value } from "./config_key.ts";
 import { nearestName } from "./config_names.ts";
 import { findPlaces } from "./config_places.ts";
 import { displayName, findSetting, settings } from "./config_schema.ts";
-import { mendTyping, readValue } from "./config_typing.ts";
+import { normalizeToml, readValue } from "./config_typing.ts";
 
 export interface Wanted {
   readonly section: string;
@@ -75,7 +75,7 @@ const keyLine = /^([^=#]*=\s*)(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s#"'[{][^\s#]*)(\s
 
 /** Null if the key has no line of its own, or its value spans several lines. */
 function replaceValue(text: string, { section, name, value }: Wanted): string | null {
-  const places = findPlaces(mendTyping(text));
+  const places = findPlaces(normalizeToml(text));
   const path = `${section}.${name}`;
   const index = ((places.get(path) ?? places.get(displayName(path)))?.line ?? 0) - 1;
   const lines = splitLines(text);
@@ -89,7 +89,7 @@ function addKey(text: string, { section, name, value }: Wanted): string | null {
   const end = /\r\n|\n|\r/.exec(text)?.[0] ?? "\n";
   const ended = (part: string) => /[\r\n]$/.test(part) ? part : part + end;
   const line = `${name} = ${JSON.stringify(value)}${end}`;
-  const header = findPlaces(mendTyping(text)).get(section)?.line;
+  const header = findPlaces(normalizeToml(text)).get(section)?.line;
   if (header === undefined) return `${ended(text)}${end}[${section}]${end}${line}`;
   const lines = splitLines(text);
   const isHeader = (line = "") => /^\s*\[/.test(line);

@@ -12,11 +12,11 @@ import { hasReplacementCharacters } from "./file_text.ts";
 const kept = /"""[\s\S]*?"""|'''[\s\S]*?'''|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#[^\n]*/.source;
 
 /** A string in curly quotes (its content is the group), and Unicode spaces. */
-export const typesetText = /[“”„‟]([^“”„‟"\n]*)[“”„‟]/.source;
-export const typesetBlank = /[\u00a0\u2000-\u200b\u202f\u205f\u3000\ufeff]/.source;
+export const curlyQuoted = /[“”„‟]([^“”„‟"\n]*)[“”„‟]/.source;
+export const unicodeSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000\ufeff]/.source;
 
 const typeset = new RegExp(
-  `${kept}|${typesetText}|[‘’‚‛]([^‘’‚‛'\\n]*)[‘’‚‛]|${typesetBlank}`,
+  `${kept}|${curlyQuoted}|[‘’‚‛]([^‘’‚‛'\\n]*)[‘’‚‛]|${unicodeSpace}`,
   "g",
 );
 
@@ -32,7 +32,7 @@ const bareValue =
   /^(?:true|false|[+-]?(?:inf|nan|0|[1-9](?:_?\d)*)(?:\.\d+)?(?:e[+-]?\d+)?|0[xob][\da-f_]+|\d{4}-\d\d-\d\d\S*|\d\d:\d\d:\d\d\S*)$/i;
 
 /** Converts the text to standard TOML, and preserves line numbers. */
-export function mendTyping(text: string): string {
+export function normalizeToml(text: string): string {
   const plain = text.replace(/\r\n?/g, "\n")
     .replace(typeset, (token, double?: string, single?: string) => {
       if (double !== undefined) return `"${double}"`;

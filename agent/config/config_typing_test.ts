@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { explainSyntax, mendTyping } from "./config_typing.ts";
+import { explainSyntax, normalizeToml } from "./config_typing.ts";
 
-Deno.test("mendTyping() accepts curly quotes, code fences and unquoted words", () => {
+Deno.test("normalizeToml() accepts curly quotes, code fences and unquoted words", () => {
   const typed = [
     "```toml",
     "[server]\u00a0",
@@ -15,7 +15,7 @@ Deno.test("mendTyping() accepts curly quotes, code fences and unquoted words", (
     "user = 'rep',  # as in JSON",
     "```",
   ].join("\r");
-  assert.deepEqual(mendTyping(typed).split("\n"), [
+  assert.deepEqual(normalizeToml(typed).split("\n"), [
     "",
     "[server] ",
     'endpoint = "10.0.0.1:8801"',
@@ -30,7 +30,7 @@ Deno.test("mendTyping() accepts curly quotes, code fences and unquoted words", (
   ]);
 });
 
-Deno.test("mendTyping() leaves strings, comments and ambiguous lines unchanged", () => {
+Deno.test("normalizeToml() leaves strings, comments and ambiguous lines unchanged", () => {
   for (
     const text of [
       'passwd = "“a\u00a0b” = c"',
@@ -43,7 +43,7 @@ Deno.test("mendTyping() leaves strings, comments and ambiguous lines unchanged",
       "#",
       "lease = 1_000\nratio = 1.5e3\nday = 2026-01-02",
     ]
-  ) assert.equal(mendTyping(text), text);
+  ) assert.equal(normalizeToml(text), text);
 });
 
 Deno.test("explainSyntax() suggests a fix, and never shows a password", () => {

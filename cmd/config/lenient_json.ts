@@ -1,5 +1,5 @@
 /** Parses handwritten JSON, with comments and trailing commas. */
-import { typesetBlank, typesetText } from "../../agent/config/config_typing.ts";
+import { curlyQuoted, unicodeSpace } from "../../agent/config/config_typing.ts";
 
 export type LenientJson =
   | {
@@ -27,7 +27,7 @@ export function parseLenientJson(text: string): LenientJson {
 
 /** Strings, strings in curly quotes, comments, Unicode spaces and code fences. */
 const tokens = new RegExp(
-  `"(?:[^"\\\\\\n]|\\\\.)*"|${typesetText}|//[^\\n]*|/\\*[\\s\\S]*?\\*/|${typesetBlank}|^\`\`\`.*$`,
+  `"(?:[^"\\\\\\n]|\\\\.)*"|${curlyQuoted}|//[^\\n]*|/\\*[\\s\\S]*?\\*/|${unicodeSpace}|^\`\`\`.*$`,
   "gm",
 );
 

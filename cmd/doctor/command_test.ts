@@ -9,7 +9,7 @@ const usual = {
   form: "usual",
 } as const;
 
-Deno.test("the words of xenon doctor are understood", () => {
+Deno.test("xenon doctor parses its arguments", () => {
   expectCommands({
     "doctor": { ...usual, common: nothing },
     "doctor -v -o json": { ...usual, all: true, form: "json", common: nothing },

@@ -19,7 +19,7 @@ export async function applyFixes(
   { yes }: { readonly yes: boolean },
   { world, programs, doctor }: Surroundings & { readonly doctor: Doctor },
 ): Promise<boolean> {
-  const fixes = findings.flatMap((one) => one.mend ?? []);
+  const fixes = findings.flatMap((one) => one.autoFix ?? []);
   const { login, config, stopHook } = facts;
   const hook = stopHook !== null && configPath !== null && lacksStopHook(stopHook, configPath)
     ? { unit: stopHook.unit, configPath }

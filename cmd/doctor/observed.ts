@@ -51,7 +51,7 @@ export function observedSteps(node: NodeReplication): readonly string[] {
 function beforeAdoption(finding: Finding): Finding {
   const { name, about = "", severity, fix } = finding;
   if (severity === "good") return finding;
-  const note = { ...finding, severity: "note", restart: false, mend: null } as const;
+  const note = { ...finding, severity: "note", restart: false, autoFix: null } as const;
   const isSetting = (names: readonly string[]) => name === "setting" && names.includes(about);
   if (isSetting(gtidSettings)) {
     // A server that restarts alone with gtid_mode=ON cannot replicate with the others.

@@ -5,15 +5,23 @@ import { observedFindings } from "./observed.ts";
 import { needsWork } from "./show.ts";
 
 function setting(about: string): Finding {
-  const mend = { kind: "line", name: about, value: "ON" } as const;
-  return { severity: "error", name: "setting", about, sentence: "", fix: "", restart: true, mend };
+  const autoFix = { kind: "line", name: about, value: "ON" } as const;
+  return {
+    severity: "error",
+    name: "setting",
+    about,
+    sentence: "",
+    fix: "",
+    restart: true,
+    autoFix,
+  };
 }
 
 Deno.test("what an adoption sets online is no failure, and --fix writes none of it", () => {
   const settings = ["gtid_mode", "sync_binlog", "super_read_only"].map(setting);
   const findings = observedFindings(settings, fakeReplication(1));
   assert.equal(needsWork(findings), false);
-  assert.deepEqual(findings.filter(({ restart, mend }) => restart || mend), []);
+  assert.deepEqual(findings.filter(({ restart, autoFix }) => restart || autoFix), []);
 });
 
 Deno.test("a setting that needs a restart, and every setting of an empty server, stays a failure", () => {

@@ -111,7 +111,7 @@ function nextSteps(
 ): readonly string[] {
   if (facts === null) return ["Correct the configuration first: the other checks depend on it"];
   const steps: string[] = [];
-  if (!fix && findings.some(({ mend }) => mend)) {
+  if (!fix && findings.some(({ autoFix }) => autoFix)) {
     steps.push("xenon doctor --fix applies the MySQL settings, after confirmation");
   }
   if (findings.some(({ restart }) => restart)) {

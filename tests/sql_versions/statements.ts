@@ -118,8 +118,8 @@ function persisted(version: Version): readonly string[] {
     written: new Map(),
     persisted: new Set(""),
   };
-  const { mend } = remedyFor({ ...line, live: true }, version, place);
-  return mend?.kind === "statement" ? [mend.sql] : [];
+  const { autoFix } = remedyFor({ ...line, live: true }, version, place);
+  return autoFix?.kind === "statement" ? [autoFix.sql] : [];
 }
 
 /** The statements within sentences for an operator. */
