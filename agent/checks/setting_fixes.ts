@@ -30,7 +30,10 @@ export function remedyFor(
     return manual(`${ownFile} sets it, but a later option file overrides it: remove ${name} there`);
   }
   const fix = `${before}add "${name} = ${value}" to [mysqld] in ${ownFile ?? file}`;
-  return { ...manual(fix), autoFix: first || ownFile === null ? null : { kind: "line", name, value } };
+  return {
+    ...manual(fix),
+    autoFix: first || ownFile === null ? null : { kind: "line", name, value },
+  };
 }
 
 const switches: Readonly<Record<string, string>> = { TRUE: "ON", 1: "ON", FALSE: "OFF", 0: "OFF" };
