@@ -42,7 +42,6 @@ export const impureFiles: readonly string[] = [
   "agent/vip/announcer.ts",
   "agent/vip/client_reset.ts",
   "agent/vip/conflict_probe.ts",
-  "agent/vip/ip_batch.ts",
   "agent/vip/kernel_address.ts",
   "agent/vip/lease.ts",
   "agent/vip/watchdog.ts",

@@ -203,7 +203,7 @@ export class Node {
   /** Runs after every Raft event: notifies the parts, and logs the status message if it has changed. */
   #onState(state: State): void {
     const { clock, config, log, vip, history } = this.#options;
-    const { counters, leaderProbe, watch, rewind } = this.#parts;
+    const { counters, leaderProbe, rewind } = this.#parts;
     if (state.role === "leader") vip.renew();
     history.chronicle.changed(state, clock.now());
     if (counters.enter(roleOf(config, state))) this.#roleSince = clock.now();
@@ -214,7 +214,6 @@ export class Node {
     } else {
       this.#leaderEnd = null;
     }
-    watch.heard();
     rewind.changed(state);
     const message = statusMessage(config, state);
     if (message === this.#lastMessage) return;

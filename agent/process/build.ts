@@ -6,7 +6,6 @@ import type { NodeOptions, NodeSettings } from "../node/options.ts";
 import { gtidPositions } from "../positions.ts";
 import { VipLease } from "../vip/lease.ts";
 import { VipWatchdog } from "../vip/watchdog.ts";
-import { IpBatch } from "../vip/ip_batch.ts";
 import type { RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../host/files.ts";
 import { createHooks } from "../hooks/runner.ts";
@@ -177,7 +176,6 @@ function createVip({ config, clock, logger, node }: Parts): VirtualIp {
   return new VipLease({
     vip: config.vip,
     will: new VipWatchdog(config.vip),
-    standingIp: new IpBatch(config.vip),
     clock,
     log: logger,
     leadershipMs: config.raft.leaseMs,

@@ -15,7 +15,6 @@ import {
   sameAddress,
 } from "./vip_commands.ts";
 import { fixOf, whyFailed } from "./announcer.ts";
-import type { IpBatch } from "./ip_batch.ts";
 
 /** A command of ip(8) takes some milliseconds; a host where it takes longer is in trouble. */
 const commandMs = 1_000;
@@ -24,35 +23,25 @@ const removeTriesMax = 3;
 export class KernelAddress {
   readonly #vip: VipConfig;
   readonly #run: typeof run;
-  readonly #standing: IpBatch | undefined;
 
-  constructor(vip: VipConfig, runCommand: typeof run, standing?: IpBatch) {
-    this.#standing = standing;
+  constructor(vip: VipConfig, runCommand: typeof run) {
     this.#vip = vip;
     this.#run = runCommand;
   }
 
   /** Adds the address or lengthens its life. */
   add(leaseMs: number, signal: AbortSignal): Promise<ProcessResult> {
-    return this.#standing?.add(leaseMs, { deadlineMs: commandMs, signal }) ??
-      this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
+    return this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
   }
 
   /** Adds the address without a lease, or removes its lease. */
   async addPermanent(): Promise<void> {
-    this.#standing?.end();
     const result = await this.#instruct(addCommand({ ...this.#vip, leaseMs: Infinity }));
     if (!succeeded(result)) throw this.cannot("keep", whyFailed(result));
   }
 
-  /** It will be added or renewed soon. */
-  standBy(): void {
-    this.#standing?.standBy();
-  }
-
   /** Removes the address wherever on this host it is, and looks that it is gone. */
   async remove(): Promise<void> {
-    this.#standing?.end();
     let last = await this.#instruct(removeAndList(placed(this.#vip)));
     let found = last.stdoutTail === "" ? await this.#list() : this.#ours(last);
     for (let tries = 1; found.length > 0; tries++) {

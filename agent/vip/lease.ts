@@ -32,7 +32,6 @@ import {
   probeWindowMs,
   whyNotFree,
 } from "./conflict_probe.ts";
-import type { IpBatch } from "./ip_batch.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
 export interface VipLeaseOptions {
@@ -49,8 +48,6 @@ export interface VipLeaseOptions {
   /** How commands are run; tests bring a kernel of their own. */
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
-  /** Without one, each renewal is a command. */
-  readonly standingIp?: IpBatch;
   readonly will: ClientResetOptions["will"];
 }
 
@@ -94,7 +91,7 @@ export class VipLease implements VirtualIp {
     this.#options = options;
     this.#lifeMs = options.vip.leaseMs;
     this.#run = options.runCommand ?? run;
-    this.#here = new KernelAddress(options.vip, this.#run, options.standingIp);
+    this.#here = new KernelAddress(options.vip, this.#run);
     this.#neighbours = new VipAnnouncer({ ...options, runCommand: this.#run });
     this.#moved = new ClientReset({ ...options, runCommand: this.#run });
   }
@@ -145,8 +142,6 @@ export class VipLease implements VirtualIp {
     const signal = AbortSignal.any([claim.signal, failed.signal]);
     const { opened, admitted = opened } = claim;
     opened.catch((error) => failed.abort(error));
-    // Clients wait for the adding: its program starts while the server opens.
-    this.#here.standBy();
     try {
       const admits = Promise.race([admitted, opened]);
       const ends = await Promise.allSettled([
@@ -324,7 +319,6 @@ export class VipLease implements VirtualIp {
       this.#complaint = "";
       this.#moved.renewed(this.#options.paused());
       if (lapsed) this.#lapsed();
-      this.#here.standBy();
     } else if (this.#complaint !== whyFailed(result)) {
       this.#complaint = whyFailed(result);
       log.write("warning", this.#here.cannot("renew", this.#complaint).message, {});

@@ -48,8 +48,7 @@ export function addCommand(vip: VipConfig): Instruction {
   return { command: [...ip, "-batch", "-"], stdin: `${addLines(vip).join("\n")}\n` };
 }
 
-/** The same for an ip(8) that reads its instructions. */
-export function addLines(vip: VipConfig): readonly string[] {
+function addLines(vip: VipConfig): readonly string[] {
   return addWords(vip).map((words) => words.join(" "));
 }
 
@@ -65,16 +64,6 @@ function addWords(vip: VipConfig): readonly Command[] {
   // Its network is reached by a route, which goes with the address.
   const route = ["route", "replace", `${networkOf(address, prefix)}/${prefix}`, "dev", name];
   return [add, [...route, "scope", "link", "src", address, "metric", String(routeMetric)]];
-}
-
-/** Reads instructions until one fails. */
-export function batchCommand(address: string): Command {
-  return ["ip", family(address), "-oneline", "-batch", "-"];
-}
-
-/** Changes nothing, and is answered with one line: all instructions before it are done then. */
-export function receiptLine({ interface: name }: VipConfig): string {
-  return `link show dev ${name}`;
 }
 
 /** The first address of an IPv4 network. */

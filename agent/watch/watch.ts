@@ -26,7 +26,6 @@ import {
 import { gone, keepsDying, noData, noProcess, noSpace } from "./not_started.ts";
 import type { ServerIdentity } from "../ports.ts";
 import { Periodic, type PeriodicOptions } from "../../lib/periodic.ts";
-import { PollInterval, processCheckEveryMs, searchEveryMs } from "./poll_interval.ts";
 import { ServerRun } from "./server_run.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
@@ -48,6 +47,10 @@ const restartAfterMs = 500;
 const enteringMsMax = 60_000;
 /** How often the files of a running server are looked for. */
 const dataEveryMs = 1_000;
+/** A killed server's sockets can stay open for over 100 ms, but /proc shows its death at once. */
+const processCheckEveryMs = 20;
+/** How often to search for mysqld while it is not running. */
+const searchEveryMs = 100;
 
 /** The watch over one server. Everything it starts ends with `stop`. */
 export class Watch {
@@ -60,7 +63,6 @@ export class Watch {
   #facts: ServerFacts | null = null;
   #factsAt = -Infinity;
   readonly #reach: SourceReach;
-  readonly #rest: PollInterval;
   #step: StepMemory = { runningSince: null, source: "" };
   #log = new BinlogProgress();
   #waiting: WaitMemory = { since: null, executed: "" };
@@ -84,16 +86,15 @@ export class Watch {
   constructor(options: WatchOptions) {
     this.#options = options;
     this.#reach = new SourceReach(options);
-    this.#rest = new PollInterval(options.lookEveryMs);
     const onError = (error: unknown) =>
       options.log.write("error", `Cannot watch the server: ${messageOf(error)}`, {});
     const task = (run: PeriodicOptions["run"], intervalMs: PeriodicOptions["intervalMs"]) =>
       new Periodic({ clock: options.clock, run, intervalMs, onError });
     this.#tasks = {
       find: task(() => this.#findProcess(), null),
-      poll: task(() => this.#look(), () => this.#rest.everyMs),
+      poll: task(() => this.#look(), options.lookEveryMs),
       data: task(() => this.#checkData(), dataEveryMs),
-      process: task(() => this.#glance(), () => this.#glanceMs()),
+      process: task(() => this.#glance(), processCheckEveryMs),
     };
   }
 
@@ -164,16 +165,6 @@ export class Watch {
   /** Something waits for the next look: it is taken at once. */
   hurry(): void {
     this.#tasks.poll.runNow();
-  }
-
-  /** Something was heard of the leader: where it writes, a follower is looked at as often as ever. */
-  heard(): void {
-    if (this.#rest.ends(this.#options.leaderEnd())) this.#tasks.poll.runNow();
-  }
-
-  #glanceMs(): number {
-    const follows = this.#options.following();
-    return processCheckEveryMs({ follows, runs: this.#identity !== null });
   }
 
   #glance(): void {
@@ -312,7 +303,6 @@ export class Watch {
     if (this.#leftToJob(apart() ?? this.#stranger)) return;
     const generation = this.#generation;
     const begun = clock.now();
-    this.#rest.looked(begun);
     const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestLookMs));
     const look = await database.look(patienceMs);
     if (this.#stopped || generation !== this.#generation || apart() !== null) return;
@@ -364,7 +354,6 @@ export class Watch {
       unfit: this.#options.unwanted() ??
         (this.#factsAt < this.#unfit.until ? this.#unfit.because : null),
     });
-    this.#rest.seen(this.#view, following() ? leaderEnd() : null);
     report(this.#view, facts);
   }
 
@@ -373,7 +362,7 @@ export class Watch {
     // The sockets of a process that was killed close a moment before anybody looks for it.
     if (this.#options.server.glance(this.#identity) === "dead") return this.#died();
     if (look.reason === "refused") this.run.refuses();
-    const silentMs = this.#options.clock.now() - Math.max(this.#factsAt, this.#rest.unaskedUntil);
+    const silentMs = this.#options.clock.now() - this.#factsAt;
     const judged = classifyPollFailure(look, { answered: this.run.answered, silentMs, patienceMs });
     const { health } = this.#view;
     if (judged === null || (health === "dead" && look.reason !== "denied")) return;

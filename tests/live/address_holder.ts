@@ -8,7 +8,6 @@
 import { createClock } from "../../lib/real_clock.ts";
 import { VipLease } from "../../agent/vip/lease.ts";
 import { VipWatchdog } from "../../agent/vip/watchdog.ts";
-import { IpBatch } from "../../agent/vip/ip_batch.ts";
 
 export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
 /** A quorum that always answers is asked so often. */
@@ -25,7 +24,6 @@ async function hold(words: readonly string[]): Promise<void> {
   const virtual = new VipLease({
     vip,
     will: mute === "mute" ? noWill : new VipWatchdog(vip),
-    standingIp: new IpBatch(vip),
     clock,
     log: { write: (_level, sentence) => say(sentence) },
     leadershipMs,
