@@ -1,6 +1,6 @@
 /**
- * What a running agent needs of the outside world, and nothing more. Adapters fit by shape: the real
- * ones live in `real/` and in the IO files of `mysql/`, the tests bring fakes with behaviour.
+ * The interfaces through which the agent reaches the outside world. The real adapters, in `agent/`
+ * and `mysql/`, and the fakes in `tests/fakes/` match them structurally.
  */
 import type { Acknowledger } from "../mysql/replication/acknowledgers.ts";
 import type { AccountRequest } from "../mysql/accounts/users.ts";
@@ -22,52 +22,58 @@ import type { LoginProbeResult } from "../mysql/client/login_probe.ts";
 
 export type { Clock } from "../lib/clock.ts";
 
-/** Small files that must survive. `call` names the place that asks, so that a test can break one. */
+/** Small durable files. `call` names the call site, so that a test can make one fail. */
 export interface Files {
-  /** Null when there is no such file. */
+  /** Null if the file does not exist. */
   read(call: string, path: string): Promise<string | null>;
   writeDurably(call: string, path: string, text: string): Promise<void>;
 }
 
-/** What came of a call to another agent. `refused`: nobody listens there, the process is gone. */
+/**
+ * The result of a call to another agent. The kind `refused` means that no process listens on its
+ * port.
+ */
 export type PeerAnswer =
   | { readonly ok: unknown }
   | {
     readonly failed: {
       readonly kind: string;
       readonly because: string;
-      /** Of an answer with an error: which one, see `RPC_ERROR_CODES`. */
+      /** The error name of an error response; see `RPC_ERROR_CODES`. */
       readonly name?: string;
-      /** Where there are several, each by itself. */
+      /** The individual reasons, if there are several. */
       readonly reasons?: readonly string[];
     };
   };
 
-/** Calls to other agents; always answered within the deadline, never rejected. */
+/** Calls to other agents. A call resolves within its deadline and never rejects. */
 export interface Peers {
   call(
     endpoint: string,
     question: {
       readonly method: string;
       readonly params: unknown;
-      /** The params hold a password: nobody on the wire reads them. */
+      /** The params contain a password and must be encrypted. */
       readonly confidential?: boolean;
     },
     options: { readonly deadlineMs: number; readonly signal?: AbortSignal },
   ): Promise<PeerAnswer>;
 }
 
-/** Does this MySQL take connections from here? False after the deadline; never rejects. */
+/**
+ * Whether the MySQL server accepts connections from this host. False after the deadline; never
+ * rejects.
+ */
 export type TakesConnections = (
   server: { readonly host: string; readonly port: number },
   deadlineMs: number,
 ) => Promise<boolean>;
 
-/** One look at the server, or why there was none. */
+/** The result of one poll of the server. */
 export type ServerSnapshot =
   /**
-   * stalled: a statement of the agent's own kept the server from answering meanwhile. replicasEnter: commits
-   * wait, and replicas for the server's first word.
+   * `stalled`: one of the agent's own statements delayed the response. `replicasEnter`: commits are
+   * waiting while replicas wait for the server's greeting.
    */
   | {
     readonly kind: "seen";
@@ -76,9 +82,9 @@ export type ServerSnapshot =
     readonly replicasEnter?: boolean;
   }
   /**
-   * refused: nothing listens. unreachable: no way to it, which says nothing about the server. denied: it
-   * answers and lets the agent not in. entering: a login waits for its first word. timeout and stalled: no
-   * answer in time.
+   * refused: nothing is listening. unreachable: no route, so the server's state is unknown. denied:
+   * the login was rejected. entering: a login is waiting for the greeting. timeout and stalled: no
+   * response in time.
    */
   | {
     readonly kind: "failed";
@@ -94,74 +100,78 @@ export type ServerSnapshot =
     readonly because: string;
   };
 
-/** Ends early with an error when the leadership (or the agent) it belongs to is over. */
+/** Aborts an operation when its leadership ends or the agent stops. */
 export interface Scope {
   readonly signal: AbortSignal;
-  /** Does the run of the server that was elected go on? Asked right before each statement. */
+  /** Whether the elected mysqld process is still running. Checked right before each statement. */
   readonly entitled: () => boolean;
 }
 
-/** New logins that prove what a failover needs; see `mysql/client/logins.ts`. They never reject. */
+/** Tests the new logins that a failover needs; see `mysql/client/logins.ts`. Never rejects. */
 export interface Logins {
   agent(): Promise<LoginProbeResult>;
   replica(login: ReplicaLogin): Promise<LoginProbeResult>;
 }
 
-/** The MySQL beside this agent. Every call has its own deadline; errors are `Error`s with a sentence. */
+/** The local MySQL server. Every call has a deadline, and errors have messages for operators. */
 export interface Database {
-  /** Facts over connections of their own: a busy work queue does not delay them. */
+  /** Polls over dedicated connections, so a busy work queue does not delay it. */
   look(deadlineMs: number): Promise<ServerSnapshot>;
   /**
-   * Receives up to `until` (a GTID set; bounded by `untilMs`), stops the receiver, makes sure that
-   * the server is closed (fences it when it is open). Gives the held set, read afterwards.
+   * Waits up to `untilMs` to receive the GTID set `until`, stops the receiver, and fences the
+   * server if it is writable. Returns the executed and received GTID set, read afterwards.
    */
   freeze(wish: { readonly until: string; readonly untilMs: number }): Promise<string>;
-  /** The whole promotion up to the verified opening. */
+  /** Runs the whole promotion and verifies that the server is writable. */
   promote(wish: PromoteRequest, scope: Scope): Promise<void>;
   /**
-   * Closes at any price, over connections opened beforehand. Ends every operation of the queue. The
-   * result "mustKill" says that SQL cannot do it (or not in time): SIGKILL is what remains.
+   * Stops all commits over connections opened in advance, and aborts all queued operations. The
+   * result "mustKill" means that SQL cannot do this in time, so mysqld must be killed.
    */
   fence(deadlineMs: number): Promise<FenceResult>;
-  /** Planned close; gives the executed set. When it fails it has reopened the server, or says so. */
+  /**
+   * Demotes gracefully and returns the executed GTID set. On failure it makes the server writable
+   * again, or reports that it could not.
+   */
   close(deadlineMs: number, scope: Scope): Promise<string>;
-  /** Slows commits down for a successor that is behind, or ends that. */
+  /** Starts or stops throttling commits, so that a lagging successor can catch up. */
   brake(wanted: boolean, facts: ServerFacts): Promise<void>;
-  /** Behind a planned close: semi-sync goes off while the candidate still reads here. Never rejects. */
+  /** After a demotion, disables semi-sync while the candidate is still connected. Never rejects. */
   release(): Promise<void>;
   /**
-   * One round of the follow plan. Null source: replicate from nobody. True when nothing was left to
-   * do. Called at every look, so it must be quick when all is well.
+   * Runs one round of the follow plan; a null source stops replication. `settled` means that
+   * nothing was left to do. Called at every poll, so it must be cheap when nothing has changed.
    */
   follow(
     wish: {
       readonly source: { readonly host: string; readonly port: number } | null;
       readonly acknowledge: boolean;
-      /** As whom this server logs in there. */
+      /** The membership whose replication account this server uses. */
       readonly replica: ReplicaName;
-      /** Whose accounts a promotion here would look after. */
+      /** The members whose accounts a promotion of this server would maintain. */
       readonly replicas: readonly ReplicaName[];
       /** The cluster may date from version 0.1.0, whose members shared one account. */
       readonly mayShareAccount: boolean;
-      /** This node is uncertain: what it received may be thrown away where it cannot be read. */
+      /** This node is an uncertain voter, so an unreadable relay log may be discarded. */
       readonly mayForget: boolean;
-      /** An applier that stopped for want of space, memory or a lock tries again. */
+      /** Restart an applier that stopped on a full disk, a lack of memory or a lock timeout. */
       readonly mayResume: boolean;
     },
     facts: ServerFacts,
   ): Promise<{ readonly settled: boolean; readonly because: string | null }>;
   /**
-   * Leader's upkeep: k, durability, accounts, lower markers, forgotten source; true when nothing was left to
-   * do. `mended` is a sentence for the log about settings that somebody had changed. A server that confirms
-   * commits which nobody else has, and cannot be mended, is closed.
+   * Reconciles the primary: wait count, durability settings, accounts, earlier term markers and its
+   * old source. `settled` means that nothing was left to do, and `mended` describes repaired
+   * settings. A server that commits without acknowledgements and cannot be repaired is made
+   * read-only.
    */
   settle(
     wish: {
       readonly clusterUuid: string;
       readonly term: number;
-      /** Null leaves the acknowledgement settings as they are. */
+      /** Null leaves the semi-sync settings unchanged. */
       readonly k: number | null;
-      /** Whose accounts must be there. */
+      /** The members whose accounts must exist. */
       readonly replicas: readonly ReplicaName[];
     },
     facts: ServerFacts,
@@ -170,115 +180,124 @@ export interface Database {
     readonly because: string | null;
     readonly mended?: string;
   }>;
-  /** Acknowledgement settings before or after a vote moves, proven by a commit (see raft effect). */
+  /** Sets the semi-sync wait count for a membership change, and verifies it with a commit. */
   arrange(wish: WaitCountChange, scope: Scope): Promise<void>;
   /**
-   * Once for each run of the server: ends what other agents left there. Where it does not lead, plugins and
-   * boot-closed settings too.
+   * Runs once per mysqld process: kills the sessions of earlier agents. On a replica it also
+   * installs the plugins and sets the server to start read-only.
    */
   prepare(leads?: boolean): Promise<void>;
   /**
-   * An empty transaction on a fresh connection: releases commits whose acknowledgement was lost. Nothing
-   * while enough of them wait for theirs.
+   * Commits an empty transaction on a new connection, which releases commits whose acknowledgement
+   * was lost. Does nothing if enough such transactions are already waiting.
    */
   nudge(deadlineMs: number): Promise<void>;
   /**
-   * Lets so many more connections in where all are taken, until the server's next start. Gives how many
-   * there may be then; null where there was room.
+   * If all connections are in use, raises max_connections by `more` until the next restart and
+   * returns the new limit. Otherwise returns null.
    */
   makeRoom(more: number): Promise<number | null>;
-  /** Lets what is under way come to its end, within seconds. */
+  /** Waits a few seconds for running operations to finish. */
   finish(): Promise<void>;
-  /** Has the server told to stop between two operations, and closes the connections that it would wait for. */
+  /**
+   * Calls `stop` between two operations, and closes the connections that would delay the shutdown.
+   */
   letGo(stop: () => Promise<void>): Promise<void>;
   /** Closes all connections. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** A mysqld process as the supervision knows it. */
+/** Identifies a mysqld process. */
 export interface ServerIdentity {
   readonly pid: number;
-  /** Clock ticks since boot, field 22 of /proc/PID/stat: with the pid it names one process for ever. */
+  /**
+   * Clock ticks since boot, field 22 of /proc/PID/stat. With the pid it is unique within a boot.
+   */
   readonly startTime: string;
   readonly bootId: string;
-  /** The three together in one word. */
+  /** The other three fields in one string. */
   readonly incarnation: string;
 }
 
-/** The process of the server: whether it lives, and how it starts and stops. */
+/** Checks, starts and stops the mysqld process. */
 export interface Server {
   identify(): Promise<ServerIdentity | null>;
   /**
-   * Why what runs in the data folder or answers at the address is another server, as `identify` last saw
-   * it: nobody may touch that, nor start one beside it. Null where there is nothing of the kind.
+   * Describes a foreign server that the last `identify` found in the data directory or at the
+   * address, or null. The agent must not touch that server or start a second one.
    */
   stranger?(): string | null;
-  /** Synchronous and cheap (well under a millisecond); meant for every 20 ms. */
+  /** Synchronous and well under a millisecond, so it can run every 20 ms. */
   glance(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
-  /** Is it the main process `pid` of a systemd unit, or was it started by that process? */
+  /** Whether the process is a systemd unit's main process `pid`, or a descendant of it. */
   belongsTo?(identity: ServerIdentity, pid: number): boolean;
   bootId?(): string;
   start(): Promise<unknown>;
-  /** SIGKILL; the only end for a server that may be an unfenced leader. */
+  /** Sends SIGKILL, the only safe way to stop a primary that may not be fenced. */
   kill(identity: ServerIdentity): void;
-  /** Asks the server to stop. Only for one that is fenced: see `kill`. */
+  /** Shuts the server down cleanly. Only for a fenced server; see `kill`. */
   terminate(identity: ServerIdentity): Promise<void>;
-  /** The last lines of its error log, as a part of a sentence. */
+  /** The last lines of the error log, formatted for use in a message. */
   whyItDied(): string;
-  /** Its data folder when that holds no data; null while it does, or where it is not known. */
+  /** The data directory if it is known to be empty, otherwise null. */
   emptyDataFolder(): Promise<string | null>;
-  /** Its data folder when there is no space to start a server in; null while there is. */
+  /** The data directory if its disk is too full to start a server, otherwise null. */
   fullDataFolder(): Promise<string | null>;
-  /** Its data folder when little space is left on its disk; null while there is enough. */
+  /** A server directory whose disk is nearly full, otherwise null. */
   scarceDataFolder(): Promise<string | null>;
 }
 
-/** What an operator asks of the server that has nothing to do with who leads. */
+/** Server administration that is independent of the Raft role. */
 export interface Administration {
   readonly errant: ErrantServer;
   accounts(): Promise<
     readonly { readonly user: string; readonly host: string; readonly superior: boolean }[]
   >;
   changeAccount(wish: AccountRequest): Promise<void>;
-  /** Whose acknowledgements count on this server now, members or not. */
+  /** The replicas whose acknowledgements currently count, including non-members. */
   acknowledgers(): Promise<readonly Acknowledger[]>;
-  /** Whose work would stretch a switchover, and what to do about it; null for nobody. */
+  /**
+   * Describes a large transaction that would prolong a switchover, with advice; null if there is
+   * none.
+   */
   largeTransaction(): Promise<string | null>;
-  /** Runs the statements that `plan` makes of fresh facts, in the one queue of changes. */
+  /** Runs the statements that `plan` derives from a new poll, in the server's work queue. */
   changeReplication(plan: (facts: ServerFacts) => readonly Statement[]): Promise<void>;
   setGlobals(settings: Statement): Promise<void>;
   binaryLogs(): Promise<readonly BinaryLog[]>;
   binaryLogDisk(): Promise<DiskSpace | null>;
-  /** Every session that reads the binary log, those of members included. */
+  /** Every session that reads the binary log, including those of members. */
   readers(): Promise<readonly ConnectedReader[]>;
   /** Removes all binary logs before this one. */
   purge(to: string): Promise<void>;
 }
 
-/** How others prove that they can log in at the MySQL beside this agent, and this one at theirs. */
+/** Temporary accounts with which nodes test their logins to each other's MySQL. */
 export interface TemporaryAccountsPort {
-  /** Gives the name of an account to log in with; null where a member has none, and none is to be made. */
+  /**
+   * Returns an account name to log in with; null if a member has none and none is to be created.
+   */
   admit(wish: { readonly member: boolean; readonly existing: boolean }): Promise<string | null>;
   dismiss(user: string): Promise<void>;
   door(): Promise<ListenAddress>;
   visit(server: ProbedServer, deadlineMs: number): Promise<LoginProbeResult>;
 }
 
-/** What the jobs of the agent mean for the node. */
+/** How the agent's jobs affect the node. */
 export interface JobView {
-  /** The original's word for the column Backup. */
+  /** The value of the Backup column, as in radondb/xenon. */
   readonly word: string;
-  /** Why the newest job failed; empty when it did not. */
+  /** The error of the latest job; empty if it succeeded. */
   readonly lastError: string;
-  /** The newest good backup that this host took; null where none is remembered. */
+  /** The latest successful backup taken by this host, or null. */
   readonly lastBackup: { readonly endedAt: string; readonly sentence: string } | null;
-  /** Why the server is left to a job; null while it is the agent's as usual. */
+  /** Why a job controls the server instead of the agent, or null. */
   readonly apart: string | null;
-  /** Why nobody else may start or stop the server: a job replaces what it runs on. Null while none does. */
+  /** Why the server must not be started or stopped while a job replaces its data, or null. */
   readonly holds: string | null;
 }
 
-/** Structured log; `facts` become key=value behind the sentence. */
+/** A structured log. `facts` are appended to the message as key=value. */
 export interface Log {
   write(
     level: "debug" | "info" | "warning" | "error",
@@ -287,9 +306,12 @@ export interface Log {
   ): void;
 }
 
-/** Commands of the operator at a change of leadership. */
+/** The operator's hook commands for leadership changes. */
 export interface Hooks {
-  /** Asks the one that may say no: null for yes, else its last words. No answer in time is a no. */
+  /**
+   * Runs a check command. Returns null if it succeeds, otherwise its last output. A timeout is a
+   * failure.
+   */
   check(
     about: "leader" | "handover",
     environment: Readonly<Record<string, string>>,
@@ -302,12 +324,12 @@ export interface Hooks {
   leaderStop(environment: Readonly<Record<string, string>>): Promise<void>;
 }
 
-/** Writes down how the leadership changes. */
+/** Records leadership changes. */
 export interface HistoryRecorder {
-  /** After every event of the protocol. */
+  /** Called after every Raft event. */
   changed(state: State, at: number): void;
-  /** What a promotion does, as it happens. */
+  /** Reports the progress of a promotion. */
   promotes(sentence: string, at: number): void;
-  /** The server gave up what nobody had acknowledged. */
+  /** The server was rewound. */
   tookBack(before: Position, held: Position): void;
 }

@@ -6,7 +6,7 @@ import type { Position } from "../../raft/types.ts";
 import type { Clock, Log } from "../ports.ts";
 import type { Store } from "../state/store.ts";
 
-/** Between two writes. Peers are answered from memory, which is one poll old at most. */
+/** Minimum time between writes. Peers are answered from memory, which is at most one poll old. */
 const writeEveryMs = 1_000;
 
 export interface CommittedRecordOptions {
@@ -15,14 +15,14 @@ export interface CommittedRecordOptions {
   readonly store: Pick<Store, "current" | "saveDurable">;
 }
 
-/** How many acknowledgements every commit waits for, without a timeout; 0 where that is not so. */
+/** The semi-sync wait count; 0 unless semi-sync is lossless and has no timeout. */
 export function acknowledgementsAwaited({ semiSyncSource: source }: ServerFacts): number {
   const lossless = source.enabled && source.status && source.waitPoint === "AFTER_SYNC" &&
     source.waitNoReplica && source.timeoutMs === semiSyncTimeoutMs;
   return lossless ? source.waitForCount : 0;
 }
 
-/** Writes beside the protocol's loop, so that a slow disk delays no heartbeat. */
+/** Writes outside the Raft loop, so that a slow disk does not delay heartbeats. */
 export class CommittedRecord {
   readonly #options: CommittedRecordOptions;
   #nextAt = -Infinity;
@@ -32,7 +32,7 @@ export class CommittedRecord {
     this.#options = options;
   }
 
-  /** Called with every poll; writes only what has changed. */
+  /** Called at every poll; writes only if the set has changed. */
   keep(committed: Position | undefined): void {
     const { clock, store, log } = this.#options;
     if (committed === undefined || clock.now() < this.#nextAt) return;

@@ -1,4 +1,4 @@
-/** Closes the server at any price: by SQL where that works in time, else by SIGKILL. */
+/** Fences the server: by SQL if that works in time, otherwise with SIGKILL. */
 import type { Millis } from "../../raft/types.ts";
 import type { Clock, Database, Log, Server } from "../ports.ts";
 import { wait } from "../../lib/clock.ts";
@@ -11,20 +11,22 @@ export interface FencerOptions {
   readonly watch: Pick<Watch, "identity">;
   readonly log: Log;
   readonly fenceMs: Millis;
-  /** Longest wait for a look. */
+  /** The poll timeout. */
   readonly requestMs: () => Millis;
 }
 
-/** At the start a server gets this long to be closed by SQL before it is killed. */
+/** At agent startup, the time allowed for fencing by SQL before the server is killed. */
 const bootFenceMs = 5_000;
-/** And this long where it answers: commits that are not acknowledged by then wait in vain. */
+/**
+ * The shorter limit for a responsive server: commits that still wait by then will not be
+ * acknowledged.
+ */
 const bootCommitsMs = 1_000;
-/** How soon a fence is tried again that failed. */
-const fenceAgainMs = 200;
+/** The delay before a failed fence is retried. */
+const retryMs = 200;
 
-/** One for each node. */
 export class Fencer {
-  /** This agent began to lead with a server, and has neither closed nor killed one since. */
+  /** Whether this agent has promoted the server and has not fenced it since. */
   hasLed = false;
   readonly #options: FencerOptions;
 
@@ -32,23 +34,25 @@ export class Fencer {
     this.#options = options;
   }
 
-  /** The protocol asks again at once for a fence that failed, and each try may start processes. */
-  async shut(): Promise<void> {
+  /**
+   * Delays a failure, because the Raft core retries at once and each attempt may start processes.
+   */
+  async fence(): Promise<void> {
     try {
-      await this.#shutOnce();
+      await this.#fenceOnce();
     } catch (error) {
-      await wait(this.#options.clock, fenceAgainMs);
+      await wait(this.#options.clock, retryMs);
       throw error;
     }
   }
 
-  /** Closes the server by SQL, or by SIGKILL, or because it does not run. */
-  async #shutOnce(): Promise<void> {
+  /** A server that is not running counts as fenced. */
+  async #fenceOnce(): Promise<void> {
     const { server, watch, clock, log } = this.#options;
     const identity = watch.identity ?? await server.identify();
     const gone = () => identity === null || server.glance(identity) === "dead";
     if (gone()) return;
-    const fenced = await this.#closeBySql(gone);
+    const fenced = await this.#fenceBySql(gone);
     if (fenced.kind === "mustKill" && identity !== null && !gone()) {
       if (!this.hasLed && await this.#isHarmless()) throw new Error(fenced.because);
       log.write("warning", `Killing the server: ${fenced.because}`, { pid: identity.pid });
@@ -59,26 +63,26 @@ export class Fencer {
   }
 
   /**
-   * A leader's server gets one chance. One that an agent finds at its start may still be busy with what
-   * its last agent asked of it, and is tried for some seconds.
+   * A primary gets one attempt. A server found at agent startup may still be running the previous
+   * agent's statements, so it is retried for a few seconds.
    */
-  async #closeBySql(gone: () => boolean): Promise<Awaited<ReturnType<Database["fence"]>>> {
+  async #fenceBySql(gone: () => boolean): Promise<Awaited<ReturnType<Database["fence"]>>> {
     const { database, clock, fenceMs } = this.#options;
     if (this.hasLed) return await database.fence(fenceMs);
     const endsAt = clock.now() + bootFenceMs;
-    const vainAt = clock.now() + bootCommitsMs;
+    const giveUpAt = clock.now() + bootCommitsMs;
     let fenced = await database.fence(bootFenceMs);
     while (fenced.kind === "mustKill" && clock.now() < endsAt && !gone()) {
-      if (fenced.answers === true && clock.now() >= vainAt) break;
-      await wait(clock, fenceAgainMs);
+      if (fenced.answers === true && clock.now() >= giveUpAt) break;
+      await wait(clock, retryMs);
       fenced = await database.fence(Math.max(fenceMs, endsAt - clock.now()));
     }
     return fenced;
   }
 
   /**
-   * A server that an agent finds at its start and cannot get into serves nobody yet (it recovers), or
-   * the agent's account is wrong: neither is a reason to kill it.
+   * If the agent cannot log in at startup, the server is still recovering or the account is wrong.
+   * Neither is a reason to kill it.
    */
   async #isHarmless(): Promise<boolean> {
     const look = await this.#options.database.look(this.#options.requestMs());

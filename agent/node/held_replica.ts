@@ -1,6 +1,6 @@
 /**
- * A replica that an operator holds or delays, as the protocol sees it, and when its relay log may be replaced.
- * See `raft/held.ts`.
+ * Reports a held or delayed replica to the Raft core, and decides when its relay log may be
+ * replaced. See `raft/held.ts`.
  */
 import { type ServerFacts, unapplied } from "../../mysql/facts/facts.ts";
 import { format } from "../../mysql/gtid.ts";
@@ -17,13 +17,13 @@ import { gtidPositions, position } from "../positions.ts";
 
 const { contains, subtract, union } = gtidPositions;
 
-/** Remembers since when a held replica has acknowledged nothing. */
+/** Tracks the GTID set at which a held replica stopped acknowledging. */
 export class HeldReplica {
   #quiet: { readonly run: string | undefined; readonly held: Position } | null = null;
 
   /**
-   * Adds the hold to a view. `acknowledges` is what the protocol asks of the receiver now: the view that
-   * withdraws the claim reaches the protocol before the receiver is started that way.
+   * Adds the hold to a view. `acknowledges` is the setting that the Raft core now requests, so the
+   * core stops relying on `acknowledged` before the receiver acknowledges again.
    */
   annotate(view: ServerView, facts: ServerFacts | null, acknowledges: boolean): ServerView {
     const { acknowledged: _, ...plain } = view;
@@ -34,7 +34,7 @@ export class HeldReplica {
     return { ...named, acknowledged: union(this.#quiet.held, position(facts.executed)) };
   }
 
-  /** The receiver runs as the protocol asked: without acknowledging. */
+  /** Records that the receiver runs without acknowledging, as requested. */
   runsQuietly(view: ServerView, facts: ServerFacts): void {
     if (isQuiet(facts)) this.#quiet ??= { run: view.incarnation?.process, held: view.held };
   }

@@ -1,6 +1,6 @@
 /**
- * One effect, one call to the outside world, at most one event back. Effects that must be done before
- * the next begins (records) are awaited; operations are only started and end as events.
+ * Executes the effects of the Raft core. State writes are awaited before the next effect. Server
+ * operations are only started, and report their result as an event.
  */
 import type { Effect, Following, Promotion } from "../../raft/effect.ts";
 import type { Event, OperationDone } from "../../raft/event.ts";
@@ -51,40 +51,39 @@ export interface InterpreterOptions {
   readonly replies: Requests<Message>;
   readonly answers: Requests<OperatorAnswer>;
   readonly fenceMs: Millis;
-  /** Longest wait for one answer of a peer to a heartbeat. */
+  /** The timeout for a heartbeat reply. */
   readonly requestMs: () => Millis;
-  /** Why the server is left to a job; null while it is not. */
+  /** Why a job controls the server, or null. */
   readonly apart: () => string | null;
   readonly chronicle?: Pick<HistoryRecorder, "promotes">;
   readonly post: (event: Event) => void;
 }
 
-/** A node whose promotion failed leaves so many election timeouts to the others. */
+/** After a failed promotion, the node is ineligible for this many election timeouts. */
 const unfitElections = 5;
-/** A server that is killed gets this long to end before its address is removed. */
+/** How long a killed server gets to exit before the virtual IP is removed. */
 const killedMs = 100;
 
-/** Carries out effects. One for each node. */
 export class Interpreter {
   readonly #options: InterpreterOptions;
   readonly #hooks: LeaderHooks;
-  readonly #speaker: RaftSender;
-  readonly #shutter: Fencer;
+  readonly #sender: RaftSender;
+  readonly #fencer: Fencer;
   #leadership = new AbortController();
-  /** The run of the server that was elected. */
+  /** The mysqld process that was elected. */
   #elected: ServerIdentity | null = null;
-  /** What to replicate from; undefined until the protocol has said something about it. */
+  /** The requested replication source; undefined until the Raft core has chosen one. */
   #following: Following | null | undefined = undefined;
   #operations = 0;
-  /** It was elected to hand over only: no command of the operator started anything. */
+  /** This is an interim leadership, so leader-start-command has not run. */
   #staysClosed = false;
-  /** Of the last promotion here. */
+  /** The term of the last promotion. */
   #term = 0;
 
   constructor(options: InterpreterOptions) {
     this.#options = options;
-    this.#speaker = new RaftSender(options);
-    this.#shutter = new Fencer(options);
+    this.#sender = new RaftSender(options);
+    this.#fencer = new Fencer(options);
     this.#hooks = new LeaderHooks({
       ...options,
       environment: (role) => hookFacts(options, { role, term: this.#term }),
@@ -96,7 +95,7 @@ export class Interpreter {
     return this.#following;
   }
 
-  /** An operation runs on the server: upkeep stays away meanwhile. */
+  /** Whether an operation is running. The reconciler waits meanwhile. */
   get busy(): boolean {
     return this.#operations > 0;
   }
@@ -106,7 +105,7 @@ export class Interpreter {
       case "persist":
         return this.#options.store.saveDurable(effect.durable);
       case "send":
-        return void this.#speaker.send(effect.to, effect.message);
+        return void this.#sender.send(effect.to, effect.message);
       case "reply":
         return this.#options.replies.answer(effect.request, effect.message);
       case "answer":
@@ -141,11 +140,11 @@ export class Interpreter {
   /** The cluster was released: nothing is fenced or followed, and no leader-stop-command runs. */
   detach(): void {
     this.#leadership.abort(new Error("the cluster was released"));
-    this.#shutter.hasLed = false;
+    this.#fencer.hasLed = false;
     this.#following = undefined;
   }
 
-  /** Starts an operation; its failure is an event too. */
+  /** Starts an operation and posts its result or failure as an event. */
   #operate(op: number, work: () => Promise<OperationDone>): void {
     const { watch, post, clock } = this.#options;
     this.#operations++;
@@ -154,10 +153,10 @@ export class Interpreter {
       return { kind: "opFailed", at: clock.now(), op, because: messageOf(error) };
     }).then((event) => {
       this.#operations--;
-      // Looks that began before the end of the operation are not believed.
+      // Discard polls that began before the operation ended.
       watch.changed();
       post(event);
-      // Or the status would call a leader closed that takes writes.
+      // Otherwise the status would show a writable primary as read-only.
       if (event.kind === "promoted") watch.hurry();
     });
   }
@@ -165,7 +164,7 @@ export class Interpreter {
   async #freeze(op: number, until: Position): Promise<OperationDone> {
     const { database, clock, config, watch, store } = this.#options;
     const apart = this.#options.apart();
-    if (apart !== null) throw new Error(`Cannot freeze: ${apart}`);
+    if (apart !== null) throw new Error(`Cannot stop the receiver: ${apart}`);
     const incarnation = incarnationOf(watch.identity);
     const all = await database.freeze({ until, untilMs: config.electionMs });
     this.#options.errants.demandSeen(all);
@@ -177,23 +176,23 @@ export class Interpreter {
   async #promote(op: number, promotion: Promotion): Promise<OperationDone> {
     const { database, clock, log, watch, config, vip, errants } = this.#options;
     const staysClosed = promotion.staysClosed === true;
-    this.#leads(promotion.term, staysClosed);
+    this.#beginLeadership(promotion.term, staysClosed);
     const scope = this.#scope();
     if (!sameRun(promotion.incarnation, incarnationOf(this.#elected))) {
-      throw new Error("Cannot promote as the server was restarted after the vote");
+      throw new Error("Cannot promote: the server was restarted after the vote");
     }
-    const progress = (sentence: string) => {
-      log.write("info", sentence, { term: promotion.term });
-      this.#options.chronicle?.promotes(sentence, clock.now());
+    const progress = (message: string) => {
+      log.write("info", message, { term: promotion.term });
+      this.#options.chronicle?.promotes(message, clock.now());
     };
     const checked = staysClosed
       ? Promise.resolve()
       : this.#options.checks.beforeOpening(promotion.term, scope.signal);
     const allowed = Promise.all([checked, errants.promoting()]).then(() => {});
-    // The promotion awaits it later, unless that fails first.
+    // The promotion awaits this later, unless it fails first.
     allowed.catch(() => {});
     const admitted = Promise.withResolvers<void>();
-    const wish = {
+    const request = {
       allowed,
       admitted: admitted.resolve,
       clusterUuid: promotion.cluster,
@@ -206,8 +205,8 @@ export class Interpreter {
     };
     const claim = { ...promotion, signal: scope.signal };
     try {
-      const opened = database.promote(wish, scope);
-      // The waiting for the old leader's address and the probe run beside the SQL.
+      const opened = database.promote(request, scope);
+      // The wait for the old virtual IP lease and the conflict probe run in parallel with the SQL.
       if (staysClosed) await Promise.all([opened, untilFree(vip, claim, clock)]);
       else {
         const admission = { admitted: admitted.promise, opened: Promise.all([opened, allowed]) };
@@ -215,7 +214,7 @@ export class Interpreter {
         await this.#hooks.start(scope.signal);
       }
     } catch (error) {
-      // A promotion that was interrupted says nothing about the server.
+      // An interrupted promotion does not make the server ineligible.
       if (!scope.signal.aborted) {
         const failed = { name: "last_promotion_failed", because: messageOf(error) } as const;
         const unfit = error instanceof Vetoed ? error.reason : failed;
@@ -227,66 +226,71 @@ export class Interpreter {
     return { kind: "promoted", at: clock.now(), op };
   }
 
-  #leads(term: number, staysClosed = false): void {
+  #beginLeadership(term: number, staysClosed = false): void {
     this.#leadership = new AbortController();
     this.#staysClosed = staysClosed;
     if (!staysClosed) this.#hooks.begin();
     this.#elected = this.#options.watch.identity;
-    this.#shutter.hasLed = true;
+    this.#fencer.hasLed = true;
     this.#term = term;
   }
 
-  /** The former agent left the address for this one, and its leader-start-command has run. */
+  /**
+   * The previous agent process left the virtual IP in place, and leader-start-command has already
+   * run.
+   */
   #leadOn(term: number): void {
     const { vip, log } = this.#options;
-    this.#leads(term);
+    this.#beginLeadership(term);
     vip.leadOn(this.#leadership.signal).catch((error) => log.write("error", messageOf(error), {}));
   }
 
   /**
-   * Ends when nobody can commit. The address goes after the sessions: without it their ends would not
-   * reach the clients, which would wait for answers for ever. The time for that is limited, as a
-   * server may hang; the lease ends meanwhile all the same, as nobody renews it any more. A dead one
-   * is not waited for: its sockets stay until the kernel has its memory back, which may take seconds.
+   * Resolves when no commit is possible. The virtual IP is removed after the sessions are closed;
+   * otherwise clients would never receive the disconnect. That wait is bounded, because the server
+   * may hang, and the lease is no longer renewed in any case. A dead server is not waited for: its
+   * sockets stay open until the kernel has freed its memory, which can take seconds.
    */
   async #fence(op: number, why: Reason): Promise<OperationDone> {
     const { clock, fenceMs, server, vip, watch, config } = this.#options;
     this.#leadership.abort(new Error(reasonMessage(why)));
-    // Its unacknowledged rest makes it look like the best candidate, and it would only wait again.
+    // Its unacknowledged transactions make it look like the best candidate, but it would block
+    // again.
     if (why.name === "replicas_unconnected") {
       watch.unfitFor(unfitElections * config.electionMs, why);
     }
     this.#hooks.stop();
     vip.part();
-    const shut = this.#shutter.shut();
+    const fence = this.#fencer.fence();
     const serverDied = this.#elected !== null && server.glance(this.#elected) === "dead";
-    if (vip.holds() && !serverDied) await atMost(fenceMs + killedMs, clock, shut);
-    await Promise.all([this.#dropAddress(op, { serverDied }), shut]);
+    if (vip.holds() && !serverDied) await atMost(fenceMs + killedMs, clock, fence);
+    await Promise.all([this.#dropAddress(op, { serverDied }), fence]);
     return { kind: "fenced", at: clock.now(), op };
   }
 
   /**
-   * The protocol cannot go on, for instance as its record cannot be written. Then nobody steps down by
-   * the rules, so what can serve clients here is closed at once; the silence lets others elect.
+   * The Raft core has failed, for example because the state file cannot be written, and cannot
+   * resign. Fences the server and removes the virtual IP at once. The others elect a leader when
+   * heartbeats stop.
    */
   async abandon(why: string): Promise<void> {
-    if (!this.#shutter.hasLed) return;
+    if (!this.#fencer.hasLed) return;
     const { vip, log, fenceMs, clock } = this.#options;
-    log.write("error", `Closing my server, as this agent cannot go on: ${why}`, {});
+    log.write("error", `Fencing MySQL because the agent cannot continue: ${why}`, {});
     this.#leadership.abort(new Error(why));
     this.#hooks.stop();
-    const closed = Promise.allSettled([vip.drop(), this.#shutter.shut()]);
+    const closed = Promise.allSettled([vip.drop(), this.#fencer.fence()]);
     await atMost(2 * fenceMs + killedMs, clock, closed);
   }
 
-  /** Told as soon as it is so: a successor need not wait for the lease of the address then. */
-  async #dropAddress(op: number, parting: VipRelease): Promise<void> {
+  /** Reports the release immediately, so that a successor need not wait for the lease to expire. */
+  async #dropAddress(op: number, release: VipRelease): Promise<void> {
     const { vip, post, clock, log } = this.#options;
     try {
-      await vip.drop(parting);
+      await vip.drop(release);
     } catch (error) {
-      log.write("error", `Cannot remove the virtual address: ${messageOf(error)}`, {});
-      // The kernel does, when the lease ends that nobody renews any more; it is not free before that.
+      log.write("error", `Cannot remove the virtual IP: ${messageOf(error)}`, {});
+      // The kernel removes the address when its lease expires; it is not free before then.
       await wait(clock, vip.leaseMs + kernelLateMs);
     }
     post({ kind: "released", at: clock.now(), op });
@@ -302,16 +306,16 @@ export class Interpreter {
       if (!scope.signal.aborted && !this.#staysClosed) this.#hooks.resume(scope.signal);
       throw error;
     });
-    // Last, so that clients hear how their sessions ended. "Closed" says that the address is free:
-    // without that only a fence will do.
+    // Remove the virtual IP last, so that clients receive the disconnect. The "closed" event
+    // promises that the address is free, so a failure here must lead to a fence.
     await vip.drop();
     const { errant } = store.current.memory;
     const held = config.positions.subtract(position(closed), position(errant));
     const incarnation = incarnationOf(watch.identity);
-    // Whatever still runs in this leadership ends here; the server itself stays closed.
-    this.#leadership.abort(new Error("handed over"));
-    this.#shutter.hasLed = false;
-    // Following cannot begin beside it, and should not wait for the next look.
+    // Abort the remaining operations of this leadership. The server stays read-only.
+    this.#leadership.abort(new Error("leadership was transferred"));
+    this.#fencer.hasLed = false;
+    // Replication cannot be set up until this is done, so poll as soon as it is.
     void database.release().then(() => watch.hurry());
     return { kind: "closed", at: clock.now(), op, held, incarnation };
   }
@@ -344,7 +348,7 @@ export class Interpreter {
     return look.kind === "seen" && acceptsWrites(look.facts);
   }
 
-  /** What belongs to this leadership: it ends with it, and with the run of the server it began on. */
+  /** The scope of this leadership, which also ends when the elected mysqld process exits. */
   #scope(): Scope {
     const { server } = this.#options;
     const identity = this.#elected;

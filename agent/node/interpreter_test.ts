@@ -1,4 +1,4 @@
-/** What a fence promises about the address, the operator's commands, and an agent that cannot go on. */
+/** Fences, promotions and demotions, with the virtual IP and the hook commands. */
 import assert from "node:assert/strict";
 import type { Promotion } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
@@ -22,33 +22,33 @@ const promotion: Promotion = {
   sincePauseMs: null,
 };
 
-/** A node whose server closes at once, or cannot be closed by SQL; everything else stands still. */
+/** A node whose server is fenced at once, or cannot be fenced by SQL. */
 class Stage {
   readonly clock = new FakeClock();
   readonly posted: Event[] = [];
   readonly done: string[] = [];
-  /** What becomes of clients that connect through the address. */
+  /** How clients of the virtual IP are treated. */
   readonly clients: string[] = [];
   readonly partings: (VipRelease | undefined)[] = [];
   readonly said: string[] = [];
-  /** Why others should lead for a while. */
+  /** Why the node is temporarily ineligible. */
   readonly unfit: unknown[] = [];
-  /** How often the virtual address was. */
+  /** Number of times the virtual IP was taken. */
   taken = 0;
   removable = true;
   closable = true;
   answers = false;
   alive = true;
-  /** What a planned close comes to, and whether the server is open after it. */
+  /** The result of a demotion, and whether the server is writable afterwards. */
   closing: () => Promise<string> = () => Promise.resolve("");
   open = true;
-  /** Called at each look at the server. */
+  /** Called at each poll. */
   looked: () => void = () => {};
-  /** How often the process of the server is looked for, and what that comes to. */
+  /** The number and the result of searches for the mysqld process. */
   identified = 0;
   identifying: () => Promise<null> = () => Promise.reject(new Error("systemctl does not answer"));
   identity: typeof identity | null = identity;
-  /** What the operator's command says to an opening. */
+  /** The result of leader-check-command. */
   allowed: () => Promise<void> = () => Promise.resolve();
   /** Runs for each command: "start" or "stop". */
   command: (name: string) => Promise<void> = () => Promise.resolve();
@@ -134,7 +134,7 @@ class Stage {
     return this.posted.map(({ kind }) => kind);
   }
 
-  /** The commands that began and ended, in order. A stop takes its time. */
+  /** Records the start and end of each hook command. The stop command is slow. */
   slowStop(ms: number): readonly string[] {
     const ran: string[] = [];
     this.command = async (name) => {
@@ -156,7 +156,7 @@ class Stage {
   }
 }
 
-Deno.test("a leader that never takes writes takes no address, and waits until nobody has it", async () => {
+Deno.test("an interim leader does not take the virtual IP, and waits until it is free", async () => {
   const stage = new Stage();
   const ran = stage.slowStop(0);
   stage.interpreter.interpret({
@@ -171,7 +171,7 @@ Deno.test("a leader that never takes writes takes no address, and waits until no
   assert.deepEqual([stage.taken, ran], [0, []]);
 });
 
-Deno.test("a leader that never takes writes and is closed waits for no address any more", async () => {
+Deno.test("a fenced interim leader stops waiting for the virtual IP", async () => {
   const stage = new Stage();
   const closed = { ...promotion, released: false, staysClosed: true } as const;
   stage.interpreter.interpret({ kind: "promote", op: 1, promotion: closed });
@@ -182,9 +182,9 @@ Deno.test("a leader that never takes writes and is closed waits for no address a
   assert.deepEqual([stage.interpreter.busy, stage.unfit], [false, []]);
 });
 
-Deno.test("a leader that never takes writes runs no command when its close is given up", async () => {
+Deno.test("an interim leader runs no hook when its demotion is aborted", async () => {
   const stage = new Stage();
-  // What every agent does at its start.
+  // Every agent fences at startup.
   stage.interpreter.interpret({
     kind: "fence",
     op: 1,
@@ -209,7 +209,7 @@ Deno.test("a leader that never takes writes runs no command when its close is gi
   assert.deepEqual([ran, looks], [[], 0]);
 });
 
-Deno.test("a fence says that the address is free as soon as it is, and ends", async () => {
+Deno.test("a fence reports the release of the virtual IP immediately", async () => {
   const stage = new Stage();
   await stage.lead();
   stage.interpreter.interpret({ kind: "fence", op: 2, why: { name: "agent_stopping" } });
@@ -219,7 +219,7 @@ Deno.test("a fence says that the address is free as soon as it is, and ends", as
   assert.deepEqual(stage.partings, [{ serverDied: false }]);
 });
 
-Deno.test("the address of a dead server goes at once, while its sockets still keep the fence waiting", async () => {
+Deno.test("a dead server's virtual IP is removed at once, while the fence waits for its sockets", async () => {
   const stage = new Stage();
   await stage.lead();
   const search = Promise.withResolvers<null>();
@@ -233,7 +233,7 @@ Deno.test("the address of a dead server goes at once, while its sockets still ke
   assert.deepEqual(stage.kinds, ["released", "fenced"]);
 });
 
-Deno.test("an address that cannot be removed is free when its lease is over, and not before", async () => {
+Deno.test("a virtual IP that cannot be removed is released only when its lease expires", async () => {
   const stage = new Stage();
   await stage.lead();
   stage.removable = false;
@@ -244,7 +244,7 @@ Deno.test("an address that cannot be removed is free when its lease is over, and
   assert.deepEqual(stage.kinds, ["released", "fenced"]);
 });
 
-Deno.test("a starting agent gives a late server five seconds, and commits that wait one", async () => {
+Deno.test("a starting agent waits five seconds for a slow server, and one for blocked commits", async () => {
   for (const [answers, patienceMs] of [[false, 5_000], [true, 1_000]] as const) {
     const stage = Object.assign(new Stage(), { closable: false, answers });
     const why = { name: "agent_started", witness: false } as const;
@@ -257,7 +257,7 @@ Deno.test("a starting agent gives a late server five seconds, and commits that w
   }
 });
 
-Deno.test("an agent that cannot go on closes what it opened, at any price", async () => {
+Deno.test("a failing agent fences the server that it promoted", async () => {
   const stage = new Stage();
   await stage.interpreter.abandon("its record cannot be written");
   assert.deepEqual(stage.done, [], "it never led");
@@ -269,7 +269,7 @@ Deno.test("an agent that cannot go on closes what it opened, at any price", asyn
   assert.deepEqual([...stage.done].sort(), ["drop", "fence", "kill"]);
 });
 
-Deno.test("semi-sync goes off behind a planned close, not before the address, and nobody waits", async () => {
+Deno.test("after a demotion, semi-sync is disabled in the background once the virtual IP is gone", async () => {
   const stage = new Stage();
   await stage.lead();
   stage.interpreter.interpret({ kind: "close", op: 2 });
@@ -279,7 +279,7 @@ Deno.test("semi-sync goes off behind a planned close, not before the address, an
   assert.deepEqual(stage.clients, ["refused"]);
 });
 
-Deno.test("a leader whose close was given up runs its start command again, after the stop", async () => {
+Deno.test("after an aborted demotion, the start command runs again after the stop command", async () => {
   const stage = new Stage();
   await stage.lead();
   const ran = stage.slowStop(500);
@@ -293,7 +293,7 @@ Deno.test("a leader whose close was given up runs its start command again, after
   assert.deepEqual(ran, ["stop begins", "stop ends", "start begins", "start ends"]);
 });
 
-Deno.test("a start command that fails after a given-up close is tried until it succeeds", async () => {
+Deno.test("after an aborted demotion, a failing start command is retried", async () => {
   const stage = new Stage();
   await stage.lead();
   const ran: string[] = [];
@@ -308,7 +308,7 @@ Deno.test("a start command that fails after a given-up close is tried until it s
   assert.ok(stage.said.some((sentence) => sentence.includes("no route table")));
 });
 
-Deno.test("a server that stayed closed after a given-up close gets no start command", async () => {
+Deno.test("the start command does not run if an aborted demotion left the server read-only", async () => {
   const stage = new Stage();
   await stage.lead();
   const ran = stage.slowStop(0);
@@ -321,7 +321,7 @@ Deno.test("a server that stayed closed after a given-up close gets no start comm
   assert.ok(!ran.includes("start begins"), ran.join(", "));
 });
 
-Deno.test("the start of the next leadership waits for the end of a slow stop", async () => {
+Deno.test("the next leadership's start command waits for a slow stop command", async () => {
   const stage = new Stage();
   await stage.lead();
   const ran = stage.slowStop(3_000);
@@ -336,7 +336,7 @@ Deno.test("the start of the next leadership waits for the end of a slow stop", a
   assert.deepEqual(stage.kinds, ["promoted"]);
 });
 
-Deno.test("a command that says no ends the promotion, and the reason is the node's own", async () => {
+Deno.test("a failing check command aborts the promotion and makes the node ineligible", async () => {
   const stage = new Stage();
   const reason = { name: "leading_vetoed", because: "not here (exit code 1)" } as const;
   stage.allowed = () => Promise.reject(new Vetoed(reason));
@@ -345,7 +345,7 @@ Deno.test("a command that says no ends the promotion, and the reason is the node
   assert.deepEqual(stage.unfit, [reason]);
 });
 
-Deno.test("a fence that is tried again pauses, and runs a stop command that succeeded only once", async () => {
+Deno.test("a retried fence pauses, and does not repeat a successful stop command", async () => {
   const stage = new Stage();
   stage.identity = null;
   let stops = 0;

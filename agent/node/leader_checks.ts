@@ -1,6 +1,6 @@
 /**
- * The operator's commands that may say no: before a leader hands over as planned, and before an elected node
- * opens its server. A no is a reason that every status shows; no answer in time is a no.
+ * Runs the operator's check commands, which can veto a switchover or a promotion. A veto is shown
+ * in the status, and a timeout counts as a veto.
  */
 import { transferRefusal } from "../../raft/transfer.ts";
 import type { Reason } from "../../raft/reason.ts";
@@ -21,7 +21,7 @@ export interface LeaderChecksOptions {
   readonly errants: { beforeSwitchover(): Promise<Reason | null> };
 }
 
-/** The command forbids what it was asked about. */
+/** A check command rejected the operation. */
 export class Vetoed extends Error {
   override readonly name = "Vetoed";
   readonly reason: Reason;
@@ -32,23 +32,22 @@ export class Vetoed extends Error {
   }
 }
 
-/** One for each node. */
 export class LeaderChecks {
   readonly #options: LeaderChecksOptions;
-  /** It said yes to the hand-over that this node waits for: writes are not kept away by asking again. */
+  /** The check passed for the pending switchover, so it is not repeated while writes are down. */
   #agreed = false;
-  /** Whom the leader is asking its command about. */
+  /** The successor whose switchover check is running. */
   #successor: NodeId | null = null;
 
   constructor(options: LeaderChecksOptions) {
     this.#options = options;
   }
 
-  /** At the leader, with nothing stopped yet: why it does not hand over; null when it may. */
+  /** On the leader, before writes are stopped: why the switchover is refused, or null. */
   async beforeHandover(successor: NodeId): Promise<Reason | null> {
     const { config, clock, hooks, log, state } = this.#options;
     const now = state();
-    // The protocol refuses by itself.
+    // The Raft core refuses this request.
     if (now.role !== "leader") return null;
     const refused = transferRefusal(config, now, { candidate: successor, at: clock.now() });
     if (refused !== null) return refused;
@@ -58,30 +57,30 @@ export class LeaderChecks {
     const because = await hooks.check("handover", facts).finally(() => this.#successor = null);
     if (because === null) return null;
     const reason = { name: "handover_vetoed", because } as const;
-    log.write("warning", `Not handing over to ${successor}: ${reasonMessage(reason)}`, {});
+    log.write("warning", `Not switching over to ${successor}: ${reasonMessage(reason)}`, {});
     return reason;
   }
 
-  /** At the successor of a leader that will hand over by itself: why it should not. */
+  /** On the successor, when the leader starts the switchover: why it is refused, or null. */
   async beforeAsked(): Promise<Reason | null> {
     const because = await this.#options.hooks.check("leader", this.#facts(0));
     if (because !== null) return { name: "leading_vetoed", because };
     return await this.#options.errants.beforeSwitchover();
   }
 
-  /** At a node that will ask the leader to hand over: why it should not. */
+  /** On a node that requests a switchover to itself: why it is refused, or null. */
   async beforeStanding(): Promise<Reason | null> {
     const refused = await this.beforeAsked();
     this.#agreed = refused === null;
     return refused;
   }
 
-  /** The hand-over came, or did not: the next election is another question. */
+  /** The switchover has ended, so the next election runs the check again. */
   stood(): void {
     this.#agreed = false;
   }
 
-  /** At the elected node, beside all that comes before the opening. Rejected when the answer is no. */
+  /** On the elected node, in parallel with the promotion. Rejects on a veto. */
   async beforeOpening(term: number, signal: AbortSignal): Promise<void> {
     if (this.#agreed) return;
     const because = await this.#options.hooks.check("leader", this.#facts(term), { signal });

@@ -1,11 +1,11 @@
-/** Who is asked when, and what a no means. */
+/** When the check commands run, and what a veto does. */
 import assert from "node:assert/strict";
 import { FakeClock } from "../../tests/fakes/clock.ts";
 import { LeaderChecks, type LeaderChecksOptions, Vetoed } from "./leader_checks.ts";
 
 type Facts = Readonly<Record<string, string>>;
 
-/** A leader with one voter that answers and could take over, and its operator's commands. */
+/** A leader with one eligible voter, and its check commands. */
 class Stage {
   readonly clock = new FakeClock();
   readonly asked: { readonly about: string; readonly facts: Facts }[] = [];
@@ -55,18 +55,18 @@ const leader = {
   },
 };
 
-Deno.test("a no before a hand-over is its reason, and the log has it", async () => {
+Deno.test("a vetoed switchover reports and logs the reason", async () => {
   const stage = new Stage();
   stage.answer = () => Promise.resolve("month end runs (exit code 1)");
   const refused = await stage.checks.beforeHandover("b:1" as never);
   assert.deepEqual(refused, { name: "handover_vetoed", because: "month end runs (exit code 1)" });
-  assert.match(stage.said.join(), /Not handing over to b:1: .*month end runs/);
+  assert.match(stage.said.join(), /Not switching over to b:1: .*month end runs/);
   const [{ about, facts } = { about: "", facts: {} as Facts }] = stage.asked;
   assert.equal(about, "handover");
   assert.deepEqual([facts.XENON_TERM, facts.XENON_SUCCESSOR], ["7", "b:1"]);
 });
 
-Deno.test("the command is not asked about what would be refused without it", async () => {
+Deno.test("the command does not run for a switchover that is refused anyway", async () => {
   const stage = new Stage();
   assert.equal((await stage.checks.beforeHandover("c:1" as never))?.name, "successor_unfit");
   stage.role = "follower";
@@ -74,7 +74,7 @@ Deno.test("the command is not asked about what would be refused without it", asy
   assert.deepEqual(stage.asked, []);
 });
 
-Deno.test("while one question waits for its answer another hand-over is refused", async () => {
+Deno.test("a second switchover is refused while a check is running", async () => {
   const stage = new Stage();
   const { promise, resolve } = Promise.withResolvers<null>();
   stage.answer = () => promise;
@@ -85,7 +85,7 @@ Deno.test("while one question waits for its answer another hand-over is refused"
   assert.equal(await stage.checks.beforeHandover("b:1" as never), null, "the next may ask again");
 });
 
-Deno.test("a yes before a planned hand-over counts for its opening, and for no other", async () => {
+Deno.test("a check before a switchover counts only for that promotion", async () => {
   const stage = new Stage();
   const { signal } = new AbortController();
   assert.equal(await stage.checks.beforeStanding(), null);

@@ -1,6 +1,6 @@
 /**
- * When the operator's commands run: one at a time, in the order of what they announce, the stop once
- * for each leadership. A slow stop of an old leadership never ends after the start of a new one.
+ * Runs leader-start-command and leader-stop-command one at a time and in order, with one stop per
+ * leadership. A slow stop for an old leadership always ends before the start for a new one.
  */
 import { formatEndpoint } from "../config/endpoint.ts";
 import type { Config } from "../../raft/types.ts";
@@ -8,7 +8,7 @@ import type { Clock, Hooks, Log } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { wait } from "../../lib/clock.ts";
 
-/** What every command of the operator finds in its environment. */
+/** The environment variables of every hook command. */
 export function hookFacts(
   { config, vip }: { readonly config: Config; readonly vip: { readonly address: string } },
   { role, term }: { readonly role: "leader" | "follower"; readonly term: number },
@@ -17,7 +17,7 @@ export function hookFacts(
     XENON_ROLE: role,
     XENON_TERM: String(term),
     XENON_NODE: config.id,
-    // Whoever stops to lead does not know who will lead next.
+    // A resigning leader does not know its successor.
     XENON_LEADER: role === "leader" ? config.id : "",
     XENON_MYSQL: formatEndpoint(config.source),
     XENON_ADDRESS: vip.address,
@@ -28,23 +28,22 @@ export interface LeaderHooksOptions {
   readonly hooks: Pick<Hooks, "leaderStart" | "leaderStop">;
   readonly clock: Clock;
   readonly log: Log;
-  /** The facts for a command. */
+  /** The environment of a command. */
   readonly environment: (role: "leader" | "follower") => Readonly<Record<string, string>>;
-  /** Can clients write here? */
+  /** Whether the server is writable. */
   readonly isOpen: () => Promise<boolean>;
 }
 
-/** A start that failed after a close was given up is tried again so much later. */
-const startAgainMs = 1_000;
+/** The retry interval for a start command that fails after an aborted demotion. */
+const startRetryMs = 1_000;
 
-/** One for each node. */
 export class LeaderHooks {
   readonly #options: LeaderHooksOptions;
-  /** Fulfilled when the last command that was asked for is over. */
+  /** Resolves when the last queued command has ended. */
   #last: Promise<void> = Promise.resolve();
-  /** Number of the present leadership; a stop is wanted at the start of the agent too. */
+  /** Number of the current leadership. Number 0 makes the stop command run at agent startup too. */
   #leadership = 0;
-  /** The leadership whose stop runs or has succeeded. */
+  /** The leadership whose stop command is running or has succeeded. */
   #stopped = -1;
   #resuming = new AbortController();
 
@@ -52,12 +51,12 @@ export class LeaderHooks {
     this.#options = options;
   }
 
-  /** A leadership begins here: its end wants a stop. */
+  /** Begins a leadership, whose end will run the stop command. */
   begin(): void {
     this.#leadership++;
   }
 
-  /** Runs the start when all before is over; rejected at once when the leadership is over. */
+  /** Queues the start command. Rejects at once if the leadership ends. */
   async start(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const { hooks, environment } = this.#options;
@@ -67,7 +66,7 @@ export class LeaderHooks {
     try {
       await Promise.race([
         over.promise,
-        this.#inTurn(async () => {
+        this.#enqueue(async () => {
           signal.throwIfAborted();
           await hooks.leaderStart(environment("leader"), { signal });
         }),
@@ -77,24 +76,26 @@ export class LeaderHooks {
     }
   }
 
-  /** Runs beside the closing and never delays it; one that failed runs again when asked again. */
+  /**
+   * Runs the stop command without delaying the fence. After a failure, the next call runs it again.
+   */
   stop(): void {
     const { hooks, log, environment } = this.#options;
-    this.#resuming.abort(new Error("the server is being closed"));
+    this.#resuming.abort(new Error("the server is being fenced"));
     if (this.#stopped === this.#leadership) return;
     const leadership = this.#leadership;
     this.#stopped = leadership;
-    // The facts are those of now: a later leadership has another term.
+    // Capture the environment now, because a later leadership has another term.
     const facts = environment("follower");
-    this.#inTurn(() => hooks.leaderStop(facts)).catch((error) => {
+    this.#enqueue(() => hooks.leaderStop(facts)).catch((error) => {
       if (this.#stopped === leadership) this.#stopped = leadership - 1;
       log.write("warning", `The leader-stop-command failed: ${messageOf(error)}`, {});
     });
   }
 
   /**
-   * A close was given up and this node goes on leading: what the stop took away comes back as soon as
-   * the server is seen open. Tried until it succeeds or the next closing begins.
+   * After an aborted demotion, runs the start command again as soon as the server is writable.
+   * Retries until it succeeds or the next demotion or fence begins.
    */
   resume(leadership: AbortSignal): void {
     this.begin();
@@ -107,23 +108,31 @@ export class LeaderHooks {
     while (!signal.aborted) {
       try {
         if (await isOpen()) {
-          log.write("info", "Running the leader-start-command again, as I go on leading", {});
+          log.write(
+            "info",
+            "Running the leader-start-command again because the switchover was aborted",
+            {},
+          );
           return await this.start(signal);
         }
       } catch (error) {
         if (signal.aborted) return;
-        log.write("warning", `I lead, and may have no clients: ${messageOf(error)}`, {});
+        log.write(
+          "warning",
+          `This node is still the primary, but clients may not reach it: ${messageOf(error)}`,
+          {},
+        );
       }
-      await wait(clock, startAgainMs);
+      await wait(clock, startRetryMs);
     }
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #enqueue(work: () => Promise<void>): Promise<void> {
     const done = this.#last.then(work);
     this.#last = done.catch(ignore);
     return done;
   }
 }
 
-/** Who asked for the command is told; the next one runs all the same. */
+/** The caller receives the error, and the next command runs regardless. */
 function ignore(): void {}

@@ -1,16 +1,16 @@
 /**
- * A follower that misses a heartbeat knocks at the leader's door. "Connection refused" is the word of
- * the leader's host that its agent is gone: then nobody has to wait for the election timer.
+ * After a missed heartbeat, a follower probes the leader's port. A refused connection proves that
+ * the agent is down, so the election can start before the timer expires.
  */
 import type { State } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 
-/** How often a silent leader is knocked at; one call at a time. */
-const knockEveryMs = 50;
-/** A host that does not answer within this is not gone for certain. */
-const knockMs = 200;
+/** The probe interval. Only one probe runs at a time. */
+const probeEveryMs = 50;
+/** The probe timeout. A timeout proves nothing. */
+const probeMs = 200;
 
 export interface LeaderProbeOptions {
   readonly clock: Clock;
@@ -20,20 +20,20 @@ export interface LeaderProbeOptions {
   readonly gone: (peer: NodeId) => void;
 }
 
-/** Knocks from the first word of a leader until `stop`. */
+/** Active from the first heartbeat until `stop`. */
 export class LeaderProbe {
   readonly #options: LeaderProbeOptions;
   #cancel: () => void = () => {};
-  #knocking = false;
+  #probing = false;
   #stopped = false;
 
   constructor(options: LeaderProbeOptions) {
     this.#options = options;
   }
 
-  /** The leader spoke: nobody has to wake before it could be late again. */
+  /** A heartbeat arrived: sleep until the next one is overdue. */
   heard(): void {
-    if (this.#knocking) return;
+    if (this.#probing) return;
     this.#cancel();
     this.#wait();
   }
@@ -44,21 +44,20 @@ export class LeaderProbe {
   }
 
   #wait(): void {
-    // Without a leader it sleeps until one is heard.
+    // Without a leader, sleep until `heard` is called.
     if (this.#stopped || this.#leader() === null) return;
-    // Nothing to do before the leader could be late.
-    const waitMs = Math.max(knockEveryMs, this.#quietMs());
+    const waitMs = Math.max(probeEveryMs, this.#untilOverdueMs());
     this.#cancel = this.#options.clock.after(waitMs, () => {
-      this.#knocking = true;
-      this.#knock().finally(() => {
-        this.#knocking = false;
+      this.#probing = true;
+      this.#probe().finally(() => {
+        this.#probing = false;
         this.#wait();
       });
     });
   }
 
-  /** How long the silence of the leader is still ordinary. */
-  #quietMs(): number {
+  /** Time until the next heartbeat is overdue. */
+  #untilOverdueMs(): number {
     const { clock, heartbeatMs, state } = this.#options;
     const { leaderHeardAt } = state();
     return leaderHeardAt === null ? 0 : leaderHeardAt + 1.5 * heartbeatMs - clock.now();
@@ -69,14 +68,14 @@ export class LeaderProbe {
     return state.role === "follower" ? state.leader?.id ?? null : null;
   }
 
-  async #knock(): Promise<void> {
+  async #probe(): Promise<void> {
     const { peers, gone } = this.#options;
     const id = this.#leader();
-    if (id === null || this.#quietMs() > 0) return;
+    if (id === null || this.#untilOverdueMs() > 0) return;
     const answer = await callPeer(peers, id, {
       method: "node.ping",
       params: {},
-      deadlineMs: knockMs,
+      deadlineMs: probeMs,
     });
     if ("failed" in answer && answer.failed.kind === "refused" && !this.#stopped) gone(id);
   }

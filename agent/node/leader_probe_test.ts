@@ -4,7 +4,7 @@ import { FakeClock } from "../../tests/fakes/clock.ts";
 import type { Peers } from "../ports.ts";
 import { LeaderProbe } from "./leader_probe.ts";
 
-Deno.test("a silent leader is knocked at, and a node that follows nobody sleeps", async () => {
+Deno.test("the leader is probed after a missed heartbeat, and not without a leader", async () => {
   const clock = new FakeClock();
   const following = (id: string) => ({
     role: "follower",

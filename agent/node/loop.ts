@@ -1,6 +1,6 @@
 /**
- * One event at a time: the only caller of `step`. Left of it everything is a value; right of it
- * everything may fail, wait or lie, and comes back as another event of the same queue.
+ * The event loop of the Raft core, and the only caller of `step`. It handles one event at a time.
+ * The results of effects come back as events through the same queue.
  */
 import { persisting } from "../../raft/common.ts";
 import type { Effect } from "../../raft/effect.ts";
@@ -10,13 +10,15 @@ import { nextDeadline, start, step } from "../../raft/step.ts";
 import type { Config, Durable } from "../../raft/types.ts";
 import type { Clock } from "../ports.ts";
 
-/** More waiting events than this mean that the disk stands still; then the newest is dropped, if it may be. */
+/**
+ * The queue grows this long only if the disk stalls. New events are then dropped if that is safe.
+ */
 const queueMax = 1_024;
 
 /**
- * Ends of what effects began come once. There are no more of them than effects, of which none begins while
- * the disk stands still. What a dead server lost of its log is told once as well: this node would go on
- * promising it. Looks and messages come again, and whoever asks has a limit.
+ * Operation results occur only once. They are bounded, because no operation starts while the disk
+ * stalls. A rewind is also reported only once; without it the node would keep the rewound
+ * transactions in `promised`. Polls and messages repeat, and requests time out.
  */
 const neverDropped: ReadonlySet<Event["kind"]> = new Set(
   [
@@ -40,13 +42,13 @@ export interface LoopOptions {
   readonly date: () => number;
   /** Resolves when the effect is done, or, for an operation, when it has begun. */
   readonly interpret: (effect: Effect) => Promise<void> | void;
-  /** After every event, before its effects. */
+  /** Called after every event, before its effects. */
   readonly changed: (state: State) => void;
-  /** The queue is full: something was dropped. */
+  /** Called when an event is dropped because the queue is full. */
   readonly dropped: (event: Event) => void;
 }
 
-/** Runs a node's protocol until it is stopped or an invariant breaks. */
+/** Runs the Raft core until it is stopped or an invariant is violated. */
 export class Loop {
   readonly #options: LoopOptions;
   readonly #queue: Event[] = [];
@@ -67,7 +69,7 @@ export class Loop {
     return this.#state;
   }
 
-  /** Hands an event in. When the queue is full it is dropped, unless it is the end of an operation. */
+  /** Queues an event. A full queue drops it, unless it is in `neverDropped`. */
   post(event: Event): void {
     if (this.#stopped) return;
     const full = this.#queue.length >= queueMax;
@@ -103,13 +105,15 @@ export class Loop {
     return promise;
   }
 
-  /** Ends with `stop()`; rejects when the protocol's promises or the disk broke. */
+  /**
+   * Runs until `stop()`. Rejects if an invariant is violated or the state file cannot be written.
+   */
   async run(): Promise<void> {
     this.#options.changed(this.#state);
     await this.#perform(this.#first);
     while (!this.#stopped) {
       while (this.#between.length > 0) await this.#between.shift()?.();
-      const event = this.#queue.shift() ?? await this.#nothingWaits();
+      const event = this.#queue.shift() ?? await this.#sleep();
       if (event === null) continue;
       const [next, effects] = step(this.#options.config, this.#state, event);
       this.#state = next;
@@ -118,13 +122,13 @@ export class Loop {
     }
   }
 
-  /** In order: what must be on disk is there before the next word is spoken. */
+  /** Runs effects in order, so that state is on disk before the next message is sent. */
   async #perform(effects: readonly Effect[]): Promise<void> {
     for (const effect of effects) await this.#options.interpret(effect);
   }
 
-  /** Sleeps until something happens or the next deadline is there; then it is time for a tick. */
-  async #nothingWaits(): Promise<Event | null> {
+  /** Sleeps until the next event or deadline. Returns a tick for a deadline. */
+  async #sleep(): Promise<Event | null> {
     const { clock, config } = this.#options;
     const { promise, resolve } = Promise.withResolvers<void>();
     const waitMs = Math.max(0, nextDeadline(config, this.#state) - clock.now());

@@ -1,4 +1,4 @@
-/** The queue of events while the disk stands still. */
+/** The event queue while the disk stalls. */
 import assert from "node:assert/strict";
 import type { Event } from "../../raft/event.ts";
 import { freshDurable, type NodeId, type Position } from "../../raft/types.ts";
@@ -8,7 +8,7 @@ import { gtidPositions } from "../positions.ts";
 
 const id = "a:8801" as NodeId;
 
-Deno.test("a full queue drops what comes again, and never what comes once", () => {
+Deno.test("a full queue drops repeating events, but never operation results", () => {
   const dropped: Event["kind"][] = [];
   const loop = new Loop({
     config: {

@@ -1,6 +1,6 @@
 /**
- * What is put right at every look while nothing else runs on the server: a follower replicates from
- * whom the protocol named, a leader tidies up, and commits whose acknowledgement was lost move on.
+ * Reconciles the server after each poll, while no operation is running: points a replica at its
+ * source, repairs the primary's settings, and releases commits whose acknowledgement was lost.
  */
 import { enoughNoopCommits } from "../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts } from "../../mysql/facts/facts.ts";
@@ -24,14 +24,14 @@ import type { Clock, Database, Log } from "../ports.ts";
 import { SourceMonitor, type SourceMonitorOptions } from "./source_monitor.ts";
 import type { ErrantReconciler } from "../errant/reconciler.ts";
 
-/** Between two nudges, and the most that one may take. */
-const nudgeMs = 2_000;
-/** So often, in the life of an agent, may room be made for replicas that are kept out. */
-const roomsMax = 8;
-/** Between two attempts of an applier that stopped for want of something. */
+/** The interval between no-op commits, and the timeout of each. */
+const noopCommitMs = 2_000;
+/** How often one agent process may raise max_connections for locked-out replicas. */
+const raisesMax = 8;
+/** The retry interval for an applier that stopped on a temporary error. */
 const resumeMs = 10_000;
-/** So many transactions a successor applies in a moment: nobody is slowed down for them. */
-const unbrakedMax = 16;
+/** A successor's backlog up to this size does not throttle commits. */
+const unthrottledMax = 16;
 
 export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitorOptions {
   readonly config: Config;
@@ -41,11 +41,11 @@ export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitor
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
   readonly state: () => State;
-  /** Are the acknowledgement settings of an open leader repaired? */
+  /** Whether the primary's semi-sync settings are repaired. */
   readonly repair: () => boolean;
 }
 
-/** Keeps the server as the protocol wants it, one round at a time. */
+/** Runs one round at a time. */
 export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #held = new HeldReplica();
@@ -53,14 +53,14 @@ export class Reconciler {
   readonly #source: SourceMonitor;
   #running = false;
   #prepared = "";
-  #nudgedAt = -Infinity;
-  #roomAskedAt = -Infinity;
-  /** Room was made since commits began to wait, and how often in all. */
-  #roomMade = false;
-  #rooms = 0;
+  #noopCommitAt = -Infinity;
+  #raiseTriedAt = -Infinity;
+  /** Whether max_connections was raised since commits began to wait, and how often in total. */
+  #raised = false;
+  #raises = 0;
   #resumedAt = -Infinity;
-  #because = "";
-  #mended = "";
+  #lastBlocker = "";
+  #lastRepair = "";
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
@@ -68,7 +68,10 @@ export class Reconciler {
     this.#record = new CommittedRecord(options);
   }
 
-  /** The view with what operators hold, and what commits wait for. The protocol must get it before `seen` does. */
+  /**
+   * Adds holds and the semi-sync wait count to the view. The Raft core must get it before `seen`
+   * does.
+   */
   annotate(view: ServerView, facts: ServerFacts | null): ServerView {
     const acknowledges = this.#options.interpreter.following?.acknowledge ?? false;
     const waitsFor = facts === null ? 0 : acknowledgementsAwaited(facts);
@@ -76,24 +79,24 @@ export class Reconciler {
     return { ...this.#held.annotate(view, facts, acknowledges), waitsFor };
   }
 
-  /** After a look that was answered. Never rejects; what fails is said once and tried again. */
+  /** Called after a successful poll. A failure is logged once and retried. */
   seen(view: ServerView, facts: ServerFacts): void {
     const managed = isManaged(this.#options.state().durable);
     if (!managed) this.#prepared = "";
     if (this.#running || !managed) return;
     this.#running = true;
-    this.#round(view, facts).then((because) => this.#say(because ?? ""), (error) => {
-      this.#say(messageOf(error));
+    this.#round(view, facts).then((because) => this.#logBlocker(because ?? ""), (error) => {
+      this.#logBlocker(messageOf(error));
     }).finally(() => {
       this.#running = false;
     });
   }
 
   async #round(view: ServerView, facts: ServerFacts): Promise<string | null> {
-    const braking = this.#brakeDue(facts);
-    if (braking !== null) await this.#brake(braking, facts);
+    const throttle = this.#throttleChange(facts);
+    if (throttle !== null) await this.#setThrottle(throttle, facts);
     const state = this.#options.state();
-    if (state.role === "leader") return await this.#leads(state, { view, facts });
+    if (state.role === "leader") return await this.#reconcilePrimary(state, { view, facts });
     if (this.#options.interpreter.busy || state.role === "fencing" || view.open) return null;
     if (this.#source.isGone(state, facts)) return await this.#stopReceiver(facts);
     if (state.role !== "follower") return null;
@@ -102,11 +105,14 @@ export class Reconciler {
       await this.#options.database.prepare();
       this.#prepared = run;
     }
-    return await this.#follows(view, facts);
+    return await this.#reconcileReplica(view, facts);
   }
 
-  /** On, off, or null where it stays. Once on it stays for the hand-over, or the backlog would come back. */
-  #brakeDue(facts: ServerFacts): boolean | null {
+  /**
+   * The throttle setting to apply, or null for no change. It stays on until the switchover ends, or
+   * the backlog would return.
+   */
+  #throttleChange(facts: ServerFacts): boolean | null {
     if (this.#options.interpreter.busy) return null;
     const state = this.#options.state();
     const wanted = state.role === "leader" && state.handover !== null;
@@ -114,20 +120,20 @@ export class Reconciler {
     return wanted && !isSuccessorBehind(state) ? null : wanted;
   }
 
-  async #brake(wanted: boolean, facts: ServerFacts): Promise<void> {
+  async #setThrottle(wanted: boolean, facts: ServerFacts): Promise<void> {
     const { database, log } = this.#options;
     await database.brake(wanted, facts);
-    const sentence = wanted
-      ? "Slowing commits down for this hand-over, so that the successor catches up"
-      : "Commits go at full speed again";
-    log.write("info", sentence, {});
+    const message = wanted
+      ? "Throttling commits for the switchover so that the successor can catch up"
+      : "Commits are no longer throttled";
+    log.write("info", message, {});
   }
 
-  async #follows(view: ServerView, facts: ServerFacts): Promise<string | null> {
+  async #reconcileReplica(view: ServerView, facts: ServerFacts): Promise<string | null> {
     const { database, interpreter } = this.#options;
     const state = this.#options.state();
     const replaceRelayLog = relayLogReplacement(state, facts);
-    // A replica that has diverged was told to follow no source since its receiver was stopped.
+    // A diverged replica has had no source since its receiver was stopped.
     const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;
     if (following === undefined) return null;
     if (following?.skip && !await this.#options.errants.skip(following.skip, facts)) return null;
@@ -140,7 +146,7 @@ export class Reconciler {
     const all = membership === null ? [] : replicas(membership);
     const may = { mayForget: mayForget(state), mayResume: this.#mayResume(facts) };
     const mayShareAccount = membership?.ownAccounts !== true;
-    const wish = {
+    const request = {
       source,
       acknowledge,
       replica,
@@ -149,23 +155,23 @@ export class Reconciler {
       mayShareAccount,
       ...may,
     };
-    const { settled, because } = await database.follow(wish, facts);
+    const { settled, because } = await database.follow(request, facts);
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
     return because;
   }
 
   async #stopReceiver(facts: ServerFacts): Promise<string | null> {
-    const nobody = {
+    const noSource = {
       source: null,
       acknowledge: false,
       replica: { id: "", since: 0 },
       replicas: [],
     };
-    const wish = { ...nobody, mayShareAccount: false, mayForget: false, mayResume: false };
-    return (await this.#options.database.follow(wish, facts)).because;
+    const request = { ...noSource, mayShareAccount: false, mayForget: false, mayResume: false };
+    return (await this.#options.database.follow(request, facts)).because;
   }
 
-  /** A full disk that was cleared needs no hands to get the applier going again. */
+  /** Restarts the applier periodically, so that it recovers once a full disk has been cleared. */
   #mayResume({ replication }: ServerFacts): boolean {
     if (replication === null || !applierMayResume(replication)) return false;
     const now = this.#options.clock.now();
@@ -174,19 +180,20 @@ export class Reconciler {
     return true;
   }
 
-  async #leads(
+  async #reconcilePrimary(
     state: Leader,
     seen: { readonly view: ServerView; readonly facts: ServerFacts },
   ): Promise<string | null> {
     const { database, interpreter, log } = this.#options;
     const { membership, term } = state.durable;
     if (membership === null) return null;
-    // Also while a promotion waits for its marker: that acknowledgement may be the lost one.
+    // This also runs during a promotion, because the term marker's acknowledgement can be lost too.
     await this.#unblock(state, seen);
     if (interpreter.busy || state.handover !== null) return null;
     const run = seen.view.incarnation?.process ?? "";
     if (run !== this.#prepared) {
-      // It was open when this agent was started, and a statement of the last one may be on its way.
+      // The server was writable when this agent started, and the previous agent's statement may
+      // still be running.
       await database.prepare(true);
       this.#prepared = run;
     }
@@ -194,14 +201,16 @@ export class Reconciler {
     const k = this.#options.repair() ? quorum(membership).k : null;
     const staysClosed = !acceptsWrites(state);
     const all = replicas(membership);
-    const wish = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };
-    const { because, mended = "" } = await database.settle(wish, seen.facts);
-    if (mended !== "" && mended !== this.#mended) log.write("warning", mended, {});
-    this.#mended = mended;
+    const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };
+    const { because, mended = "" } = await database.settle(request, seen.facts);
+    if (mended !== "" && mended !== this.#lastRepair) log.write("warning", mended, {});
+    this.#lastRepair = mended;
     return because;
   }
 
-  /** A lost acknowledgement is never sent again; only another commit releases who waits for it. */
+  /**
+   * MySQL never resends a lost acknowledgement; only a later commit releases the waiting sessions.
+   */
   async #unblock(
     state: Leader,
     seen: { readonly view: ServerView; readonly facts: ServerFacts },
@@ -209,52 +218,60 @@ export class Reconciler {
     const { clock, database, log } = this.#options;
     const { membership } = state.durable;
     const blocked = seen.view.health === "blocked";
-    if (membership === null || !(blocked || isUnheard(state, seen.facts))) {
-      this.#roomMade = false;
+    if (membership === null || !(blocked || waitsForUnpolledReplica(state, seen.facts))) {
+      this.#raised = false;
       return;
     }
     const { clients } = seen.facts.semiSyncSource;
-    if (clients < quorum(membership).k) return await this.#makeRoom(replicas(membership).length);
+    if (clients < quorum(membership).k) {
+      return await this.#raiseConnectionLimit(replicas(membership).length);
+    }
     if (enoughNoopCommits(seen.facts, purposeUuid(seen.facts.serverUuid))) return;
-    if (clock.now() - this.#nudgedAt < nudgeMs) return;
-    this.#nudgedAt = clock.now();
-    const sentence = "Commits wait although enough voters are connected: committing again";
-    log.write(blocked ? "warning" : "info", sentence, {});
-    await database.nudge(nudgeMs);
+    if (clock.now() - this.#noopCommitAt < noopCommitMs) return;
+    this.#noopCommitAt = clock.now();
+    const message =
+      "Commits are waiting although enough replicas are connected: sending a no-op commit";
+    log.write(blocked ? "warning" : "info", message, {});
+    await database.nudge(noopCommitMs);
   }
 
-  /** Clients that wait may hold all connections, and replicas log in like everybody else. */
-  async #makeRoom(more: number): Promise<void> {
+  /**
+   * Blocked clients may use up all connections, which locks out the replicas that they wait for.
+   */
+  async #raiseConnectionLimit(more: number): Promise<void> {
     const { clock, database, log } = this.#options;
-    if (this.#roomMade || this.#rooms >= roomsMax) return;
-    if (clock.now() - this.#roomAskedAt < nudgeMs) return;
-    this.#roomAskedAt = clock.now();
+    if (this.#raised || this.#raises >= raisesMax) return;
+    if (clock.now() - this.#raiseTriedAt < noopCommitMs) return;
+    this.#raiseTriedAt = clock.now();
     const connectionsMax = await database.makeRoom(more);
     if (connectionsMax === null) return;
-    this.#roomMade = true;
-    this.#rooms++;
-    const sentence =
-      "All connections were taken, which keeps out the replicas that commits wait for: " +
-      `max_connections is ${connectionsMax} until the next start, set it higher in my.cnf`;
-    log.write("warning", sentence, {});
+    this.#raised = true;
+    this.#raises++;
+    const message =
+      "All connections were in use, which locked out the replicas that commits wait for: " +
+      `max_connections is ${connectionsMax} until the next restart; raise it in my.cnf`;
+    log.write("warning", message, {});
   }
 
-  #say(because: string): void {
-    if (because === this.#because) return;
-    this.#because = because;
-    if (because !== "") this.#options.log.write("warning", `The server waits: ${because}`, {});
+  #logBlocker(because: string): void {
+    if (because === this.#lastBlocker) return;
+    this.#lastBlocker = because;
+    if (because !== "") {
+      this.#options.log.write("warning", `Cannot reconcile MySQL yet: ${because}`, {});
+    }
   }
 }
 
 function isSuccessorBehind({ handover, replies }: Leader): boolean {
-  return handover !== null && (replies[handover.candidate]?.unapplied ?? 0) > unbrakedMax;
+  return handover !== null && (replies[handover.candidate]?.unapplied ?? 0) > unthrottledMax;
 }
 
 /**
- * Does the marker wait for a replica that the server does not listen to yet? It takes up a new one only when an
- * earlier one speaks, or after a second; and the earlier ones have acknowledged all there is.
+ * Whether the term marker waits for a replica that the server is not yet polling. MySQL notices a
+ * new replica only when an earlier one sends an acknowledgement, or after a second, and the earlier
+ * ones have nothing left to send.
  */
-function isUnheard({ stage }: Leader, { semiSyncSource }: ServerFacts): boolean {
+function waitsForUnpolledReplica({ stage }: Leader, { semiSyncSource }: ServerFacts): boolean {
   const { waitSessions, waitForCount, clients } = semiSyncSource;
   return stage === "promoting" && waitSessions > 0 && waitForCount > 1 && clients >= waitForCount;
 }

@@ -1,4 +1,4 @@
-/** What a leader does for commits that wait, and where it stops. */
+/** How the reconciler treats blocked commits and changed settings. */
 import assert from "node:assert/strict";
 import { followerWith } from "../../tests/fakes/mysql_server.ts";
 import { throttleMicros } from "../../mysql/plans/plan_throttle.ts";
@@ -9,7 +9,9 @@ import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
 const lookMs = 200;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));
 
-/** A leader of three whose commits wait; nudges stay until somebody acknowledges. */
+/**
+ * The leader of three nodes, with blocked commits. No-op commits wait until they are acknowledged.
+ */
 class Stage {
   readonly clock = new FakeClock();
   readonly lines: string[] = [];
@@ -75,18 +77,18 @@ class Stage {
   }
 }
 
-Deno.test("a blocked leader leaves it at two commits that nobody acknowledges", async () => {
+Deno.test("a blocked primary sends at most two unacknowledged no-op commits", async () => {
   const stage = new Stage();
   stage.clients = 1;
   await stage.pass(300);
   assert.equal(stage.waiting, 2);
-  assert.equal(stage.lines.filter((line) => line.includes("committing again")).length, 2);
+  assert.equal(stage.lines.filter((line) => line.includes("no-op commit")).length, 2);
   stage.waiting = 0;
   await stage.pass(2);
   assert.equal(stage.waiting, 1);
 });
 
-Deno.test("a marker that waits for the second of two connected replicas is helped at once", async () => {
+Deno.test("a term marker that waits for a second connected replica triggers a no-op commit", async () => {
   const nudges = async (how: Partial<Stage>) => {
     const opening = { stage: "promoting", blocked: false, waitForCount: 2, clients: 2 };
     const stage = Object.assign(new Stage(), opening, how);
@@ -99,7 +101,7 @@ Deno.test("a marker that waits for the second of two connected replicas is helpe
   assert.equal(await nudges({ stage: "leading" }), 0, "some commit of a busy leader always waits");
 });
 
-Deno.test("a blocked leader lets replicas in once where clients took all connections", async () => {
+Deno.test("a blocked primary raises max_connections once if clients use all connections", async () => {
   const stage = new Stage();
   await stage.pass(10);
   assert.deepEqual(stage.rooms, []);
@@ -116,7 +118,7 @@ Deno.test("a blocked leader lets replicas in once where clients took all connect
   assert.equal(stage.rooms.length, 8);
 });
 
-Deno.test("a leader with enough replicas does not ask for connections", async () => {
+Deno.test("a primary with enough replicas does not raise max_connections", async () => {
   const stage = new Stage();
   stage.exhausted = true;
   stage.clients = 1;
@@ -127,7 +129,7 @@ Deno.test("a leader with enough replicas does not ask for connections", async ()
   assert.deepEqual(stage.rooms, []);
 });
 
-Deno.test("a leader says once what it puts right, and again when somebody does it again", async () => {
+Deno.test("a repair is logged once, and again if the setting is changed again", async () => {
   const stage = new Stage();
   stage.blocked = false;
   for (const [mended, said] of [["", 0], ["x", 1], ["x", 1], ["", 1], ["x", 2]] as const) {
@@ -137,7 +139,7 @@ Deno.test("a leader says once what it puts right, and again when somebody does i
   }
 });
 
-Deno.test("a leader that only hands on looks after the accounts, and one that opens does not yet", async () => {
+Deno.test("an interim leader maintains the accounts, but a promoting leader does not yet", async () => {
   const stage = new Stage();
   stage.blocked = false;
   for (
@@ -150,7 +152,7 @@ Deno.test("a leader that only hands on looks after the accounts, and one that op
   }
 });
 
-Deno.test("commits are slowed down from when a successor is behind until the hand-over ends", async () => {
+Deno.test("commits are throttled from when the successor lags until the switchover ends", async () => {
   const stage = Object.assign(new Stage(), { blocked: false });
   const delay = async (how: Partial<Stage>) => {
     await Object.assign(stage, how).pass(1);

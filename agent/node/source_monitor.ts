@@ -1,7 +1,8 @@
 /**
- * Notices that the host of the primary is gone before the receiver does. After replica_net_timeout the receiver
- * reconnects, and STOP REPLICA cannot interrupt a connection attempt: a vote would wait up to that timeout
- * again. So the receiver is stopped while it still waits on its old connection, which is immediate.
+ * Detects that the primary's host is down before the receiver does. After replica_net_timeout the
+ * receiver reconnects, and STOP REPLICA cannot interrupt a connection attempt, so a vote would wait
+ * for that timeout again. Stopping the receiver while it is still on its old connection is
+ * immediate.
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { State } from "../../raft/state.ts";
@@ -15,15 +16,17 @@ export interface SourceMonitorOptions {
   readonly takesConnections: TakesConnections;
 }
 
-/** With the probes, well below the 3 s after which a receiver reconnects at the earliest. */
+/** Including the probes, this stays well below the 3 s after which a receiver can reconnect. */
 const silentMsMin = 750;
 const probeMs = 300;
-/** One lost packet is no outage. */
+/** One lost packet is not an outage. */
 const failuresNeeded = 2;
-/** MySQL counts each answered probe towards max_connect_errors, so a live source is probed ever more rarely. */
+/**
+ * MySQL counts each answered probe towards max_connect_errors, so probes of a live source back off.
+ */
 const answeredPauseMs = 1_000;
 
-/** One silence of the leader's agent. */
+/** One period without heartbeats. */
 interface Silence {
   readonly heardAt: number | null;
   failed: number;
@@ -32,7 +35,7 @@ interface Silence {
   probeAt: number;
 }
 
-/** Probes the source only while no leader is heard. */
+/** Probes the source only while no heartbeats arrive. */
 export class SourceMonitor {
   readonly #options: SourceMonitorOptions;
   #silence: Silence | null = null;
@@ -41,12 +44,12 @@ export class SourceMonitor {
     this.#options = options;
   }
 
-  /** True while neither the leader's agent nor the source answers; to be called with every poll. */
+  /** True while both the leader's agent and the source are unreachable. Call it at every poll. */
   isGone(state: State, { replication }: ServerFacts): boolean {
     const { config, clock } = this.#options;
     const { leaderHeardAt: heardAt } = state;
     const silentMs = clock.now() - (heardAt ?? -Infinity);
-    // In a pause no vote is expected, and the primary may take writes without its agent.
+    // During a pause no vote is expected, and the primary may accept writes without its agent.
     const watched = replication !== null && state.durable.membership !== null && !state.paused;
     if (!watched || silentMs < Math.max(silentMsMin, 1.5 * config.heartbeatMs)) {
       this.#silence = null;
@@ -57,7 +60,7 @@ export class SourceMonitor {
     }
     const silence = this.#silence;
     const source = { host: replication.sourceHost, port: replication.sourcePort };
-    // After a vote, the receiver is pointed at a candidate, of which these probes say nothing.
+    // After a vote the receiver is pointed at a candidate, to which these probes do not apply.
     const { host, port } = state.following?.source ?? source;
     if (host !== source.host || port !== source.port) {
       this.#silence = null;
@@ -80,6 +83,10 @@ export class SourceMonitor {
     } while (++silence.failed < failuresNeeded);
     silence.probeAt = clock.now();
     if (silence.failed > failuresNeeded || silence !== this.#silence) return;
-    log.write("info", "The primary does not answer: stopping the receiver until one does", {});
+    log.write(
+      "info",
+      "The primary is unreachable: stopping the receiver until a primary is available",
+      {},
+    );
   }
 }

@@ -1,4 +1,4 @@
-/** Builds what an agent has of copies over ssh, both sides of them, and of backups. */
+/** Builds the backup and restore jobs, and both sides of an XtraBackup stream over ssh. */
 import { backupKind, restoreKind } from "../jobs/job_kinds.ts";
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import type { JobKind } from "../jobs/jobs.ts";
@@ -19,10 +19,10 @@ import { takeBackup } from "../../backup/local/take_backup.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import type { ServerPlace } from "./server.ts";
 
-/** Enough to recover a prepared copy, and no burden for the server beside it. */
+/** Enough memory to start a prepared backup, without burdening the production server. */
 const checkMemoryBytes = 128 * 1024 ** 2;
 
-/** The donor's side. What an earlier agent left of a copy is ended and removed. */
+/** The donor's side. Processes and files left by an interrupted stream are removed first. */
 export async function createSender(
   { config, secrets, clock, log, place }: {
     readonly config: FileConfig;
@@ -51,7 +51,7 @@ export async function createSender(
   return new Sender({ clock, log, tools });
 }
 
-/** The joiner's side. */
+/** The receiving side. */
 export function createXtrabackup(
   { config, peers, clock }: {
     readonly config: FileConfig;
@@ -69,7 +69,7 @@ export function createXtrabackup(
   });
 }
 
-/** The kinds of jobs around backups, over the same ports as a rebuild. */
+/** The backup and restore jobs, which use the same ports as a rebuild. */
 export function backupKinds(
   config: FileConfig,
   { mysqld }: ServerPlace,

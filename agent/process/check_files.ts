@@ -1,4 +1,4 @@
-/** Reads the files that a configuration names, as an agent does when it starts. */
+/** Checks the files that a configuration refers to, as the agent does at startup. */
 import { type FileFindings, type FoundConfig, parseConfig } from "../config/config.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../host/own_address.ts";
@@ -21,7 +21,7 @@ import type { Sysvars } from "../../mysql/sql/sysvars.ts";
 import { keyOf } from "../webhooks/signature.ts";
 import { placeOf, transportOf } from "./database.ts";
 
-/** What is wrong with the files of a configuration that is right in itself. */
+/** Problems and warnings for the files of a valid configuration. */
 export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindings> {
   const read = parseConfig(text);
   if (read.kind === "wrong") return { problems: [], warnings: [] };
@@ -32,7 +32,7 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
   const warnings = [
     ...commands.warnings,
     ...(mode === null ? [] : [mode]),
-    ...await ownName(config),
+    ...await bindHostWarnings(config),
     ...await serverFiles(config),
     ...await webhookSecret(config),
   ];
@@ -42,14 +42,14 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
     if (!config.raft.witness) {
       warnings.push(...await unknownSysvars(config, secrets.mysqlPassword));
     }
-    const problems = [...commands.problems, ...judgeSecrets(config, secrets)];
+    const problems = [...commands.problems, ...secretProblems(config, secrets)];
     return { problems, warnings, ...unit };
   } catch (error) {
-    return { problems: [...commands.problems, ...sentencesOf(error)], warnings, ...unit };
+    return { problems: [...commands.problems, ...messagesOf(error)], warnings, ...unit };
   }
 }
 
-function judgeSecrets(
+function secretProblems(
   { raft, replication }: Config,
   { replicationPassword }: LoadedSecrets,
 ): readonly string[] {
@@ -58,12 +58,12 @@ function judgeSecrets(
   return because === null ? [] : [`replication.${key}: ${because}`];
 }
 
-async function ownName({ rpc }: Config): Promise<readonly string[]> {
+async function bindHostWarnings({ rpc }: Config): Promise<readonly string[]> {
   const address = await localAddressOf(rpc.bindHost);
   return address === "" ? [] : [loopbackOnlyWarning(rpc.bindHost, address)];
 }
 
-/** The agent starts without them, and finds no server to start. */
+/** Missing files are only a warning: the agent starts, but cannot start MySQL. */
 async function serverFiles(config: Config): Promise<readonly string[]> {
   if (config.raft.witness) return [];
   const { mysqld, defaultsFile } = await readServerPlace(config);
@@ -79,27 +79,30 @@ async function serverFiles(config: Config): Promise<readonly string[]> {
   return warnings;
 }
 
-/** The agent starts without it, and posts nothing. */
+/** A missing secret is only a warning: the agent starts, but sends no webhooks. */
 async function webhookSecret({ webhooks: { secretFile } }: Config): Promise<readonly string[]> {
   if (secretFile === null) return [];
   return await readSecretFile(secretFile, "webhooks.secret-file").then(keyOf)
-    .then(() => [], sentencesOf);
+    .then(() => [], messagesOf);
 }
 
 function isNotFound(error: unknown): boolean {
   return error instanceof Deno.errors.NotFound;
 }
 
-function sentencesOf(error: unknown): readonly string[] {
+function messagesOf(error: unknown): readonly string[] {
   const errors: readonly unknown[] = error instanceof AggregateError ? error.errors : [error];
   return errors.map(messageOf);
 }
 
-/** A server that is down refuses at once; a busy one may take its time. */
+/** A stopped server refuses at once, but a busy one may be slow to accept. */
 const connectMs = 5_000;
 const queryMs = 5_000;
 
-/** One sentence for each unknown one; none where no server answers, as there may be none yet. */
+/**
+ * One warning per unknown variable. None if MySQL is not running, because it may not be installed
+ * yet.
+ */
 export async function unknownSysvars(
   config: Config,
   password: Secret,
@@ -123,8 +126,8 @@ export async function unknownSysvars(
   }
   return wanted.filter(({ name }) => !known.includes(name)).map(({ key, name }) => {
     const nearest = nearestName(name, known);
-    const cure = nearest === null ? "correct or remove it" : `did you mean ${nearest}?`;
-    return `${key}: this server has no variable ${name}, ${cure}`;
+    const advice = nearest === null ? "correct or remove it" : `did you mean ${nearest}?`;
+    return `${key}: this server has no variable ${name}, ${advice}`;
   });
 }
 

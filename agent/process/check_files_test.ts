@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { checkFiles } from "./check_files.ts";
 
-Deno.test("checkFiles() warns of a server that is not where the configuration says", async () => {
+Deno.test("checkFiles() warns if a configured MySQL path does not exist", async () => {
   const path = Deno.makeTempFileSync({ prefix: "xenon-check-" });
   try {
     const check = async (mysql: string) => {
@@ -22,7 +22,7 @@ Deno.test("checkFiles() warns of a server that is not where the configuration sa
   }
 });
 
-Deno.test("checkFiles() names a blank that may have slipped into a secret, without the secret", async () => {
+Deno.test("checkFiles() warns of a space in a secret without revealing the secret", async () => {
   const path = Deno.makeTempFileSync({ prefix: "xenon-check-" });
   try {
     Deno.writeFileSync(

@@ -1,4 +1,4 @@
-/** The methods that need only the configuration, and log in to the server for each call. */
+/** RPC methods that need only the configuration, and log in to MySQL for each call. */
 import type { Config } from "../config/config_shape.ts";
 import { type Checkup, checkupOf } from "../checks/wire_checkup.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
@@ -7,17 +7,17 @@ import { readHostFacts } from "./host_facts.ts";
 import { readNodeReplication } from "./replication.ts";
 import { serve } from "../rpc/serve.ts";
 
-/** Whoever asks while the host is being looked over gets the same answer: each look is a login. */
+/** Concurrent calls to `node.checkup` share one result, because each check costs a login. */
 export function checkupMethods(config: Config): RpcMethods {
-  let looking: Promise<Checkup> | null = null;
-  const look = () => readHostFacts(config).then((sight) => checkupOf(sight, Date.now()));
+  let running: Promise<Checkup> | null = null;
+  const check = () => readHostFacts(config).then((facts) => checkupOf(facts, Date.now()));
   return {
     ...gtidModeMethods(config),
     ...serve({
       "node.replication": () => readNodeReplication(config),
       "node.checkup": async () => {
-        looking ??= look().finally(() => looking = null);
-        return await looking;
+        running ??= check().finally(() => running = null);
+        return await running;
       },
     }),
   };

@@ -1,4 +1,4 @@
-/** What a real agent's database port is made from: the ways into its server, and the accounts. */
+/** Derives the MySQL connection settings and accounts from the configuration. */
 import type { Config } from "../config/config_shape.ts";
 import type { Node } from "../node/node.ts";
 import type { PurgeSettings } from "../operations/operations.ts";
@@ -16,7 +16,7 @@ import type { Transport } from "../../mysql/client/transport.ts";
 export interface DatabaseParts {
   readonly config: Config;
   readonly secrets: LoadedSecrets;
-  /** Reads the password for MySQL again; true when it was written since. */
+  /** Reads the MySQL password again. Returns true if it has changed. */
   readonly renewPassword: () => Promise<boolean>;
   readonly clock: Pick<Clock, "now">;
   readonly node: () => Pick<Node, "hurry"> | null;
@@ -24,7 +24,7 @@ export interface DatabaseParts {
   readonly store: Store;
 }
 
-/** The settings that the configuration decides. */
+/** Settings that a reload can change are getters. */
 export async function databaseSettings(
   { config, secrets, renewPassword, clock, node, logger, store }: DatabaseParts,
 ): Promise<DatabaseSettings> {
@@ -33,7 +33,7 @@ export async function databaseSettings(
   return {
     endpoint: {
       user: mysql.admin,
-      // Asked for at each login, as it may have been changed.
+      // Read at each login, because the password may have changed.
       get password() {
         return secrets.mysqlPassword.reveal();
       },
@@ -69,7 +69,7 @@ export async function databaseSettings(
     },
     now: clock.now,
     warn: (sentence) => logger.write("warning", sentence, {}),
-    // A server that closes a connection may be going down.
+    // A closed connection may mean that the server is shutting down.
     lost: () => node()?.hurry(),
   };
 }
@@ -82,7 +82,9 @@ export function purgeSettings({ raft }: Config): PurgeSettings {
   };
 }
 
-/** A socket's file can be deleted while the server lives: it is reached as clients and replicas do then. */
+/**
+ * The socket file can be deleted while the server runs, so the TCP addresses serve as a fallback.
+ */
 export function placeOf({ mysql, server }: Config): Omit<Endpoint, "user" | "password"> {
   const { host, port, socket } = mysql;
   if (socket === null) return { host, port };
@@ -90,7 +92,7 @@ export function placeOf({ mysql, server }: Config): Omit<Endpoint, "user" | "pas
   return { socketPath: socket, elsewhere };
 }
 
-/** How the agent's connections to its server are encrypted. */
+/** The TLS settings for the agent's connections to its server. */
 export async function transportOf({ mysql }: Config): Promise<Transport> {
   const { mode, caFile } = mysql.transport;
   if (caFile === null) return { mode, ca: null };

@@ -1,4 +1,6 @@
-/** Puts together what this agent remembers of changes of leadership: what is written down, and who hears of it. */
+/**
+ * Builds the leadership history: its recorder, its exchange with other members, and its webhooks.
+ */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { type Change, changesOf } from "../history/changes.ts";
 import { guardHistory } from "../history/guard.ts";
@@ -19,21 +21,20 @@ export interface HistoryParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly peers: Peers;
-  /** Of this program. */
+  /** The xenon version. */
   readonly version: string;
 }
 
-/** What a node is built with, what others may ask, and the end. */
 export interface OpenHistory {
   readonly chronicle: HistoryRecorder;
   readonly methods: RpcMethods;
   readonly parts: () => readonly Part[];
-  /** What is known now, the newest first. */
+  /** The known changes, newest first. */
   changes(cluster: string): readonly Change[];
   close(): Promise<void>;
 }
 
-/** Reads the file of the history. Never rejects. */
+/** Reads the history file. Never rejects. */
 export async function openHistory(
   { config, clock, log, peers, version }: HistoryParts,
 ): Promise<OpenHistory> {
@@ -52,12 +53,12 @@ export async function openHistory(
     known: parts,
     told: (part) => add([part]),
   });
-  const rounds = new HistorySync({ self, clock, peers, add });
+  const sync = new HistorySync({ self, clock, peers, add });
   return {
     chronicle: guardHistory({
       changed(state, at) {
         recorder.changed(state, at);
-        rounds.changed(state);
+        sync.changed(state);
         webhooks.led(writableLeader(state, self) !== null);
       },
       promotes: (sentence, at) => recorder.promotes(sentence, at),
@@ -70,7 +71,7 @@ export async function openHistory(
     parts,
     changes: (cluster) => changesOf(history.parts, cluster),
     async close() {
-      rounds.stop();
+      sync.stop();
       webhooks.stop();
       await history.save();
     },

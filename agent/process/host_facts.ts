@@ -1,4 +1,4 @@
-/** Looks this host over for the checks of `agent/checks/`. Changes nothing. */
+/** Collects the facts about this host for the checks in `agent/checks/`. Changes nothing. */
 import { toolVersionIn } from "../../backup/xtrabackup/sending.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { firstScarce } from "../../mysql/server/data_directory.ts";
@@ -22,25 +22,25 @@ import { readServerSettings } from "./server_facts.ts";
 const programMs = 5_000;
 const reachMs = 2_000;
 
-/** Everything at once, as some of it waits. */
+/** Reads the facts in parallel, because some reads are slow. */
 export async function readHostFacts(config: Config): Promise<HostFacts> {
   const { witness } = config.raft;
   const place = await readServerPlace(config);
   const login = witness ? null : await readServerSettings(config, place);
-  const inside = login?.kind === "in" ? login : null;
+  const session = login?.kind === "in" ? login : null;
   const [reachable, semiSync, copies, scarceFolder, addresses, helpers, clockKept, port, unit] =
     await Promise.all([
-      inside === null ? null : reaches(config, inside),
-      inside === null || hasSemiSync(inside),
-      inside === null ? null : seeCopies(config, inside),
+      session === null ? null : reaches(config, session),
+      session === null || hasSemiSync(session),
+      session === null ? null : readRebuildTools(config, session),
       witness ? null : firstScarce(
-        inside === null ? [place.dataFolder] : writtenDirectories(inside.server.variables),
+        session === null ? [place.dataFolder] : writtenDirectories(session.server.variables),
       ),
       hostAddresses().catch(() => []),
       config.vip === null ? [] : missingHelpers(config.vip, run),
-      seeClock(),
-      seePort(config),
-      seeUnit(),
+      isClockSynchronized(),
+      checkPort(config),
+      readAgentUnit(),
     ]);
   return {
     config,
@@ -57,16 +57,19 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
     unit,
     service: witness ? null : place.service,
     ownStart: await ownStart(config),
-    stopHook: witness || place.service === null ? null : await seeStopHook(place.service),
-    rewind: inside === null ? null : await checkRewind(config, place, inside.server),
+    stopHook: witness || place.service === null ? null : await readStopHook(place.service),
+    rewind: session === null ? null : await checkRewind(config, place, session.server),
     closedFolders: await closedFolders(config),
   };
 }
 
-type Inside = LoginFacts & { readonly kind: "in" };
+type LoggedIn = LoginFacts & { readonly kind: "in" };
 
-/** Null where its own settings say already that nobody gets in, or where nobody else has to. */
-async function reaches({ server: { endpoint } }: Config, { server }: Inside) {
+/**
+ * Whether MySQL accepts connections at the node's address. Null if it listens only locally, or the
+ * cluster is local.
+ */
+async function reaches({ server: { endpoint } }: Config, { server }: LoggedIn) {
   const { port, skipNetworking } = server.door;
   if (isLoopback(endpoint.host) || skipNetworking || listensLocally(server.door)) return null;
   return await takesConnections({ host: endpoint.host, port }, reachMs);
@@ -76,41 +79,44 @@ async function hasNft(): Promise<boolean> {
   return succeeded(await run(["nft", "--version"], { deadlineMs: programMs }));
 }
 
-async function hasSemiSync({ server: { facts, variables } }: Inside): Promise<boolean> {
+async function hasSemiSync({ server: { facts, variables } }: LoggedIn): Promise<boolean> {
   if (facts.semiSyncSource.installed && facts.semiSyncReplica.installed) return true;
   const folder = variables.get("plugin_dir") ?? "";
   const names = ["semisync_source.so", "semisync_master.so"];
-  const found = await Promise.all(names.map((name) => isThere(`${folder}/${name}`)));
+  const found = await Promise.all(names.map((name) => exists(`${folder}/${name}`)));
   return found.includes(true);
 }
 
-async function seeCopies({ backup }: Config, { server }: Inside): Promise<RebuildToolFacts> {
+async function readRebuildTools(
+  { backup }: Config,
+  { server }: LoggedIn,
+): Promise<RebuildToolFacts> {
   const folder = backup.xtrabackupFolder;
   const [clone, xtrabackup, xbstream, ssh] = await Promise.all([
-    isThere(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
+    exists(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
     toolVersionIn(folder),
-    isThere(`${folder}/xbstream`),
+    exists(`${folder}/xbstream`),
     run(["ssh", "-V"], { deadlineMs: programMs }),
   ]);
   return { clone, xtrabackup, xbstream, ssh: succeeded(ssh) };
 }
 
-/** A file that may not be looked at may be there. */
-async function isThere(path: string): Promise<boolean> {
+/** A path that cannot be inspected counts as existing. */
+async function exists(path: string): Promise<boolean> {
   return await Deno.stat(path).then(
     () => true,
     (error) => !(error instanceof Deno.errors.NotFound),
   );
 }
 
-async function seeClock(): Promise<boolean | null> {
+async function isClockSynchronized(): Promise<boolean | null> {
   const command = ["timedatectl", "show", "--property=NTPSynchronized", "--value"];
   const result = await run(command, { deadlineMs: programMs });
-  const said = result.stdoutTail.trim();
-  return succeeded(result) && said !== "" ? said === "yes" : null;
+  const output = result.stdoutTail.trim();
+  return succeeded(result) && output !== "" ? output === "yes" : null;
 }
 
-async function seePort({ rpc, server }: Config): Promise<HostFacts["port"]> {
+async function checkPort({ rpc, server }: Config): Promise<HostFacts["port"]> {
   const { port } = server.endpoint;
   try {
     using listener = Deno.listen({ hostname: rpc.bindHost, port });
@@ -124,9 +130,9 @@ async function seePort({ rpc, server }: Config): Promise<HostFacts["port"]> {
   return await agentAt({ host: rpc.bindHost, port }) === server.id ? null : "taken";
 }
 
-/** The name of the agent that listens there; null for any other program. */
+/** The id of the agent that listens at the endpoint; null for any other program. */
 async function agentAt(endpoint: Endpoint): Promise<string | null> {
-  // Not fetch, which asks the proxy that an operator's shell may name.
+  // fetch would use a proxy from the operator's environment.
   const transport = createHttpTransport();
   const url = new URL(`http://${formatEndpoint(endpoint)}/status`);
   const signal = AbortSignal.timeout(reachMs);
@@ -138,15 +144,15 @@ async function agentAt(endpoint: Endpoint): Promise<string | null> {
     const decoded = decodeNodeStatus(JSON.parse(new TextDecoder().decode(body.bytes)));
     return decoded.kind === "decoded" ? decoded.status.id : null;
   } catch {
-    // Whoever that is, it does not speak like an agent.
+    // The response is not that of an agent.
     return null;
   } finally {
     transport.close();
   }
 }
 
-/** Null where no unit of systemd runs the agent. */
-async function seeUnit(): Promise<UnitFacts | null> {
+/** Null if there is no systemd unit for the agent. */
+async function readAgentUnit(): Promise<UnitFacts | null> {
   const properties = "--property=LoadState,After,User,AmbientCapabilities";
   const command = ["systemctl", "--no-ask-password", "show", properties, "--", "xenon"];
   const result = await run(command, { deadlineMs: programMs });
@@ -160,7 +166,7 @@ async function seeUnit(): Promise<UnitFacts | null> {
   };
 }
 
-async function seeStopHook(service: string): Promise<HostFacts["stopHook"]> {
+async function readStopHook(service: string): Promise<HostFacts["stopHook"]> {
   const command = [
     "systemctl",
     "--no-ask-password",
@@ -180,15 +186,15 @@ async function closedFolders({ raft, log }: Config): Promise<HostFacts["closedFo
     { key: "raft.meta-datadir", path: raft.metaFolder },
     ...log.file === null ? [] : [{ key: "log.file", path: parentOf(log.file) }],
   ];
-  const closed = await Promise.all(folders.map(({ path }) => isClosed(path)));
+  const closed = await Promise.all(folders.map(({ path }) => isUnwritable(path)));
   return folders.filter((_, index) => closed[index]);
 }
 
-/** What is missing is made by the agent, in the nearest folder that is there. */
-async function isClosed(path: string): Promise<boolean> {
-  return path === "/" || await isThere(path)
+/** The agent creates missing directories, so the nearest existing parent must be writable. */
+async function isUnwritable(path: string): Promise<boolean> {
+  return path === "/" || await exists(path)
     ? !await isWritable(path)
-    : await isClosed(parentOf(path));
+    : await isUnwritable(parentOf(path));
 }
 
 function parentOf(path: string): string {

@@ -1,4 +1,4 @@
-/** Builds the jobs of an agent: their journal, their kinds, and what other agents may ask for copies. */
+/** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { type CloneAccount, cloneAccount, createCopyCalls } from "../jobs/copy_calls.ts";
 import { JobJournal } from "../jobs/job_journal.ts";
@@ -32,16 +32,16 @@ export interface JobParts {
   readonly peers: Peers;
   readonly server: MysqlServer;
   readonly place: ServerPlace;
-  /** The agent's account on the server of this host. */
+  /** The agent's account on the local server. */
   readonly endpoint: Endpoint;
-  /** The node that the jobs belong to; null until it is built. */
+  /** The node, or null until it has been built. */
   readonly node: () => Node | null;
 }
 
-/** The packaged place, which a configuration without the key has too. */
+/** The data directory of the distribution packages, and the configuration's default. */
 const packagedFolder = "/var/lib/mysql";
 
-/** Opens the journal and knows every kind of job. Nothing runs before `resume`. */
+/** Opens the journal and registers every job kind. No job runs before `resume`. */
 export async function openJobs(parts: JobParts): Promise<Jobs> {
   return await Jobs.open({
     journal: new JobJournal({ read, writeDurably, list, remove }, parts.config.raft.metaFolder),
@@ -55,7 +55,9 @@ export async function openJobs(parts: JobParts): Promise<Jobs> {
   });
 }
 
-/** Lets an INVALID node rebuild itself where the configuration wants that; the result ends it. */
+/**
+ * Rebuilds an INVALID node automatically if that is configured. Returns a function that stops this.
+ */
 export function startRejoin(parts: JobParts, jobs: Jobs): () => void {
   const { config, clock, log } = parts;
   if (config.raft.witness) return () => {};
@@ -79,7 +81,7 @@ export function startRejoin(parts: JobParts, jobs: Jobs): () => void {
   });
 }
 
-/** The account for copies: from the secret of the cluster, else from the replicas' password. */
+/** The clone account, derived from the cluster secret or else from the replication password. */
 export function copyAccount({ rpcSecret, replicationPassword }: LoadedSecrets): CloneAccount {
   return cloneAccount(rpcSecret ?? replicationPassword);
 }
@@ -119,7 +121,7 @@ function rebuildOptions(parts: JobParts): RebuildOptions {
   };
 }
 
-/** The methods of this host, the preferred one first. */
+/** The rebuild methods, in order of preference. */
 function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[] {
   const { config, secrets, peers, place } = parts;
   const calls = createCopyCalls(peers);

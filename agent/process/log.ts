@@ -1,10 +1,10 @@
-/** Opens the log of an agent, and what it remembers of the last run. */
+/** Opens the agent's log and its in-memory buffer. */
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { linesOf, LogRing } from "../log/log_ring.ts";
 import type { Node } from "../node/node.ts";
 import { createLogger, type Logger, openLogFile, openStderr, readLogEnd } from "../log/logger.ts";
 
-/** What the log file still holds of the last run belongs to the story too. */
+/** Fills the buffer from the end of the log file, so that it includes the previous run. */
 export async function openRing(config: FileConfig): Promise<LogRing> {
   const ring = new LogRing();
   const { file } = config.log;
@@ -12,7 +12,7 @@ export async function openRing(config: FileConfig): Promise<LogRing> {
   return ring;
 }
 
-/** By the settings of the moment. */
+/** The logger follows configuration reloads. */
 export function openLog(
   config: FileConfig,
   { node, ring }: { readonly node: () => Node | null; readonly ring: LogRing },

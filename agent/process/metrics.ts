@@ -1,4 +1,4 @@
-/** Collects the numbers of this agent for the page `/metrics`. */
+/** Collects this agent's metrics for `/metrics`. */
 import process from "node:process";
 import type { Jobs } from "../jobs/jobs.ts";
 import { ChangeCounts, lastChangeMetrics } from "../metrics/change_metrics.ts";
@@ -21,13 +21,13 @@ export interface MetricSources {
   readonly certificates?: Pick<Certificates, "known">;
 }
 
-/** Measures until it is disposed of. */
+/** Measures until it is disposed. */
 export interface OpenMetrics extends Disposable {
-  /** In the format of Prometheus. */
+  /** The Prometheus text format. */
   text(): string;
 }
 
-/** Everything is known already: no page waits for MySQL or a disk. */
+/** Uses only values in memory, so a scrape never waits for MySQL or the disk. */
 export function openMetrics(
   { node, clock, jobs, history, vip, certificates }: MetricSources,
 ): OpenMetrics {
@@ -58,7 +58,7 @@ function addressMetric(vip: MetricSources["vip"]): Metric {
   const held = [{ value: Number(vip.holds()), labels: { address } }];
   return gauge(
     "xenon_address_held",
-    "1 while this host has the virtual address.",
+    "1 while this host has the virtual IP.",
     address === "" ? [] : held,
   );
 }
@@ -74,7 +74,7 @@ function certificateMetric(known: Certificates["known"]): Metric {
   );
 }
 
-/** By the names that all programs have for them. */
+/** The standard Prometheus process metrics. */
 function processMetrics(): readonly Metric[] {
   const { user, system } = process.cpuUsage();
   const startedAt = Date.now() - performance.now();
@@ -82,7 +82,7 @@ function processMetrics(): readonly Metric[] {
     gauge("process_resident_memory_bytes", "Memory of the agent.", Deno.memoryUsage().rss),
     counter(
       "process_cpu_seconds_total",
-      "Processor time of the agent.",
+      "CPU time of the agent.",
       (user + system) / 1_000_000,
     ),
     gauge(

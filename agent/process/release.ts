@@ -1,4 +1,7 @@
-/** The agent's part of `xenon cluster release`: it leaves the cluster without a fence, and remembers that. */
+/**
+ * The agent's part of `xenon cluster release`: it leaves the cluster without a fence, and records
+ * that.
+ */
 import * as v from "valibot";
 import { messageOf } from "../../lib/message_of.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
@@ -37,7 +40,7 @@ export class Release {
   readonly #parts: ReleaseParts;
   readonly #path: string;
   #stored: ReleaseRecord | null = null;
-  /** Did this process leave the cluster? The running server then belongs to the operator. */
+  /** Whether this process left the cluster. The running server then belongs to the operator. */
   #detached = false;
 
   private constructor(parts: ReleaseParts) {
@@ -73,7 +76,7 @@ export class Release {
     return shownAfterRelease(node, () => this.#record());
   }
 
-  /** All methods of the agent: `others`, and those of a release. */
+  /** Guards the RPC methods in `others` and adds those of a release. */
   methods(node: Node, others: RpcMethods): RpcMethods {
     const shown = this.shown(node);
     return {
@@ -89,7 +92,10 @@ export class Release {
     };
   }
 
-  /** Null unless the present state is the one that a release wrote, and no cluster has adopted it since. */
+  /**
+   * The release record; null unless a release wrote the current state and no cluster has adopted it
+   * since.
+   */
   #record(): ReleaseRecord | null {
     const { durable } = this.#parts.options.store.current;
     return this.#stored?.member === durable.member && !isManaged(durable) ? this.#stored : null;

@@ -54,7 +54,7 @@ export function probeServer(
   });
 }
 
-/** Can be repeated. */
+/** Idempotent. */
 export function runStep(
   parts: StepParts,
   { plan, step, dryRun }: StepParams,
@@ -83,7 +83,10 @@ export function runStep(
   });
 }
 
-/** A release restarts the receiver, so it must not meet threads that an operator or an error stopped. */
+/**
+ * A release restarts the receiver, so it refuses if an operator or an error has stopped
+ * replication.
+ */
 function replicaBlocker(
   { channels }: ReplicationState,
   { host, port }: ReleasePlan["source"],
@@ -138,7 +141,7 @@ async function untilReceiving(session: ServerSession): Promise<void> {
   }
 }
 
-/** What the agent did for this host, and no longer does. */
+/** Tasks that the agent did for this host and that the operator must take over. */
 async function hostAdvice(config: Config, step: "primary" | "replica"): Promise<readonly string[]> {
   const { service } = await readServerPlace(config);
   const unit = service === null ? null : await readUnit({ service }).catch(() => null);

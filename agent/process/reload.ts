@@ -1,4 +1,4 @@
-/** Reads the configuration of a running agent again, on SIGHUP or when an operator asks for it. */
+/** Reloads the configuration of a running agent, on SIGHUP or an operator's request. */
 import {
   type DetailedConfig,
   type FileFindings,
@@ -31,14 +31,13 @@ import { serve } from "../rpc/serve.ts";
 export interface ReloadParts {
   readonly path: string;
   readonly config: RunningConfig;
-  /** Those that the agent uses. */
+  /** The secrets in use. */
   readonly secrets: LoadedSecrets;
   readonly logger: Logger;
-  /** What is wrong with the files that a configuration names. */
+  /** Checks the files that the configuration refers to. */
   readonly check?: (found: FoundConfig) => Promise<FileFindings>;
 }
 
-/** One for each agent. */
 export class Reload {
   readonly #parts: ReloadParts;
   #last: Promise<unknown> = Promise.resolve();
@@ -56,8 +55,8 @@ export class Reload {
   }
 
   /**
-   * Opens the log file again, and takes over what needs no restart; a configuration with a problem changes
-   * nothing. One after the other.
+   * Reopens the log file and applies the settings that need no restart. An invalid configuration
+   * changes nothing. Reloads run one at a time.
    */
   run(): Promise<Reloaded> {
     this.#parts.logger.reopen();
@@ -68,18 +67,18 @@ export class Reload {
 
   async #run(): Promise<Reloaded> {
     const { path, config, logger } = this.#parts;
-    const { findings, good } = await this.#read();
+    const { findings, valid } = await this.#read();
     for (const finding of findings) logger.write("warning", describeFinding(path, finding), {});
-    if (good === null) {
-      const why = "The configuration has problems: the agent goes on with the former settings";
+    if (valid === null) {
+      const why = "The configuration has problems: the agent keeps the previous settings";
       logger.write("warning", why, {});
       return { path, findings, changes: [] };
     }
-    const changes = [...config.compare(good.written), ...this.#newSecrets(good)];
-    // Before the new level may silence it.
-    this.#tell(changes);
+    const changes = [...config.compare(valid.written), ...this.#newSecrets(valid)];
+    // Log first, because the new log level may suppress these lines.
+    this.#logChanges(changes);
     const { file } = config.log;
-    config.take(good.written);
+    config.take(valid.written);
     if (config.log.file !== file) {
       await logger.flush(flushMs);
       logger.reopen();
@@ -87,7 +86,9 @@ export class Reload {
     return { path, findings, changes };
   }
 
-  async #read(): Promise<{ readonly good: Good | null; readonly findings: readonly Finding[] }> {
+  async #read(): Promise<
+    { readonly valid: ValidConfig | null; readonly findings: readonly Finding[] }
+  > {
     const { path, config, check = checkFiles } = this.#parts;
     const wrong = (sentence: string): Finding => ({
       severity: "problem",
@@ -102,17 +103,17 @@ export class Reload {
       const files = read.kind === "config" ? await check({ path, text }) : noFindings;
       const findings = [...findingsOf(read, files)];
       if (read.kind === "config" && read.config.log.file !== config.log.file) {
-        findings.unshift(...whyNoLog(read.config).map(wrong));
+        findings.unshift(...logFileProblems(read.config).map(wrong));
       }
-      if (read.kind === "wrong" || countProblems(findings) > 0) return { good: null, findings };
-      return { good: { written: read, loaded: await loadSecrets(read.config) }, findings };
+      if (read.kind === "wrong" || countProblems(findings) > 0) return { valid: null, findings };
+      return { valid: { written: read, loaded: await loadSecrets(read.config) }, findings };
     } catch (error) {
-      return { good: null, findings: [wrong(`cannot be used: ${messageOf(error)}`)] };
+      return { valid: null, findings: [wrong(`cannot be used: ${messageOf(error)}`)] };
     }
   }
 
-  /** Passwords whose files hold another one than the agent uses, while their names stayed. */
-  #newSecrets({ written: { config: written }, loaded }: Good): readonly SettingChange[] {
+  /** Secrets whose file name is unchanged but whose content differs from the one in use. */
+  #newSecrets({ written: { config: written }, loaded }: ValidConfig): readonly SettingChange[] {
     const { config, secrets } = this.#parts;
     const changed = (section: "mysql" | "replication") => {
       const [before, after] = [config[section].password, written[section].password];
@@ -129,7 +130,7 @@ export class Reload {
     ];
   }
 
-  #tell(changes: readonly SettingChange[]): void {
+  #logChanges(changes: readonly SettingChange[]): void {
     const { path, logger } = this.#parts;
     const what = changes.length === 0 ? "nothing changed" : "these settings changed";
     logger.write("info", `Read ${path} again: ${what}`, {});
@@ -139,13 +140,13 @@ export class Reload {
   }
 }
 
-/** A configuration without problems, and what the files hold that it names. */
-interface Good {
+/** A valid configuration and its secrets. */
+interface ValidConfig {
   readonly written: DetailedConfig;
   readonly loaded: LoadedSecrets;
 }
 
-/** What was said so far belongs to the former file, unless its reader is too slow. */
+/** Time allowed for flushing earlier lines to the old log file. */
 const flushMs = 500;
 const noFindings: FileFindings = { problems: [], warnings: [] };
 
@@ -154,8 +155,8 @@ function secretChange(section: "mysql" | "replication" | "rpc", name: string): S
   return { key, from: null, to: null, effect: effectOf(key) };
 }
 
-/** The agent would go on in the former file, and the operator look into the new one. */
-function whyNoLog({ log: { file } }: Config): readonly string[] {
+/** An unusable new log file is an error: the agent would keep writing to the old one unnoticed. */
+function logFileProblems({ log: { file } }: Config): readonly string[] {
   if (file === null) return [];
   try {
     openLogFile(file).close();

@@ -7,7 +7,7 @@ import { loadSecrets } from "../credentials/secrets.ts";
 import { Reload } from "./reload.ts";
 import { reloadedSchema } from "../rpc/wire_node.ts";
 
-/** An agent's configuration in a folder of its own, with its log. */
+/** A configuration and a log in a temporary directory. */
 async function open(folder: string) {
   const path = `${folder}/xenon.toml`;
   const passwordFile = `${folder}/password`;
@@ -43,7 +43,7 @@ async function open(folder: string) {
   return { config, logger, passwordFile, start, write, logOf };
 }
 
-Deno.test("a running agent takes a good file over, and of a wrong one nothing", async () => {
+Deno.test("a reload applies a valid file and ignores an invalid one", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-reload-" });
   try {
     const { config, logger, passwordFile, start, write, logOf } = await open(folder);
@@ -54,7 +54,7 @@ Deno.test("a running agent takes a good file over, and of a wrong one nothing", 
     assert.equal(config.log.level, "INFO");
     assert.match(
       await logOf("one.log"),
-      /xenon\.toml:6:1 log\.formt: .*\n.*goes on with the former/,
+      /xenon\.toml:6:1 log\.formt: .*\n.*keeps the previous/,
     );
 
     const nowhere = await write(start.replace("one.log", "absent/two.log"));

@@ -1,6 +1,6 @@
 /**
- * The MySQL server of this host: where the config and the host say that it is, and as the node knows it (its
- * process, its data folder, and its log while it is dead).
+ * The local MySQL server: locates its program and files, and builds the ports for its process, its
+ * data directory and its offline binary log.
  */
 import type { Config } from "../config/config_shape.ts";
 import type { Endpoint } from "../../mysql/client/client.ts";
@@ -33,24 +33,27 @@ import {
 } from "../../mysql/server/server_variables.ts";
 import { serve } from "../rpc/serve.ts";
 
-/** Where the server's program and its files are, and who starts it. */
+/** The locations of mysqld and its files, and how it is started. */
 export interface ServerPlace {
   readonly mysqld: string;
   readonly defaultsFile: string;
   readonly dataFolder: string;
-  /** Where it writes its errors; what it writes to standard error otherwise. */
+  /** The error log, or the file that receives standard error. */
   readonly errorLog: string;
-  /** Its systemd unit; null where the agent starts it. */
+  /** The systemd unit; null if the agent starts mysqld directly. */
   readonly service: string | null;
 }
 
-/** Below the folder where MySQL is installed, as the distributions have it. */
+/** Paths below the MySQL base directory that distributions use. */
 const programs = ["sbin/mysqld", "libexec/mysqld", "bin/mysqld"];
-/** The default of the config, and where Red Hat has that file. */
+/** The configuration's default option file, and Red Hat's. */
 const usualFile = "/etc/mysql/my.cnf";
 const otherFile = "/etc/my.cnf";
 
-/** What the configuration says; then what the running server shows; then what the option files say. */
+/**
+ * Takes each value from the configuration, else from the running server, else from the option
+ * files.
+ */
 export async function readServerPlace({ mysql }: Config): Promise<ServerPlace> {
   const base = mysql.basedir.replace(/\/$/, "");
   const found = programs.map((name) => `${base}/${name}`);
@@ -71,7 +74,7 @@ export async function readServerPlace({ mysql }: Config): Promise<ServerPlace> {
   };
 }
 
-/** The one that listens where the configuration says; null where that does not tell one from another. */
+/** The running server with the configured socket or port; null unless exactly one matches. */
 export function chooseRunning(
   { socket, port }: { readonly socket: string | null; readonly port: number },
 ): RunningServer | null {
@@ -82,15 +85,15 @@ export function chooseRunning(
   return found.length === 1 ? found[0] ?? null : null;
 }
 
-/** What only an agent has: its account there, and somewhere to say what is contradictory. */
+/** Available only in an agent: its MySQL login, and a log for inconsistencies. */
 export interface ServerContact {
   readonly endpoint: Endpoint;
-  /** One query by a session of the agent. */
+  /** Runs one query in an agent session. */
   readonly ask: AnswerParts["ask"];
   readonly warn: (sentence: string) => void;
 }
 
-/** The server that is started from there, or by its service. Without a contact nobody asks it. */
+/** Without `contact`, the server is identified without logging in. */
 export function openServer(
   { mysql }: Config,
   place: ServerPlace,
@@ -104,18 +107,18 @@ export function openServer(
     ...(contact === null ? {} : { ask: () => askServer(contact), warn: contact.warn }),
   };
   if (service === null) return new MysqlServer({ kind: "direct", mysqld, defaultsFile, ...common });
-  // A unit reads what its program reads by itself, unless somebody named another file.
+  // A unit uses mysqld's default option files, unless another file is configured.
   const named = defaultsFile === usualFile ? null : defaultsFile;
   return new MysqlServer({ kind: "service", service, defaultsFile: named, ...common });
 }
 
-/** Why a server is started by somebody else too, and what ends that; null where it is not. */
+/** Whether systemd also starts MySQL automatically, with the fix; null if not. */
 export async function ownStart(
   { mysql, raft }: Config,
 ): Promise<ReturnType<typeof startsByItself>> {
   const { service } = mysql;
   if (service === null || raft.witness || raft.rejoin === "manual") return null;
-  // Whoever needs the unit says why it cannot be asked.
+  // The code that needs the unit reports why it cannot be read.
   const unit = await readUnit({ service }).catch(() => null);
   return unit === null ? null : startsByItself(service, unit);
 }
@@ -125,7 +128,7 @@ function exists(path: string): boolean {
     Deno.statSync(path);
     return true;
   } catch (error) {
-    // A file that may not be looked at may be there.
+    // A file that cannot be inspected counts as existing.
     return !(error instanceof Deno.errors.NotFound);
   }
 }
@@ -161,7 +164,7 @@ export function serverPort(server: MysqlServer): MysqlPorts["server"] {
   };
 }
 
-/** Its place is known from the option files only, as the server does not run. */
+/** The server is stopped, so the binary log is located from the option files alone. */
 export function offlineBinlog(
   { raft }: Config,
   place: ServerPlace,
@@ -171,7 +174,7 @@ export function offlineBinlog(
     const files = await rewindFiles(server, place);
     const refusal = async (binaryLog: string) => {
       const runs = await server.identify() !== null || server.stranger !== null;
-      if (runs) return "somebody started the server meanwhile";
+      if (runs) return "the server was started meanwhile";
       return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
     };
     const { folders } = files;
@@ -184,7 +187,7 @@ interface RewindFiles {
   readonly folders: ServerDirectories;
 }
 
-/** Where a rewind looks for the files of the server. */
+/** The files that a rewind works on. */
 export async function rewindFiles(server: MysqlServer, place: ServerPlace): Promise<RewindFiles> {
   const options = await server.variables(place.mysqld);
   const folders = directoriesOf(options);
@@ -218,7 +221,7 @@ export function rewoundMethods({ raft }: Config): RpcMethods {
   return serve({ "node.takenBack": async () => ({ taken: await listRewound(raft.metaFolder) }) });
 }
 
-/** "2026-11-23 15:58:33" in the zone of this host, for people. */
+/** The local time for messages, such as "2026-11-23 15:58:33". */
 export function localTime(): string {
   const now = new Date();
   const two = (number: number) => String(number).padStart(2, "0");

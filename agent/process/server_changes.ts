@@ -1,4 +1,4 @@
-/** Reads what decides a server's next start, and applies the changes of a plan over one connection. */
+/** Reads a server's startup settings, and applies a plan's changes over one connection. */
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -21,7 +21,7 @@ const ownName = "zz-xenon.cnf";
 /** MySQL reads it as its own user, and ignores a file that others may write. */
 const optionMode = 0o644;
 
-/** One login at the server of this host. */
+/** One session on the local server. */
 export class ServerSession {
   readonly #config: Config;
   readonly #connection: Connection;
@@ -55,8 +55,8 @@ export class ServerSession {
   }
 
   /**
-   * Applies what `plan` returns for the present facts. A line in xenon's option file can be overridden by a
-   * later file, so the plan is then asked again for what is left to the operator.
+   * Applies the changes that `plan` returns. A later option file can override a line in xenon's
+   * file, so the plan is then evaluated again to find what the operator must still do.
    */
   async apply(
     plan: (facts: Awaited<ReturnType<ServerSession["read"]>>) => readonly ServerChange[],
@@ -83,7 +83,9 @@ export class ServerSession {
     return { changes, manual: [...new Set([...manual, ...left])] };
   }
 
-  /** Null if it succeeded; the text for the operator if it was allowed to fail. */
+  /**
+   * Returns null on success, or instructions for the operator if an optional statement was refused.
+   */
   async #run(change: ServerChange & { readonly kind: "statement" }): Promise<string | null> {
     if (change.local) await this.query("SET SESSION sql_log_bin = 0");
     try {
@@ -121,7 +123,7 @@ function manualIn(changes: readonly ServerChange[]): string[] {
   return changes.flatMap((change) => change.kind === "manual" ? [change.text] : []);
 }
 
-/** Only the files count: options on the command line may be those of a start by the agent. */
+/** Ignores command-line options, which the agent itself may have set. */
 async function readFiles(
   config: Config,
   { major, minor }: Version,

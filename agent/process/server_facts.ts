@@ -1,4 +1,4 @@
-/** Looks at the MySQL of this host by one new login, as an agent does that starts. */
+/** Reads the local MySQL's settings through a new login, as a starting agent would. */
 import type { Config } from "../config/config_shape.ts";
 import { isLoopback } from "../config/endpoint.ts";
 import type { LoginFacts } from "../checks/host_facts.ts";
@@ -16,11 +16,11 @@ import { type Survey, survey } from "../../mysql/facts/survey.ts";
 import { placeOf, transportOf } from "./database.ts";
 import { chooseRunning, type ServerPlace } from "./server.ts";
 
-/** A server that looks up names in vain takes ten seconds for its first word. */
+/** A server whose DNS lookups time out takes ten seconds to send its greeting. */
 const loginMs = 15_000;
 const queryMs = 5_000;
 
-/** One login as the agent would make it. */
+/** Logs in with the agent's account. */
 export async function connectAsAgent(
   config: Config,
   how: Pick<ConnectOptions, "greeted">,
@@ -39,7 +39,7 @@ export async function connectAsAgent(
   return connection;
 }
 
-/** A refused login is not tried again: it may lock the account. */
+/** A refused login is not retried, because that could lock the account. */
 export async function readServerSettings(config: Config, place: ServerPlace): Promise<LoginFacts> {
   const begunAt = performance.now();
   let greetingMs = 0;
@@ -63,7 +63,7 @@ export async function readServerSettings(config: Config, place: ServerPlace): Pr
       options,
     };
   } catch (error) {
-    const silent = error instanceof DatabaseError && silence.has(error.kind);
+    const silent = error instanceof DatabaseError && unreachableKinds.has(error.kind);
     if (silent) return { kind: "silent", because: messageOf(error) };
     const known = error instanceof DatabaseError ? explainRefusal(error) : null;
     return {
@@ -73,14 +73,21 @@ export async function readServerSettings(config: Config, place: ServerPlace): Pr
   }
 }
 
-const silence: ReadonlySet<string> = new Set(["refused", "unreachable", "timeout", "lost"]);
+const unreachableKinds: ReadonlySet<string> = new Set([
+  "refused",
+  "unreachable",
+  "timeout",
+  "lost",
+]);
 
-/** Read after the files of packages and of operators, as the server sorts them by name. */
+/**
+ * MySQL reads option files in name order, so this one overrides those of packages and operators.
+ */
 const ownName = "zz-xenon.cnf";
 
 function optionPlace(config: Config, place: ServerPlace, { persisted }: Survey): OptionPlace {
   const running = chooseRunning(config.mysql);
-  // A server without the option reads more files than one.
+  // A server started without --defaults-file reads several option files.
   const readsAll = running !== null && running.defaultsFile === null;
   const words = readsAll ? [] : [`--defaults-file=${place.defaultsFile}`];
   const { options, folders } = readWritten(words);

@@ -1,6 +1,6 @@
 /**
- * Writes one setting into the configuration of this host, when an operator sets it for the whole cluster. The new
- * text passes all that an agent checks when it starts before the file is touched.
+ * Writes one setting to this host's configuration file when an operator sets it for the cluster.
+ * The new text must pass all startup checks before the file is changed.
  */
 import { type FileFindings, type FoundConfig, readConfigText } from "../config/config.ts";
 import { editSetting, readWanted } from "../config/config_edit.ts";
@@ -18,26 +18,29 @@ import type { Params } from "../rpc/methods.ts";
 export interface SetSettingParts {
   readonly path: string;
   readonly logger: Pick<Logger, "write">;
-  /** Takes over what needs no restart. */
+  /** Applies the settings that need no restart. */
   readonly reload: () => Promise<unknown>;
   readonly check?: (found: FoundConfig) => Promise<FileFindings>;
 }
 
-type Asked = Params<"node.set">;
+type SetRequest = Params<"node.set">;
 
 export function settingMethods(parts: SetSettingParts): RpcMethods {
-  // One after the other: each writes the whole file.
+  // Calls run one at a time, because each writes the whole file.
   let last: Promise<unknown> = Promise.resolve();
   return serve({
-    "node.set": (asked) => {
-      const done = last.then(() => set(parts, asked));
+    "node.set": (request) => {
+      const done = last.then(() => set(parts, request));
       last = done.catch(() => {});
       return done;
     },
   });
 }
 
-async function set(parts: SetSettingParts, { key, value, write }: Asked): Promise<SettingAnswer> {
+async function set(
+  parts: SetSettingParts,
+  { key, value, write }: SetRequest,
+): Promise<SettingAnswer> {
   const { path, check = checkFiles, logger } = parts;
   const wanted = readWanted(key, value);
   if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
@@ -51,7 +54,7 @@ async function set(parts: SetSettingParts, { key, value, write }: Asked): Promis
   const read = readConfigText(edited.text);
   const findings = findingsOf(read, await check({ path, text: edited.text }));
   if (countProblems(findings) > 0) {
-    const because = "an agent would not start with this file: xenon config check names why";
+    const because = "the agent would not start with this file: run xenon config check for details";
     throw new RpcError("refused", `${path}: ${because}`);
   }
   if (!write) return { ...answer, written: false };
@@ -63,13 +66,13 @@ async function set(parts: SetSettingParts, { key, value, write }: Asked): Promis
   return { ...answer, written: true };
 }
 
-/** With its mark, if it has one: what is written again must be the same bytes. */
+/** Keeps a byte order mark, so that the rest of the file is written back unchanged. */
 async function readExactly(path: string): Promise<string> {
   try {
     const bytes = await Deno.readFile(path);
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch (error) {
-    const because = error instanceof TypeError ? "it is not UTF-8: save it so" : messageOf(error);
+    const because = error instanceof TypeError ? "it is not UTF-8; convert it" : messageOf(error);
     throw new RpcError("refused", `Cannot read ${path}: ${because}`);
   }
 }

@@ -4,7 +4,7 @@ import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { settingMethods } from "./set_setting.ts";
 import { setSchema } from "../rpc/wire_node.ts";
 
-/** Tells an agent whose configuration is this file to set something. */
+/** Calls `node.set` on an agent with this configuration file. */
 async function tell(path: string, asked: Readonly<Record<string, unknown>>, problems = [""]) {
   let reloads = 0;
   const methods: RpcMethods = settingMethods({
@@ -19,7 +19,7 @@ async function tell(path: string, asked: Readonly<Record<string, unknown>>, prob
 
 const debug = { key: "log.level", value: "debug", write: true };
 
-Deno.test("a setting is written with mode and links kept, and nothing by a look", async () => {
+Deno.test("writing a setting keeps the file's mode and links, and a dry run writes nothing", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-set-" });
   try {
     const [path, link] = [`${folder}/real.toml`, `${folder}/xenon.toml`];
@@ -43,7 +43,7 @@ Deno.test("a setting is written with mode and links kept, and nothing by a look"
   }
 });
 
-Deno.test("nothing is written that no agent would start with, and no program or file", async () => {
+Deno.test("invalid values, and keys that name a program or file, are not written", async () => {
   const path = Deno.makeTempFileSync({ prefix: "xenon-set-" });
   try {
     const before = '[log]\nlevel = "INFO"\n';

@@ -1,19 +1,19 @@
-/** What the agent tells the service manager about itself: that it is ready, that it lives, what it does. */
+/** Sends systemd the agent's readiness, watchdog pings and status message. */
 import type { Log } from "../ports.ts";
 import type { ServiceManager } from "../host/service_manager.ts";
 
-/** How often it hears from the agent, where its own patience does not ask for more. */
+/** The notification interval, unless the watchdog timeout needs a shorter one. */
 const everyMsMax = 2_500;
-/** A word may come late on a busy host. */
-const wordsInPatience = 4;
+/** Several pings per watchdog timeout, because one may be late on a busy host. */
+const pingsPerTimeout = 4;
 
 export interface Reports {
-  /** The agent was told to stop, and may need time for a hand-over. */
+  /** The agent is stopping, and may need time for a switchover. */
   stopping(): void;
   [Symbol.dispose](): void;
 }
 
-/** Says that the agent is ready, and from then on what it does. A program that hangs falls silent. */
+/** Reports readiness, then pings periodically. If the event loop hangs, the pings stop. */
 export function reportTo(
   manager: ServiceManager | null,
   { sentence, log }: { readonly sentence: () => string; readonly log: Log },
@@ -21,17 +21,24 @@ export function reportTo(
   if (manager === null) return { stopping() {}, [Symbol.dispose]() {} };
   const { patienceMs } = manager;
   if (!manager.tell("READY=1")) {
-    log.write("warning", "Cannot tell systemd that the agent is ready: it does not listen", {});
+    log.write(
+      "warning",
+      "Cannot notify systemd that the agent is ready: its socket is not listening",
+      {},
+    );
   }
-  let said = "";
-  const live = () => {
+  let lastStatus = "";
+  const notify = () => {
     if (patienceMs !== null) manager.tell("WATCHDOG=1");
     const current = sentence().replace(/\s+/g, " ");
-    if (current !== said) manager.tell(`STATUS=${current}`);
-    said = current;
+    if (current !== lastStatus) manager.tell(`STATUS=${current}`);
+    lastStatus = current;
   };
-  live();
-  const timer = setInterval(live, Math.min(everyMsMax, (patienceMs ?? Infinity) / wordsInPatience));
+  notify();
+  const timer = setInterval(
+    notify,
+    Math.min(everyMsMax, (patienceMs ?? Infinity) / pingsPerTimeout),
+  );
   return {
     stopping: () => void manager.tell("STOPPING=1"),
     [Symbol.dispose]: () => clearInterval(timer),

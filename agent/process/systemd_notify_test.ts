@@ -3,7 +3,7 @@ import { reportTo } from "./systemd_notify.ts";
 
 const log = { write: () => {} };
 
-Deno.test("an agent says that it is ready, what it does, and that it stops", async () => {
+Deno.test("the agent reports readiness, status and stopping to systemd", async () => {
   const heard: string[] = [];
   const { promise: again, resolve } = Promise.withResolvers<void>();
   const tell = (word: string) => {

@@ -1,4 +1,4 @@
-/** What an agent says of its configuration, for the other nodes to compare with theirs. */
+/** The configuration fingerprint that other nodes compare with their own. */
 import type { ConfigTraits } from "../members/traits.ts";
 import type { FoundConfig } from "../config/config.ts";
 import { decodeFileText } from "../config/file_text.ts";
@@ -6,7 +6,7 @@ import type { RunningConfig } from "../config/running_config.ts";
 import type { Log } from "../ports.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../host/own_address.ts";
 
-/** Also warns where nobody else could reach this agent. */
+/** Also logs a warning if the agent listens only on loopback. */
 export async function readTraits(
   { path }: FoundConfig,
   config: RunningConfig,
@@ -26,7 +26,10 @@ export async function readTraits(
   return () => ({ ...traits, outdated: isOutdated(path, config) });
 }
 
-/** A page of text, every few seconds. One that is gone was not corrected. */
+/**
+ * Whether the file differs from the running configuration. It is small enough to read every few
+ * seconds.
+ */
 function isOutdated(path: string, config: RunningConfig): boolean {
   try {
     return config.differsFrom(decodeFileText(Deno.readFileSync(path)));

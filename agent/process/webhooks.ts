@@ -1,4 +1,4 @@
-/** The webhooks of a running agent, made of its real parts. */
+/** Builds the webhook sender of a running agent. */
 import type { Config } from "../config/config_shape.ts";
 import type { Part } from "../history/part.ts";
 import type { Clock, Log } from "../ports.ts";

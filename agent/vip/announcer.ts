@@ -1,6 +1,6 @@
 /**
- * What the neighbours of a virtual address are told: where it is now. Useful but never needed, so a
- * program that is missing costs a warning, not the address.
+ * Announces the virtual IP's new location with gratuitous ARP or neighbor advertisements. This is
+ * optional, so a missing program causes only a warning.
  */
 import { describeResult, type ProcessResult, type run, succeeded } from "../../lib/process.ts";
 import type { VipConfig } from "../config/config_shape.ts";
@@ -20,7 +20,6 @@ const announceMs = 2_000;
 const announcementsMax = 8;
 const helperMs = 1_000;
 
-/** One for each virtual address. */
 export class VipAnnouncer {
   readonly #options: VipAnnouncerOptions;
   readonly #warned = new Set<string>();
@@ -31,13 +30,13 @@ export class VipAnnouncer {
     this.#options = options;
   }
 
-  /** Better said at the start than in a failover: which program is missing. */
+  /** Warns of missing programs at startup rather than during a failover. */
   async check(): Promise<void> {
     const { vip, runCommand } = this.#options;
     for (const result of await missingHelpers(vip, runCommand)) this.#warnOnce(result);
   }
 
-  /** Tells them now and again by the schedule, while `holds` is true. Nobody waits for it. */
+  /** Announces in the background, now and on a schedule, while `holds` is true. */
   announceWhile(holds: () => boolean): void {
     this.stop();
     this.#announce(0, holds);
@@ -59,23 +58,23 @@ export class VipAnnouncer {
     this.#announcing++;
     const result = await this.#options.runCommand(command, { deadlineMs: announceMs, termMs: 0 });
     this.#announcing--;
-    // Without its address, arping has nothing to announce: it was dropped meanwhile.
+    // arping fails if the address was removed meanwhile, which needs no warning.
     if (!succeeded(result) && holds()) this.#warnOnce(result);
   }
 
-  /** Said once for each program, not with every announcement. */
+  /** Warns once per program. */
   #warnOnce(result: ProcessResult): void {
     const program = result.command[0] ?? "";
     if (this.#warned.has(program)) return;
     this.#warned.add(program);
     const { address, interface: name } = this.#options.vip;
-    const sentence = `Cannot announce the virtual address ${address} on "${name}" as ` +
+    const message = `Cannot announce the virtual IP ${address} on "${name}": ` +
       whyFailed(result);
-    this.#options.log.write("warning", sentence, {});
+    this.#options.log.write("warning", message, {});
   }
 }
 
-/** Programs that are not there, or are others of the same name. */
+/** Programs that are missing, or are a different program with the same name. */
 export async function missingHelpers(
   vip: VipConfig,
   runCommand: typeof run,
@@ -89,16 +88,16 @@ export async function missingHelpers(
   return missing;
 }
 
-/** How a command failed, and what an operator can do about it where that is known. */
+/** Describes a failed command, with the fix if one is known. */
 export function whyFailed(result: ProcessResult): string {
-  // The last words of `ip -batch` only count its lines; the reason stands before them.
+  // The last line from `ip -batch` only gives a line number; the reason precedes it.
   const stderrTail = result.stderrTail.replaceAll(/^Command failed -:\d+$/gm, "");
-  const said = describeResult({ ...result, stderrTail });
+  const description = describeResult({ ...result, stderrTail });
   const fix = fixOf(result);
-  return fix === null ? said : `${said}; ${fix}`;
+  return fix === null ? description : `${description}; ${fix}`;
 }
 
-/** What an operator can do about a failed command; null when its own words say enough. */
+/** The fix for a failed command, or null if its output is enough. */
 export function fixOf(result: ProcessResult): string | null {
   const started = result.ended.how !== "notStarted";
   return fixFor(result.command, { started, output: result.stderrTail });

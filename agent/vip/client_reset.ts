@@ -1,6 +1,6 @@
 /**
- * Clients of a virtual address that leaves this host; see `./client_reset_commands.ts`. Where they cannot be
- * refused they only wait longer, so nothing here may fail or hold anything up.
+ * Resets the clients of a virtual IP that leaves this host; see `./client_reset_commands.ts`.
+ * Without this they only wait longer, so nothing here may fail or block.
  */
 import { type ProcessResult, type run, succeeded } from "../../lib/process.ts";
 import type { VipConfig } from "../config/config_shape.ts";
@@ -26,45 +26,48 @@ export interface ClientResetOptions {
   readonly will: Pick<VipWatchdog, "renew" | "revoke">;
 }
 
-/** nft(8) takes some milliseconds. */
+/** nft(8) normally takes a few milliseconds. */
 const commandMs = 500;
-/** A refusal that began this long ago would end too soon after the address has gone. */
+/** An older reject rule is renewed, or it would expire too soon after the address is removed. */
 const freshMs = 1_000;
-/** How often connections are looked for that are to end by themselves. */
+/** The poll interval while waiting for connections to close. */
 const connectedEveryMs = 20;
 
 export class ClientReset {
   readonly #options: ClientResetOptions;
   #place: Place;
-  /** The kernel may refuse until then. */
+  /** The reject rule may be active until this time. */
   #until = -Infinity;
   #refused: Promise<void> = Promise.resolve();
-  #complained = false;
+  #warned = false;
 
   constructor(options: ClientResetOptions) {
     this.#options = options;
     this.#place = options.vip;
   }
 
-  /** The kernel told where the address is. */
+  /** Records the interface on which the kernel lists the address. */
   found({ interface: name, hardware }: ListedAddress): void {
     const { address } = this.#options.vip;
     this.#place = { address, interface: name, ...hardware === undefined ? {} : { hardware } };
   }
 
-  /** The address is here, for one more lease. In a pause the next run of this agent leads on with it. */
+  /**
+   * The lease was renewed. During a pause the watchdog is off, because a restarted agent keeps the
+   * address.
+   */
   renewed(paused: boolean): void {
     const { will } = this.#options;
     if (paused) void will.revoke();
     else if (will.renew(this.#place)) void this.#admit();
   }
 
-  /** The agent has seen to the address itself, or its next run will. */
+  /** Stops the watchdog: this agent, or its next process, takes care of the address. */
   settled(): Promise<void> {
     return this.#options.will.revoke();
   }
 
-  /** Ends when they are refused, or cannot be. */
+  /** Resolves when the reject rule is active or has failed. */
   refuse(): Promise<void> {
     const now = this.#options.clock.now();
     if (now + refusalMs - freshMs > this.#until) {
@@ -75,12 +78,13 @@ export class ClientReset {
   }
 
   /**
-   * Right before the address goes: later on their ends would not reach them. Where the kernel resets no
-   * connection on request, they get `patienceMs` to end by themselves.
+   * Resets existing connections. Must run just before the address is removed, or the resets would
+   * not reach the clients. If the kernel cannot reset connections, waits up to `timeoutMs` for them
+   * to close.
    */
-  async dismiss(patienceMs: number): Promise<void> {
+  async dismiss(timeoutMs: number): Promise<void> {
     const { clock } = this.#options;
-    const endsAt = clock.now() + patienceMs;
+    const endsAt = clock.now() + timeoutMs;
     await this.refuse();
     if (await this.#listsAny(resetCommand(this.#place))) return;
     while (clock.now() < endsAt && await this.#listsAny(connectedCommand(this.#place))) {
@@ -88,15 +92,17 @@ export class ClientReset {
     }
   }
 
-  /** The address stays, or is about to come back. */
+  /** Removes the reject rule, because the address stays or is about to return. */
   async admit(): Promise<void> {
     if (this.#options.clock.now() < this.#until) await this.#admit();
   }
 
-  /** At the start: an earlier run of this agent may have refused. Better said then which program is missing. */
+  /**
+   * At startup, removes a reject rule left by the previous process, and warns if nft is missing.
+   */
   async begin(): Promise<void> {
     const result = await this.#admit();
-    if (result.ended.how === "notStarted") this.#complain(result);
+    if (result.ended.how === "notStarted") this.#warnOnce(result);
   }
 
   async #listsAny(command: Command): Promise<boolean> {
@@ -117,15 +123,14 @@ export class ClientReset {
     const { runCommand } = this.#options;
     const { command, stdin = "" } = refuseCommand(this.#place);
     const result = await runCommand(command, { stdin, deadlineMs: commandMs, termMs: 0 });
-    if (!succeeded(result)) this.#complain(result);
+    if (!succeeded(result)) this.#warnOnce(result);
   }
 
-  #complain(result: ProcessResult): void {
-    if (this.#complained) return;
-    this.#complained = true;
-    const sentence =
-      "Clients that connect while the virtual address moves wait a second longer as " +
+  #warnOnce(result: ProcessResult): void {
+    if (this.#warned) return;
+    this.#warned = true;
+    const message = "Clients that connect while the virtual IP moves will wait a second longer: " +
       whyFailed(result);
-    this.#options.log.write("warning", sentence, {});
+    this.#options.log.write("warning", message, {});
   }
 }

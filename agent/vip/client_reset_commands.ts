@@ -1,34 +1,35 @@
 /**
- * What a host answers to clients of an address that has just left it. Silence would cost them a second
- * or more: their kernel tries again only then, and whoever waits for the greeting of a server waits for
- * ever. So they are refused at once, and come again until the address is in its new place.
+ * Commands that reject clients of a virtual IP that has just left this host. Dropped packets would
+ * cost a second or more, because TCP retransmits only then, and a client waiting for the server's
+ * greeting would wait forever. Rejected clients can retry at once until the address is on its new
+ * host.
  *
- * Programs: nft(8) of nftables, which is optional, and ss(8) of iproute2. The kernel ends the refusal by
- * itself.
+ * Uses nft(8) from nftables, which is optional, and ss(8) from iproute2. The reject rule expires in
+ * the kernel.
  */
 import type { VipConfig } from "../config/config_shape.ts";
 import type { Command, Instruction } from "./vip_commands.ts";
 
-/** Longer than an election, and than it takes the neighbours to hear where the address is. */
+/** Longer than an election plus the time for neighbors to learn the new location. */
 export const refusalMs = 5_000;
 
-/** Behind the tracking of connections, so that a firewall here knows the answer as one. */
+/** After connection tracking, so that a local firewall recognizes the reset as a reply. */
 const hookPriority = -150;
 
-/** Where the address is, as the kernel told it. */
+/** The address and its interface, as the kernel lists them. */
 export interface Place extends Pick<VipConfig, "address" | "interface"> {
-  /** What neighbours send to; left out where it is not known, or there is none. */
+  /** The interface's MAC address, if it has one and it is known. */
   readonly hardware?: string;
 }
 
 /**
- * Refuses who connects from now on, and whatever still comes for the address once it is gone. What only
- * passes by is left alone: that of containers arrives on other interfaces, and that of guests behind a
- * bridge is sent to other hosts.
+ * Rejects new connections, and all TCP packets once the address is removed. Forwarded traffic is
+ * not affected: container traffic arrives on other interfaces, and bridged guests have other MAC
+ * addresses.
  */
 export function refuseCommand({ address, interface: name, hardware }: Place): Instruction {
   const [type, family] = address.includes(":") ? ["ipv6_addr", "ip6"] : ["ipv4_addr", "ip"];
-  // A label, as in eth0:1, is none of the packet's interface.
+  // A label such as eth0:1 is not part of the packet's interface name.
   const device = `iifname "${name.replace(/:.*$/, "")}"`;
   const here = hardware === undefined ? device : `${device} ether daddr ${hardware}`;
   const ours = `${here} ${family} daddr @gone`;
@@ -49,29 +50,29 @@ table ${table} {
 }
 
 /**
- * Ends the connections that there are, and lists those that it ended: behind a frozen server nobody else tells
- * those who wait. A kernel without CONFIG_INET_DIAG_DESTROY ends none, and does not say so.
+ * Resets and lists the existing connections; clients of a frozen server would otherwise keep
+ * waiting. A kernel without CONFIG_INET_DIAG_DESTROY silently resets none.
  */
 export function resetCommand(place: Place): Command {
   return socketsCommand(place, ["--kill"]);
 }
 
-/** Lists the connections that neither side has ended. */
+/** Lists the established connections. */
 export function connectedCommand(place: Place): Command {
   return socketsCommand(place, ["state", "established"]);
 }
 
-function socketsCommand({ address }: Place, words: Command): Command {
+function socketsCommand({ address }: Place, args: Command): Command {
   const source = address.includes(":") ? `[${address}]` : address;
-  return ["ss", "--no-header", "--numeric", "--tcp", ...words, "src", source];
+  return ["ss", "--no-header", "--numeric", "--tcp", ...args, "src", source];
 }
 
-/** Nobody is refused any more. Fails where nobody was. */
+/** Removes the reject rule. Fails if there is none. */
 export function admitCommand({ address }: Place): Command {
   return ["nft", "delete", "table", ...tableOf(address).split(" ")];
 }
 
-/** Its own for each address: a host may serve several clusters. */
+/** One table per address, because a host may serve several clusters. */
 function tableOf(address: string): string {
   return `inet xenon_moved_${address.replaceAll(":", "_")}`;
 }

@@ -24,7 +24,7 @@ function createStage() {
   return { clock, kernel, said, will, wills, moved };
 }
 
-Deno.test("clients of an address that leaves are refused once, by the interface itself", async () => {
+Deno.test("one reject rule is added for the interface when the address leaves", async () => {
   const { kernel, moved, said } = createStage();
   await Promise.all([moved.refuse(), moved.refuse()]);
   await moved.refuse();
@@ -33,7 +33,7 @@ Deno.test("clients of an address that leaves are refused once, by the interface 
   assert.deepEqual(said, []);
 });
 
-Deno.test("what is sent to other hosts behind the same interface is left alone", async () => {
+Deno.test("traffic for other hosts behind the same interface is not rejected", async () => {
   const { kernel, moved } = createStage();
   const seen = { address: vip.address, prefix: 32, validSeconds: 2 };
   moved.found({ ...seen, interface: "br0", hardware: "02:00:00:00:00:07" });
@@ -42,7 +42,7 @@ Deno.test("what is sent to other hosts behind the same interface is left alone",
   assert.equal(kernel.commands[0]?.match(rules)?.length, 2);
 });
 
-Deno.test("a refusal that would end too soon is lengthened", async () => {
+Deno.test("a reject rule that would expire too soon is renewed", async () => {
   const { clock, kernel, moved } = createStage();
   await moved.refuse();
   await clock.advance(refusalMs / 2);
@@ -50,7 +50,7 @@ Deno.test("a refusal that would end too soon is lengthened", async () => {
   assert.equal(kernel.count("reject"), 2);
 });
 
-Deno.test("they are admitted before the address comes back, by a command only where one is needed", async () => {
+Deno.test("the reject rule is removed before the address returns, only if it exists", async () => {
   const { clock, kernel, moved } = createStage();
   await moved.admit();
   assert.equal(kernel.commands.length, 0);
@@ -64,17 +64,17 @@ Deno.test("they are admitted before the address comes back, by a command only wh
   assert.equal(kernel.count("nft delete table"), 2);
 });
 
-Deno.test("without nft they wait as ever, which is said once with the package that helps", async () => {
+Deno.test("a missing nft causes one warning that names the package", async () => {
   const { clock, kernel, moved, said } = createStage();
   kernel.missing.add("nft");
   await moved.begin();
   await clock.advance(refusalMs);
   await moved.refuse();
   assert.equal(said.length, 1);
-  assert.match(said[0] ?? "", /wait a second longer as .*install the package nftables$/);
+  assert.match(said[0] ?? "", /wait a second longer: .*install the package nftables$/);
 });
 
-Deno.test("those who are connected are ended once new ones are refused", async () => {
+Deno.test("existing connections are reset after new ones are rejected", async () => {
   const { kernel, moved } = createStage();
   await moved.dismiss(0);
   const [first, second = ""] = kernel.commands;
@@ -82,7 +82,7 @@ Deno.test("those who are connected are ended once new ones are refused", async (
   assert.equal(second, "ss --no-header --numeric --tcp --kill src 192.0.2.9");
 });
 
-Deno.test("clients are admitted again where the last will was carried out and the leader goes on", async () => {
+Deno.test("clients are accepted again if the watchdog fired and the leader continues", async () => {
   const { kernel, moved, will } = createStage();
   moved.renewed(false);
   assert.equal(kernel.commands.length, 0);
@@ -92,7 +92,7 @@ Deno.test("clients are admitted again where the last will was carried out and th
   assert.equal(kernel.count("nft delete table"), 1);
 });
 
-Deno.test("the last will stands while the address is held, and not in a pause", async () => {
+Deno.test("the watchdog runs while the address is held, except during a pause", async () => {
   const { moved, wills } = createStage();
   moved.renewed(false);
   moved.renewed(true);

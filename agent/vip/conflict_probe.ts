@@ -1,10 +1,10 @@
 /**
- * Whether another host has the virtual address. Only silence that was listened to for long enough says
- * that it is free: a program that starts slowly, fails or is missing has proven nothing.
+ * Checks whether another host has the virtual IP. The address counts as free only after a full
+ * listening window without a reply; a slow, failed or missing program proves nothing.
  *
- * The kernel asks its neighbours as soon as it has something to send to the address, and notes who answers.
- * So the listening begins with a datagram, not with the start of a program that takes its time on a busy
- * host. Where the address is in no network of this host, a program asks past the kernel.
+ * The kernel sends a neighbor request as soon as it has a packet for the address, and records the
+ * reply. The probe therefore sends a datagram instead of starting a program, which can be slow on a
+ * busy host. If the address is outside this host's networks, arping or ndisc6 is used.
  */
 import type { run } from "../../lib/process.ts";
 import type { VipConfig } from "../config/config_shape.ts";
@@ -26,14 +26,14 @@ export interface ConflictProbeOptions {
   readonly vip: VipConfig;
   readonly clock: Clock;
   readonly runCommand: typeof run;
-  /** Tests bring a kernel of their own. */
+  /** Replaced in tests. */
   readonly kernel?: Kernel;
 }
 
-/** What the kernel does without a command, which may take long on a busy host. */
+/** Kernel access without starting a process. */
 export interface Kernel {
   readonly send: typeof sendDatagram;
-  /** The table of IPv4 neighbours, as /proc/net/arp has it. */
+  /** The IPv4 neighbor table, in the format of /proc/net/arp. */
   readonly neighbours: () => Promise<string>;
 }
 
@@ -42,37 +42,37 @@ const ownKernel: Kernel = {
   neighbours: () => Deno.readTextFile("/proc/net/arp"),
 };
 
-/** So long nobody may answer before the address counts as free; an answer takes some milliseconds. */
+/** The listening window. A reply takes a few milliseconds. */
 export const probeWindowMs = 100;
-/** A program listens for a second, and may start late on a busy host. */
+/** A probe program listens for a second, and may start late on a busy host. */
 const probeMs = 5_000;
 const quickly = { deadlineMs: 2_000, termMs: 0 } as const;
 
-/** The first datagram loads what sends it, which is better done before there is a failover. */
+/** The first datagram loads the UDP module, so send one before any failover. */
 export async function prepareProbes({ kernel = ownKernel }: Pick<ConflictProbeOptions, "kernel">) {
   await kernel.send("127.0.0.1").catch(() => {});
 }
 
-/** Asks the neighbours once. */
+/** Probes once. */
 export async function probeHolder(options: ConflictProbeOptions): Promise<Occupancy> {
-  return await askByKernel(options) ?? await askByProgram(options);
+  return await probeByKernel(options) ?? await probeByProgram(options);
 }
 
-/** Null where the kernel did not ask on this interface. */
-async function askByKernel(options: ConflictProbeOptions): Promise<Occupancy | null> {
+/** Null if the kernel sent no neighbor request on this interface. */
+async function probeByKernel(options: ConflictProbeOptions): Promise<Occupancy | null> {
   const { vip, clock, runCommand, kernel = ownKernel } = options;
   try {
-    // What it heard earlier is no answer.
-    if (await heard(options) !== null) await runCommand(forgetCommand(vip), quickly);
+    // A cached entry is not a reply.
+    if (await readNeighborEntry(options) !== null) await runCommand(forgetCommand(vip), quickly);
     await kernel.send(vip.address);
   } catch {
     return null;
   }
   await wait(clock, probeWindowMs);
-  return await heard(options).catch(() => null);
+  return await readNeighborEntry(options).catch(() => null);
 }
 
-async function heard(
+async function readNeighborEntry(
   { vip, runCommand, kernel = ownKernel }: ConflictProbeOptions,
 ): Promise<Occupancy | null> {
   if (!vip.address.includes(":")) return readNeighbours(await kernel.neighbours(), vip);
@@ -80,7 +80,7 @@ async function heard(
   return readHeard(stdoutTail);
 }
 
-async function askByProgram({ vip, runCommand }: ConflictProbeOptions): Promise<Occupancy> {
+async function probeByProgram({ vip, runCommand }: ConflictProbeOptions): Promise<Occupancy> {
   const command = probeCommand(vip);
   const how = { deadlineMs: probeMs, termMs: 0, env: { LC_ALL: "C" } };
   const result = await runCommand(command, how);
@@ -92,10 +92,10 @@ async function askByProgram({ vip, runCommand }: ConflictProbeOptions): Promise<
   return found ?? { kind: "unknown", because: whyFailed(result) };
 }
 
-/** The port of the service that throws away what it gets. */
+/** The port of the discard service. */
 const discardPort = 9;
 
-/** Fulfilled when the kernel has taken the datagram; rejected where it knows no way to the address. */
+/** Resolves when the kernel has accepted the datagram. Rejects if there is no route. */
 export async function sendDatagram(address: string): Promise<void> {
   const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
   try {
@@ -111,9 +111,9 @@ export async function sendDatagram(address: string): Promise<void> {
   }
 }
 
-/** Why the address was not proven free, and what helps. */
+/** Why the address is not known to be free, with the fix. */
 export function whyNotFree(found: Exclude<Occupancy, { readonly kind: "free" }>): string {
-  if (found.kind === "unknown") return `nothing proves that no other host has it: ${found.because}`;
-  return `another host has it, the one with the hardware address ${found.holder}: ` +
+  if (found.kind === "unknown") return `the check for another holder failed: ${found.because}`;
+  return `another host has it (MAC address ${found.holder}): ` +
     "remove it there, or give this cluster another vip.address if it belongs to another cluster";
 }

@@ -1,4 +1,4 @@
-/** The virtual address in the kernel of this host, by commands of ip(8), each with a deadline. */
+/** Adds, removes and lists the virtual IP with ip(8). Every command has a deadline. */
 import { describeResult, type ProcessResult, type run, succeeded } from "../../lib/process.ts";
 import type { VipConfig } from "../config/config_shape.ts";
 import {
@@ -16,7 +16,7 @@ import {
 } from "./vip_commands.ts";
 import { fixOf, whyFailed } from "./announcer.ts";
 
-/** A command of ip(8) takes some milliseconds; a host where it takes longer is in trouble. */
+/** ip(8) normally takes a few milliseconds. */
 const commandMs = 1_000;
 const removeTriesMax = 3;
 
@@ -29,7 +29,7 @@ export class KernelAddress {
     this.#run = runCommand;
   }
 
-  /** Adds the address or lengthens its life. */
+  /** Adds the address or renews its lease. */
   add(leaseMs: number, signal: AbortSignal): Promise<ProcessResult> {
     return this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
   }
@@ -40,7 +40,7 @@ export class KernelAddress {
     if (!succeeded(result)) throw this.cannot("keep", whyFailed(result));
   }
 
-  /** Removes the address wherever on this host it is, and looks that it is gone. */
+  /** Removes the address from every interface, and verifies that it is gone. */
   async remove(): Promise<void> {
     let last = await this.#instruct(removeAndList(placed(this.#vip)));
     let found = last.stdoutTail === "" ? await this.#list() : this.#ours(last);
@@ -60,14 +60,15 @@ export class KernelAddress {
     }
   }
 
-  /** Where it should be; null where it is not. */
+  /** The address on the configured interface, or null. */
   async find(): Promise<ListedAddress | null> {
     return (await this.#list()).find((one) => isOn(one, this.#vip.interface)) ?? null;
   }
 
-  /** Rejects where the agent could not remove the address later either; the error names the fix. */
+  /** Rejects, naming the fix, if the agent lacks the permission to remove addresses. */
   async tryRights(): Promise<void> {
-    // Removing what is not there is refused, but for want of a right it is refused in other words.
+    // Removing an absent address always fails, but with a different error if the permission is
+    // missing.
     const present = (await this.#list().catch(() => [])).map(({ prefix }) => prefix);
     let { prefix } = placed(this.#vip);
     while (present.includes(prefix)) prefix--;
@@ -78,12 +79,12 @@ export class KernelAddress {
 
   cannot(action: string, why: string): Error {
     const { address, interface: name } = this.#vip;
-    return new Error(`Cannot ${action} the virtual address ${address} on "${name}" as ${why}`);
+    return new Error(`Cannot ${action} the virtual IP ${address} on "${name}": ${why}`);
   }
 
   async #list(): Promise<readonly ListedAddress[]> {
     const result = await this.#command(listCommand(this.#vip.address));
-    if (!succeeded(result)) throw this.cannot("look for", whyFailed(result));
+    if (!succeeded(result)) throw this.cannot("look up", whyFailed(result));
     return this.#ours(result);
   }
 

@@ -1,9 +1,9 @@
 /**
- * The virtual IP address of the cluster as a lease of this host, none of whose commands is awaited by the
- * protocol. The decisions are in `./vip.ts`.
+ * Holds the cluster's virtual IP on this host as a kernel lease. The Raft core awaits none of these
+ * commands, and the timing rules are in `./vip.ts`.
  *
- * Whatever happens to this process, the kernel ends the lease. So nothing here has to succeed for
- * safety, except that no command may bring an address back that nobody wants.
+ * The kernel ends the lease whatever happens to this process. Safety therefore needs only one thing
+ * here: a late command must not bring back an address that was given up.
  */
 import { type ProcessResult, run, succeeded } from "../../lib/process.ts";
 import type { VipConfig } from "../config/config_shape.ts";
@@ -36,64 +36,66 @@ import { messageOf } from "../../lib/message_of.ts";
 
 export interface VipLeaseOptions {
   readonly vip: VipConfig;
-  /** A clock that also counts the time of a suspended host. */
+  /** A clock that keeps running while the host is suspended. */
   readonly clock: Clock;
   readonly log: Log;
-  /** The lease of the leadership, not of the address: `raft.leaseMs`. */
+  /** The leader's lease (`raft.leaseMs`), as opposed to the address's. */
   readonly leadershipMs: number;
   /** See `Leadership.confirmedAt`. */
   readonly confirmedAt: () => number;
-  /** Does this node lead in a pause? */
+  /** Whether this node is the leader during a pause. */
   readonly paused: () => boolean;
-  /** How commands are run; tests bring a kernel of their own. */
+  /** Replaced in tests. */
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
   readonly will: ClientResetOptions["will"];
 }
 
-/** The last holder may only just be losing it. */
+/** The probe is repeated, because the previous holder may be about to lose the address. */
 const probeAgainMs = 100;
-/** While the server takes its time to open, somebody else could take the address: it is looked again. */
+/**
+ * During a slow promotion another host could take the address, so it is probed again after this
+ * time.
+ */
 const proofMsMax = 1_000;
-/** How often a fresh word of the quorum is looked for before the address is added. */
+/** The poll interval while waiting for a fresh quorum confirmation. */
 const freshEveryMs = 10;
-/** A command that adds the address when it has to go is killed, and gets this long to end. */
+/** Time allowed for a killed add command to exit. */
 const addingEndMs = 100;
-/** No longer than this the address stays for the sake of its clients. */
+/** The longest that resetting clients may delay the removal. */
 const dismissMs = 300;
 
-/** The address as a lease. One for each agent. */
 export class VipLease implements VirtualIp {
   readonly #options: VipLeaseOptions;
   readonly #run: typeof run;
-  readonly #here: KernelAddress;
-  readonly #neighbours: VipAnnouncer;
-  readonly #moved: ClientReset;
-  /** Counts takings and droppings, so that a late one knows that it is no longer meant. */
-  #turn = 0;
+  readonly #kernel: KernelAddress;
+  readonly #announcer: VipAnnouncer;
+  readonly #clients: ClientReset;
+  /** Incremented by each take and drop, so that a late one can detect that it was superseded. */
+  #generation = 0;
   #wanted = false;
   #expiresAt = -Infinity;
-  /** The command on its way that adds or renews. */
+  /** The running add or renew command. */
   #adding: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
   #renewal: Promise<void> = Promise.resolve();
-  /** While the address is made permanent. */
+  /** True while the address is being made permanent. */
   #keeping = false;
   #renewedFor = -Infinity;
   #renewedAt = -Infinity;
   #dismissed: Promise<void> = Promise.resolve();
-  /** What the last command gave it. */
+  /** The lifetime set by the last command. */
   #lifeMs: number;
   readonly #logError = (error: unknown) => this.#options.log.write("error", messageOf(error), {});
-  /** The last failure of a renewal, so that it is not said with every heartbeat. */
-  #complaint = "";
+  /** The last renewal error, so that it is not logged with every heartbeat. */
+  #lastError = "";
 
   constructor(options: VipLeaseOptions) {
     this.#options = options;
     this.#lifeMs = options.vip.leaseMs;
     this.#run = options.runCommand ?? run;
-    this.#here = new KernelAddress(options.vip, this.#run);
-    this.#neighbours = new VipAnnouncer({ ...options, runCommand: this.#run });
-    this.#moved = new ClientReset({ ...options, runCommand: this.#run });
+    this.#kernel = new KernelAddress(options.vip, this.#run);
+    this.#announcer = new VipAnnouncer({ ...options, runCommand: this.#run });
+    this.#clients = new ClientReset({ ...options, runCommand: this.#run });
   }
 
   get address(): string {
@@ -108,27 +110,27 @@ export class VipLease implements VirtualIp {
     return this.#wanted && this.#options.clock.now() < this.#expiresAt;
   }
 
-  /** Rejected where the agent could not remove the address later either; the error names the fix. */
+  /** Rejects, naming the fix, if the agent lacks the permission to remove addresses. */
   async removeAtBoot(stays = false): Promise<void> {
-    await this.#here.tryRights();
+    await this.#kernel.tryRights();
     if (!stays) await this.drop();
-    await this.#moved.begin();
-    await this.#neighbours.check();
+    await this.#clients.begin();
+    await this.#announcer.check();
     await prepareProbes(this.#options);
   }
 
   async leadOn(signal: AbortSignal): Promise<void> {
-    const turn = ++this.#turn;
+    const generation = ++this.#generation;
     const { clock } = this.#options;
-    // Without an answer it may be gone too, and it is renewed either way.
-    const left = await this.#here.find().catch(() => null);
-    // It ended meanwhile, and another node may have taken it.
+    // If the lookup fails, treat the address as absent; it is renewed either way.
+    const left = await this.#kernel.find().catch(() => null);
+    // The lease expired meanwhile, and another node may have taken the address.
     if (left === null) await this.#proveFree(signal);
-    if (turn !== this.#turn) return;
+    if (generation !== this.#generation) return;
     if (left?.validSeconds === Infinity) {
-      // The address of an adopted primary: the lease is added first, so that there is no gap.
+      // An adopted primary has a permanent address. Add the lease first, so that there is no gap.
       await this.#waitUntilFresh(signal);
-      return await this.#add(turn, signal, () => this.#here.removePermanent());
+      return await this.#add(generation, signal, () => this.#kernel.removePermanent());
     }
     this.#wanted = true;
     this.#lifeMs = 1000 * (left?.validSeconds ?? 0);
@@ -137,7 +139,7 @@ export class VipLease implements VirtualIp {
   }
 
   async take(claim: Claim): Promise<void> {
-    const turn = ++this.#turn;
+    const generation = ++this.#generation;
     const failed = new AbortController();
     const signal = AbortSignal.any([claim.signal, failed.signal]);
     const { opened, admitted = opened } = claim;
@@ -150,11 +152,11 @@ export class VipLease implements VirtualIp {
       ]);
       for (const end of ends) if (end.status === "rejected") throw end.reason;
       await this.#waitUntilFresh(signal);
-      await this.#add(turn, signal);
+      await this.#add(generation, signal);
       await opened;
     } catch (error) {
-      // Not when somebody dropped it meanwhile: that one has removed it, or is about to.
-      if (turn === this.#turn) await this.drop().catch(this.#logError);
+      // A concurrent drop has already removed the address, or is about to.
+      if (generation === this.#generation) await this.drop().catch(this.#logError);
       throw error;
     }
   }
@@ -166,7 +168,7 @@ export class VipLease implements VirtualIp {
       renewedFor: this.#renewedFor,
       renewedAt: this.#renewedAt,
       underWay: this.#adding !== null,
-      // The short one where a pause begins or ends.
+      // Use the shorter lifetime when a pause begins or ends.
       addressMs: Math.min(this.#lifeMs, this.#nextLifeMs()),
     };
     if (!this.#wanted || this.#keeping || !renewalDue(renewals, leadership, now)) return;
@@ -174,56 +176,56 @@ export class VipLease implements VirtualIp {
   }
 
   part(): void {
-    if (this.holds()) void this.#moved.refuse();
+    if (this.holds()) void this.#clients.refuse();
   }
 
   stay(): void {
-    void this.#moved.admit();
+    void this.#clients.admit();
   }
 
-  async drop(parting?: VipRelease): Promise<void> {
+  async drop(release?: VipRelease): Promise<void> {
     const { vip, log, clock } = this.#options;
-    this.#turn++;
+    this.#generation++;
     const had = this.holds();
-    const dismissed = this.#dismiss(parting);
+    const dismissed = this.#dismiss(release);
     this.#wanted = false;
     this.#expiresAt = -Infinity;
-    this.#neighbours.stop();
+    this.#announcer.stop();
     const adding = this.#adding;
-    adding?.abort.abort(new Error("the address is given up"));
+    adding?.abort.abort(new Error("the address is being released"));
     if (adding !== null) await atMost(addingEndMs, clock, adding.ended);
     await dismissed;
-    await this.#here.remove();
-    void this.#moved.settled();
-    if (had) log.write("info", `This host has given ${vip.address} up`, {});
+    await this.#kernel.remove();
+    void this.#clients.settled();
+    if (had) log.write("info", `Released the virtual IP ${vip.address}`, {});
   }
 
   async leave(): Promise<void> {
-    // The pause may have begun a moment ago: the short life would end before the next run.
-    if (this.holds() && this.#standing() === "fresh") await this.#addOnce();
-    await this.#moved.settled();
+    // If the pause has just begun, the short lease would expire before the agent is back.
+    if (this.holds() && this.#freshness() === "fresh") await this.#addOnce();
+    await this.#clients.settled();
   }
 
   async keep(): Promise<void> {
-    this.#turn++;
+    this.#generation++;
     this.#keeping = true;
     try {
-      // A renewal that ends later would bring the lease back.
+      // A renewal that finished later would restore the lease.
       await this.#renewal;
-      if (!this.#wanted && await this.#here.find() === null) {
+      if (!this.#wanted && await this.#kernel.find() === null) {
         await this.#proveFree(new AbortController().signal);
       }
-      await this.#here.addPermanent();
+      await this.#kernel.addPermanent();
       this.#wanted = false;
-      this.#neighbours.stop();
-      await this.#moved.settled();
+      this.#announcer.stop();
+      await this.#clients.settled();
     } finally {
       this.#keeping = false;
     }
   }
 
   announce(): void {
-    if (this.holds()) this.#neighbours.announceWhile(() => this.holds());
+    if (this.holds()) this.#announcer.announceWhile(() => this.holds());
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -231,8 +233,8 @@ export class VipLease implements VirtualIp {
   }
 
   /**
-   * Ends when the server is open, the old leader's lease must be over, and nobody else was found to have
-   * the address a moment ago. All of it runs beside the opening.
+   * Resolves when the server is writable, the old leader's lease has expired, and a recent probe
+   * found no other holder. Runs in parallel with the promotion.
    */
   async #waitUntilFree(claim: Claim, signal: AbortSignal): Promise<void> {
     const { vip, clock } = this.#options;
@@ -241,7 +243,7 @@ export class VipLease implements VirtualIp {
     if (claim.released) return;
     let isOpen = false;
     const opened = claim.opened.then(() => isOpen = true, () => isOpen = true);
-    // The probe needs some time as well, so it runs in the last part of the wait.
+    // The probe takes time too, so it runs during the last part of the wait.
     await waitUnless(signal, clock, Math.max(0, waitMs - probeWindowMs));
     await this.#proveFree(signal);
     await waitUnless(signal, clock, Math.max(0, freeAt - clock.now()));
@@ -257,50 +259,60 @@ export class VipLease implements VirtualIp {
     while (true) {
       const found = await probeHolder({ ...this.#options, runCommand: this.#run });
       if (found.kind === "free") return signal.throwIfAborted();
-      if (clock.now() >= giveUpAt) throw this.#here.cannot("take", whyNotFree(found));
+      if (clock.now() >= giveUpAt) throw this.#kernel.cannot("take", whyNotFree(found));
       await waitUnless(signal, clock, probeAgainMs);
     }
   }
 
-  /** The followers count the lease from the last confirmation, so an old one adds no address. */
+  /**
+   * Followers count the lease from the last confirmation, so the address is added only after a
+   * recent one.
+   */
   async #waitUntilFresh(signal: AbortSignal): Promise<void> {
-    while (this.#standing() !== "fresh") {
-      if (this.#standing() === "over") throw this.#here.cannot("take", "this node leads no longer");
+    while (this.#freshness() !== "fresh") {
+      if (this.#freshness() === "over") {
+        throw this.#kernel.cannot("take", "this node is no longer the leader");
+      }
       await waitUnless(signal, this.#options.clock, freshEveryMs);
     }
     signal.throwIfAborted();
   }
 
-  async #add(turn: number, signal: AbortSignal, added?: () => Promise<void>): Promise<void> {
+  async #add(generation: number, signal: AbortSignal, added?: () => Promise<void>): Promise<void> {
     const { vip, clock } = this.#options;
-    const givenUp = () => this.#here.cannot("take", "it was given up meanwhile");
-    await this.#moved.admit();
-    if (turn !== this.#turn) throw givenUp();
+    const givenUp = () => this.#kernel.cannot("take", "it was released meanwhile");
+    await this.#clients.admit();
+    if (generation !== this.#generation) throw givenUp();
     const startedAt = clock.now();
     this.#wanted = true;
     const result = await this.#addOnce(signal);
-    if (turn !== this.#turn) {
+    if (generation !== this.#generation) {
       await this.#removeUnwanted();
       throw givenUp();
     }
-    if (!succeeded(result)) throw this.#here.cannot("take", whyFailed(result));
-    if (this.#standing() === "over") throw this.#here.cannot("take", "this node leads no longer");
+    if (!succeeded(result)) throw this.#kernel.cannot("take", whyFailed(result));
+    if (this.#freshness() === "over") {
+      throw this.#kernel.cannot("take", "this node is no longer the leader");
+    }
     this.#expiresAt = startedAt + this.#lifeMs;
     this.announce();
     await added?.();
     await this.#verify();
-    this.#moved.renewed(this.#options.paused());
-    this.#options.log.write("info", `This host has ${vip.address} on ${vip.interface} now`, {});
+    this.#clients.renewed(this.#options.paused());
+    this.#options.log.write("info", `Added the virtual IP ${vip.address} on ${vip.interface}`, {});
   }
 
-  /** Reads back what the kernel has: an address without an end would outlive its holder. */
+  /** Reads the address back, because one without an expiry would outlive its holder. */
   async #verify(): Promise<void> {
-    const found = await this.#here.find();
-    if (found === null) throw this.#here.cannot("take", "it is absent after it was added");
+    const found = await this.#kernel.find();
+    if (found === null) throw this.#kernel.cannot("take", "it is absent after it was added");
     if (found.validSeconds > Math.ceil(this.#lifeMs / 1000)) {
-      throw this.#here.cannot("take", `it lives for ${found.validSeconds} s in place of its lease`);
+      throw this.#kernel.cannot(
+        "take",
+        `its lifetime of ${found.validSeconds} s exceeds the lease`,
+      );
     }
-    this.#moved.found(found);
+    this.#clients.found(found);
   }
 
   async #renewOnce(): Promise<void> {
@@ -308,58 +320,63 @@ export class VipLease implements VirtualIp {
     const startedAt = clock.now();
     const lapsed = !this.holds();
     const result = await this.#addOnce();
-    const verdict = afterCommand({ wanted: this.#wanted, standing: this.#standing() });
+    const verdict = afterCommand({ wanted: this.#wanted, standing: this.#freshness() });
     if (verdict === "remove") {
-      const sentence = `Removing ${vip.address} again: its renewal came too late`;
-      // Without being wanted it was dropped while the command ran, which is nothing special.
-      if (this.#wanted) log.write("warning", sentence, {});
+      const message = `Removing ${vip.address} again: its renewal came too late`;
+      // A drop during the command is normal and needs no warning.
+      if (this.#wanted) log.write("warning", message, {});
       await this.#removeUnwanted();
     } else if (succeeded(result)) {
       this.#expiresAt = startedAt + this.#lifeMs;
-      this.#complaint = "";
-      this.#moved.renewed(this.#options.paused());
+      this.#lastError = "";
+      this.#clients.renewed(this.#options.paused());
       if (lapsed) this.#lapsed();
-    } else if (this.#complaint !== whyFailed(result)) {
-      this.#complaint = whyFailed(result);
-      log.write("warning", this.#here.cannot("renew", this.#complaint).message, {});
+    } else if (this.#lastError !== whyFailed(result)) {
+      this.#lastError = whyFailed(result);
+      log.write("warning", this.#kernel.cannot("renew", this.#lastError).message, {});
     }
   }
 
-  /** Rounds were answered too late for a while, so the kernel had removed it meanwhile. */
+  /** Heartbeats were confirmed too late for a while, so the kernel had removed the address. */
   #lapsed(): void {
     const { vip, log } = this.#options;
-    log.write("warning", `Added ${vip.address} again: it had run out between two renewals`, {});
+    log.write(
+      "warning",
+      `Added ${vip.address} again: its lease had expired between two renewals`,
+      {},
+    );
     this.announce();
   }
 
-  /** After a command that came too late; a later taking may own the address by now. */
+  /** Undoes a late command, unless a later take owns the address by now. */
   async #removeUnwanted(): Promise<void> {
-    if (this.#wanted && this.#standing() !== "over") return;
+    if (this.#wanted && this.#freshness() !== "over") return;
     const dismissed = this.#dismiss();
     this.#wanted = false;
     this.#expiresAt = -Infinity;
-    this.#neighbours.stop();
+    this.#announcer.stop();
     await dismissed;
-    await this.#here.remove().catch(this.#logError);
+    await this.#kernel.remove().catch(this.#logError);
   }
 
   /**
-   * Ends when the clients know that the address goes. A leadership may end while its last renewal runs: then two
-   * remove it, and neither may do so before. Where the lease is over, nobody is left to tell.
+   * Resolves when the clients have been reset. If the leadership ends during a renewal, two callers
+   * remove the address and both must wait for this. After the lease has expired there are no
+   * clients to reset.
    */
-  #dismiss(parting?: VipRelease): Promise<void> {
-    if (this.holds()) this.#dismissed = this.#moved.dismiss(parting?.serverDied ? dismissMs : 0);
+  #dismiss(release?: VipRelease): Promise<void> {
+    if (this.holds()) this.#dismissed = this.#clients.dismiss(release?.serverDied ? dismissMs : 0);
     return atMost(dismissMs, this.#options.clock, this.#dismissed);
   }
 
-  /** Adds the address or lengthens its life; `drop` can end the command while it runs. */
+  /** Adds the address or renews its lease. `drop` can abort the command. */
   async #addOnce(signal?: AbortSignal): Promise<ProcessResult> {
     const leaseMs = this.#lifeMs = this.#nextLifeMs();
     this.#renewedFor = this.#leadership().confirmedAt;
     this.#renewedAt = this.#options.clock.now();
     const abort = new AbortController();
     const either = AbortSignal.any(signal === undefined ? [abort.signal] : [abort.signal, signal]);
-    const ended = this.#here.add(leaseMs, either);
+    const ended = this.#kernel.add(leaseMs, either);
     const adding = { abort, ended };
     this.#adding = adding;
     const result = await ended;
@@ -376,7 +393,7 @@ export class VipLease implements VirtualIp {
     return addressLifeMs(this.#options.vip.leaseMs, this.#options.paused());
   }
 
-  #standing(): LeaseFreshness {
+  #freshness(): LeaseFreshness {
     return leaseFreshness(this.#leadership(), this.#options.clock.now());
   }
 }

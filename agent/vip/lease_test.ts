@@ -1,10 +1,10 @@
-/** The address against a kernel of our own, which keeps leases and can be slow. */
+/** The virtual IP lease against a fake kernel that expires leases and can be slow. */
 import assert from "node:assert/strict";
 import { vip, VipTestHost } from "../../tests/fakes/vip_host.ts";
 import { settle } from "../../tests/fakes/clock.ts";
 import { otherHardware } from "../../tests/fakes/kernel.ts";
 
-/** How a promise stands, without waiting for it. */
+/** The state of a promise, without awaiting it. */
 function watch(promise: Promise<unknown>): { state: string } {
   const seen = { state: "pending" };
   promise.then(() => seen.state = "done", (error) => seen.state = (error as Error).message);
@@ -21,18 +21,18 @@ Deno.test("a released address is taken at once, without a probe, and announced",
   assert.equal(stage.kernel.count("arping -A"), 4);
 });
 
-Deno.test("the log says where the address is and when it was given up", async () => {
+Deno.test("taking and releasing the address are logged", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   await stage.address.drop();
   await stage.address.drop();
   assert.deepEqual(stage.news, [
-    "This host has 192.0.2.9 on eth0 now",
-    "This host has given 192.0.2.9 up",
+    "Added the virtual IP 192.0.2.9 on eth0",
+    "Released the virtual IP 192.0.2.9",
   ]);
 });
 
-Deno.test("a renewed address lives on, and one without renewals dies by itself", async () => {
+Deno.test("the address stays while it is renewed, and expires otherwise", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   await stage.lead(10_000);
@@ -43,7 +43,7 @@ Deno.test("a renewed address lives on, and one without renewals dies by itself",
   assert.ok(!stage.kernel.present && !stage.address.holds());
 });
 
-Deno.test("an old word of the quorum renews nothing", async () => {
+Deno.test("an old quorum confirmation does not renew the lease", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   const before = stage.kernel.count("replace");
@@ -54,7 +54,7 @@ Deno.test("an old word of the quorum renews nothing", async () => {
   assert.equal(stage.kernel.count("replace"), before);
 });
 
-Deno.test("an address that ran out between two renewals is added and announced again", async () => {
+Deno.test("an address that expired between renewals is added and announced again", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   stage.confirmedAt += 1_000;
@@ -65,11 +65,11 @@ Deno.test("an address that ran out between two renewals is added and announced a
   await settle();
   assert.ok(stage.kernel.present && stage.address.holds());
   assert.equal(stage.kernel.count("arping -U"), announced + 1);
-  assert.match(stage.warnings.join("\n"), /it had run out between two renewals/);
+  assert.match(stage.warnings.join("\n"), /its lease had expired between two renewals/);
   await stage.address.drop();
 });
 
-Deno.test("an unreleased address is added when the old lease is over and the server open", async () => {
+Deno.test("an unreleased address is added after the old lease and the promotion", async () => {
   const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();
   const taking = stage.address.take(
@@ -85,13 +85,13 @@ Deno.test("an unreleased address is added when the old lease is over and the ser
   await stage.address.drop();
 });
 
-Deno.test("the address waits for an opening that takes longer than the old lease", async () => {
+Deno.test("the address waits for a promotion that outlasts the old lease", async () => {
   const stage = new VipTestHost();
   const server = Promise.withResolvers<void>();
   const seen = watch(stage.address.take(stage.claim({ released: false, opened: server.promise })));
   await stage.lead(5_000);
   assert.deepEqual([seen.state, stage.kernel.count("replace")], ["pending", 0]);
-  // Nobody may have taken it since the first look, so there were more.
+  // Another host could have taken it since the first probe, so the probe was repeated.
   const looks = stage.kernel.looks;
   assert.ok(looks >= 3 && looks <= 5, `${looks} looks in 5 s`);
   server.resolve();
@@ -100,7 +100,7 @@ Deno.test("the address waits for an opening that takes longer than the old lease
   await stage.address.drop();
 });
 
-Deno.test("somebody who answers for the address is waited for", async () => {
+Deno.test("the take waits while another host answers for the address", async () => {
   const stage = new VipTestHost();
   stage.kernel.otherUntil = stage.clock.now() + 700;
   const seen = watch(stage.address.take(stage.claim({ released: false })));
@@ -118,14 +118,14 @@ Deno.test("an address that another host keeps is not taken, and the host is name
   await stage.lead(2_800);
   assert.equal(
     seen.state,
-    'Cannot take the virtual address 192.0.2.9 on "eth0" as another host has it, the one with the ' +
-      `hardware address ${otherHardware}: remove it there, or give this cluster another ` +
+    'Cannot take the virtual IP 192.0.2.9 on "eth0": another host has it ' +
+      `(MAC address ${otherHardware}): remove it there, or give this cluster another ` +
       "vip.address if it belongs to another cluster",
   );
   assert.equal(stage.kernel.count("replace"), 0);
 });
 
-Deno.test("a failed opening and a lost leadership end the wait, and nothing is added", async () => {
+Deno.test("a failed promotion or a lost leadership ends the wait without adding the address", async () => {
   const failed = new VipTestHost();
   const opened = Promise.reject(new Error("no quorum"));
   await assert.rejects(failed.address.take(failed.claim({ released: false, opened })), /no quorum/);
@@ -140,7 +140,7 @@ Deno.test("a failed opening and a lost leadership end the wait, and nothing is a
   }
 });
 
-Deno.test("a leader whose last word of the quorum is old adds nothing before a new one", async () => {
+Deno.test("the address is added only after a fresh quorum confirmation", async () => {
   const stage = new VipTestHost();
   stage.confirmedAt = stage.clock.now() - 600;
   const seen = watch(stage.address.take(stage.claim()));
@@ -152,7 +152,7 @@ Deno.test("a leader whose last word of the quorum is old adds nothing before a n
   await stage.address.drop();
 });
 
-Deno.test("a renewal that a freeze of the host delayed does not bring the address back", async () => {
+Deno.test("a renewal delayed by a host freeze does not bring the address back", async () => {
   const stage = new VipTestHost();
   const renewed = await stage.renewing();
   stage.clock.freeze(20_000);
@@ -174,7 +174,7 @@ Deno.test("a renewal that returns after the address was dropped is undone", asyn
   assert.ok(!stage.kernel.present);
 });
 
-Deno.test("a taking that is dropped while the address is added leaves nothing", async () => {
+Deno.test("a drop during the add command leaves no address", async () => {
   const stage = new VipTestHost();
   const gate = Promise.withResolvers<void>();
   stage.kernel.gate = gate.promise;
@@ -186,14 +186,14 @@ Deno.test("a taking that is dropped while the address is added leaves nothing", 
   gate.resolve();
   await settle();
   assert.deepEqual([dropping.state, stage.kernel.present], ["done", false]);
-  assert.match(taking.state, /given up meanwhile/);
+  assert.match(taking.state, /released meanwhile/);
 });
 
-Deno.test("clients are told before the address goes, also where a renewal ends beside the drop", async () => {
+Deno.test("clients are reset before the removal, even if a renewal ends during the drop", async () => {
   for (let steps = 0; steps < 20; steps++) {
     const stage = new VipTestHost();
     const renewed = await stage.renewing();
-    // The renewal finds that it came too late, some steps before the address is dropped.
+    // The renewal notices that it is late a few steps before the drop.
     stage.confirmedAt = -Infinity;
     renewed();
     await settle(steps);
@@ -219,7 +219,7 @@ Deno.test("renewals do not pile up behind a slow command", async () => {
   await stage.address.drop();
 });
 
-Deno.test("a dropped address is gone, stays gone, and is announced no more", async () => {
+Deno.test("a dropped address stays removed and is no longer announced", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   await stage.address.drop();
@@ -236,7 +236,7 @@ Deno.test("an address that cannot be removed is an error, not a release", async 
   const stage = new VipTestHost();
   await stage.taken();
   stage.kernel.removable = false;
-  await assert.rejects(stage.address.drop(), /Cannot remove the virtual address 192.0.2.9/);
+  await assert.rejects(stage.address.drop(), /Cannot remove the virtual IP 192.0.2.9/);
 });
 
 Deno.test("a healed partition starts the announcements again", async () => {
@@ -257,7 +257,7 @@ Deno.test("removeAtBoot() removes what an earlier run left", async () => {
   assert.deepEqual([stage.kernel.present, stage.warnings], [false, []]);
 });
 
-Deno.test("in a pause the address outlives its agent, and the next one renews it", async () => {
+Deno.test("during a pause the address survives an agent restart and is renewed again", async () => {
   const stage = new VipTestHost();
   stage.paused = true;
   await stage.taken();
@@ -273,14 +273,14 @@ Deno.test("in a pause the address outlives its agent, and the next one renews it
   await next.lead(4_000);
   assert.deepEqual([next.kernel.present, next.warnings], [true, []]);
 
-  // It is over: the next renewal gives the address its usual life again.
+  // After the pause, the next renewal restores the normal lifetime.
   next.paused = false;
   await next.lead(500);
   await next.clock.advance(2_100);
   assert.equal(next.kernel.present, false);
 });
 
-Deno.test("an agent that ends in a pause leaves the address for as long as its next run may take", async () => {
+Deno.test("an agent that stops during a pause leaves the address with the long lease", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   stage.paused = true;
@@ -288,7 +288,7 @@ Deno.test("an agent that ends in a pause leaves the address for as long as its n
   assert.equal(stage.kernel.expiresAt - stage.clock.now(), 5 * vip.leaseMs);
 });
 
-Deno.test("removeAtBoot() names the fix where the agent may not or cannot", async () => {
+Deno.test("removeAtBoot() names the fix for a missing permission or program", async () => {
   const forbidden = new VipTestHost();
   forbidden.kernel.permitted = false;
   await assert.rejects(forbidden.address.removeAtBoot(), /capabilities CAP_NET_ADMIN/);
@@ -297,7 +297,7 @@ Deno.test("removeAtBoot() names the fix where the agent may not or cannot", asyn
   await assert.rejects(bare.address.removeAtBoot(), /install the package iproute2/);
 });
 
-Deno.test("without arping the address is taken all the same, with one warning", async () => {
+Deno.test("without arping the address is still taken, with one warning", async () => {
   const stage = new VipTestHost();
   stage.kernel.missing.add("arping");
   await stage.address.removeAtBoot();
@@ -309,7 +309,7 @@ Deno.test("without arping the address is taken all the same, with one warning", 
   await stage.address.drop();
 });
 
-Deno.test("outside of the host's networks arping has to listen for its whole second", async () => {
+Deno.test("outside the host's networks, arping listens for a full second", async () => {
   const stage = new VipTestHost();
   stage.kernel.onLink = false;
   stage.kernel.slowMs = 300;
@@ -333,13 +333,13 @@ Deno.test("a probe that never ran or was killed proves nothing, and the address 
     await stage.lead(9_000);
     assert.match(
       seen.state,
-      /^Cannot take .* as nothing proves that no other host has it: "arping/,
+      /^Cannot take .*: the check for another holder failed: "arping/,
     );
     assert.equal(stage.kernel.count("replace"), 0);
   }
 });
 
-Deno.test("the address outlasts the connections of a dead server that the kernel does not reset, for a while", async () => {
+Deno.test("the removal waits briefly for a dead server's connections if the kernel cannot reset them", async () => {
   const cases = [
     { resets: true, connectedMs: 100, serverDied: true, staysMs: 0 },
     { resets: false, connectedMs: 0, serverDied: true, staysMs: 0 },

@@ -1,71 +1,72 @@
 /**
- * The virtual IP address as a lease: what the agent needs of it, and every decision about it.
+ * The virtual IP as a lease: its interface and its timing rules.
  *
- * The kernel removes the address by itself when nobody renews it, so a leader that is dead or frozen
- * loses it without being asked. That only helps when two things hold: a leader renews only on the word
- * of a quorum that is fresh, and a new leader waits until the old lease must have run out.
+ * The kernel removes the address unless it is renewed, so a dead or frozen leader loses it
+ * automatically. This works under two conditions: a leader renews only after a fresh quorum
+ * confirmation, and a new leader waits until the old lease must have expired.
  */
 import { waitUnless } from "../../lib/clock.ts";
 
-/** The address of the cluster on this host. `real/address.ts` fits, and `noVirtualIp`. */
+/** The cluster's virtual IP on this host, implemented by `VipLease` and `noVirtualIp`. */
 export interface VirtualIp {
-  /** As it is configured; empty for none. */
+  /** The configured address; empty for none. */
   readonly address: string;
-  /** The kernel removes it so long after its last renewal; 0 where there is none. */
+  /** How long the kernel keeps the address after a renewal; 0 without an address. */
   readonly leaseMs: number;
   /**
-   * Before anything else at the start: an earlier run of this agent may have left the address. `stays`: the
-   * address is left alone, because this host may continue to lead or is in no cluster.
+   * Runs first at startup, because the previous agent process may have left the address. With
+   * `stays` it is kept, because this host may continue to lead or is not in a cluster.
    */
   removeAtBoot(stays?: boolean): Promise<void>;
-  /** The server was open all the time, and the address that is left is renewed from now on. */
+  /** Resumes renewing the address of a primary that stayed writable. */
   leadOn(signal: AbortSignal): Promise<void>;
   /**
-   * Waits for the old leader's lease and looks for a duplicate while the server is being opened, adds the
-   * address once clients may write, and waits for `opened`. Rejected: this host does not have the address.
+   * During the promotion, waits for the old leader's lease and probes for a conflict. Adds the
+   * address once clients may write, then waits for `opened`. If it rejects, this host does not have
+   * the address.
    */
   take(claim: Claim): Promise<void>;
-  /** Lengthens the lease when the leadership was confirmed anew; returns at once, never piles up. */
+  /** Renews the lease after a new quorum confirmation. Returns at once; renewals never overlap. */
   renew(): void;
-  /** The server is being closed, so the address will go: whoever connects now is refused. Returns at once. */
+  /** Starts rejecting new connections, because the address is about to move. Returns at once. */
   part(): void;
-  /** The server is open again, and the address stays. */
+  /** Undoes `part`: the server is writable again. */
   stay(): void;
-  /** Removes the address and makes sure that it is gone. May be called at any time and twice. */
+  /** Removes the address and verifies that it is gone. Idempotent, and safe at any time. */
   drop(parting?: VipRelease): Promise<void>;
-  /** This agent ends in a pause: its next run leads on, with the address. */
+  /** The agent stops during a pause and leaves the address for its next process. */
   leave(): Promise<void>;
-  /** Makes the address permanent on this host, and stops managing it. Can be repeated. */
+  /** Makes the address permanent on this host, and stops managing it. Idempotent. */
   keep(): Promise<void>;
-  /** Tells the neighbours again where the address is, after a partition has healed. */
+  /** Announces the address again, after a partition has healed. */
   announce(): void;
-  /** True from the taking until the lease or the leadership is over. */
+  /** True from `take` until the lease or the leadership ends. */
   holds(): boolean;
 }
 
-/** How the clients of an address that goes are left. */
+/** How to treat connected clients when the address is removed. */
 export interface VipRelease {
-  /** Their connections will end without anybody's doing, which is worth a short wait. */
+  /** The kernel will close their connections, which is worth a short wait. */
   readonly serverDied: boolean;
 }
 
-/** What a winner knows when it wants the address. */
+/** What a new leader knows when it claims the address. */
 export interface Claim {
-  /** Silence of the old leader, the shortest that a voter saw; null when one of them cannot tell. */
+  /** The shortest time since any voter heard the old leader; null if a voter does not know. */
   readonly oldLeaderSilentMs: number | null;
-  /** The old leader said that it has removed the address. */
+  /** The old leader confirmed that it removed the address. */
   readonly released: boolean;
-  /** Since the end of a pause in which it may have been heard last; null outside. */
+  /** Time since the end of a pause in which the old leader may have last been heard, or null. */
   readonly sincePauseMs: number | null;
-  /** Fulfilled when clients may write; where it is left out, `opened` says so. */
+  /** Resolves when clients may write. Defaults to `opened`. */
   readonly admitted?: Promise<unknown>;
-  /** Fulfilled when the server is open and verified. */
+  /** Resolves when the server is verified to be writable. */
   readonly opened: Promise<unknown>;
-  /** Aborted when the leadership is over. */
+  /** Aborted when the leadership ends. */
   readonly signal: AbortSignal;
 }
 
-/** For a cluster without a virtual address: everything is done at once. */
+/** For a cluster without a virtual IP. */
 export const noVirtualIp: VirtualIp = {
   address: "",
   leaseMs: 0,
@@ -82,16 +83,16 @@ export const noVirtualIp: VirtualIp = {
   holds: () => false,
 };
 
-/** The kernel removes an address up to so much late: it rounds its timers. */
+/** The kernel rounds its timers, so it may remove an address this much too late. */
 export const kernelLateMs = 300;
 
 /**
- * A word of the quorum that is older renews nothing. The followers count the leader's silence from
- * that word, and the lease of the address from the renewal: the two must not drift apart.
+ * An older quorum confirmation does not renew the lease. Followers measure from the confirmed
+ * heartbeat and the kernel from the renewal, so the two times must stay close.
  */
 export const confirmationAgeMsMax = 500;
 
-/** So many leases the address lives in a pause: the agent may be restarted meanwhile. */
+/** During a pause the lease is this many times longer, so that the agent can be restarted. */
 const leasesInPause = 5;
 
 /** How long the kernel keeps the address after a renewal. */
@@ -99,13 +100,13 @@ export function addressLifeMs(leaseMs: number, paused: boolean): number {
   return paused ? leasesInPause * leaseMs : leaseMs;
 }
 
-/** How long a winner waits before the old leader's kernel must have removed the address. */
+/** How long a new leader must wait until the old leader's kernel has removed the address. */
 export function waitBeforeAddMs(
   { oldLeaderSilentMs, released, sincePauseMs }: Omit<Claim, "admitted" | "opened" | "signal">,
   leaseMs: number,
 ): number {
   if (released) return 0;
-  // A voter that was only just started heard none: one may have renewed its address a moment ago.
+  // A newly started voter has heard no leader, so assume a renewal a moment ago.
   const silentMs = oldLeaderSilentMs ?? 0;
   const longMs = sincePauseMs === null
     ? -Infinity
@@ -114,8 +115,8 @@ export function waitBeforeAddMs(
 }
 
 /**
- * Ends when no host has the address any more: the next leader is told so, and need not wait itself. Rejected
- * when the leadership is over.
+ * Resolves when no host can still have the address, so that an interim leader can tell its
+ * successor not to wait. Rejects if the leadership ends.
  */
 export function untilFree(
   { address, leaseMs }: VirtualIp,
@@ -126,19 +127,22 @@ export function untilFree(
   return waitUnless(claim.signal, clock, waitMs);
 }
 
-/** How sure this node is to lead just now. */
+/** How recently a quorum confirmed this leadership. */
 export type LeaseFreshness = "fresh" | "aging" | "over";
 
 export interface Leadership {
-  /** When the newest heartbeat round was sent that a quorum answered; -Infinity: does not lead. */
+  /**
+   * Send time of the latest heartbeat that a quorum answered; -Infinity if the node is not the
+   * leader.
+   */
   readonly confirmedAt: number;
-  /** A leader that no quorum answered for so long has lost its leadership. */
+  /** The leadership ends if no quorum has answered for this long. */
   readonly leaseMs: number;
-  /** But in a pause, in which nothing else ends it. */
+  /** During a pause the leadership does not expire. */
   readonly paused: boolean;
 }
 
-/** Judges a leadership at the time `now`, of the same clock as `confirmedAt`. */
+/** `now` must come from the same clock as `confirmedAt`. */
 export function leaseFreshness(
   { confirmedAt, leaseMs, paused }: Leadership,
   now: number,
@@ -149,8 +153,8 @@ export function leaseFreshness(
 }
 
 /**
- * When the newest confirmed round was sent, from the end of the leadership lease. A node that nobody
- * can replace needs no lease (its end is Infinity), so it is confirmed all the time.
+ * Derives the last confirmation time from the end of the leader's lease. A leader that cannot be
+ * replaced has an infinite lease and always counts as confirmed.
  */
 export function confirmedAt(
   lease: { readonly endAt: number; readonly leaseMs: number },
@@ -160,19 +164,19 @@ export function confirmedAt(
 }
 
 export interface Renewals {
-  /** The confirmation that the last renewal was made for. */
+  /** The confirmation on which the last renewal was based. */
   readonly renewedFor: number;
   /** When the last renewal began. */
   readonly renewedAt: number;
   readonly underWay: boolean;
-  /** Lease of the address. */
+  /** The lifetime of the address. */
   readonly addressMs: number;
 }
 
-/** Rounds that come faster than this part of the lease do not each start a command. */
+/** Limits the number of commands when heartbeats are frequent. */
 const renewalsPerLeaseMax = 8;
 
-/** Is a renewal due? Only on a new and fresh word of the quorum, and one at a time. */
+/** A renewal needs a new and fresh quorum confirmation, and no running command. */
 export function renewalDue(renewals: Renewals, leadership: Leadership, now: number): boolean {
   if (renewals.underWay || leadership.confirmedAt <= renewals.renewedFor) return false;
   if (now - renewals.renewedAt < renewals.addressMs / renewalsPerLeaseMax) return false;
@@ -180,9 +184,9 @@ export function renewalDue(renewals: Renewals, leadership: Leadership, now: numb
 }
 
 /**
- * What the return of a command that added or renewed the address means. Such a command re-creates an
- * absent address, and it may have been delayed by a freeze of the whole host: then the address is
- * back although nobody wants it, and must go again.
+ * Decides what to do after an add or renew command. The command recreates an absent address, and a
+ * host freeze may have delayed it until after the leadership ended. The address must then be
+ * removed again.
  */
 export function afterCommand(
   seen: { readonly wanted: boolean; readonly standing: LeaseFreshness },
@@ -190,12 +194,12 @@ export function afterCommand(
   return seen.wanted && seen.standing !== "over" ? "keep" : "remove";
 }
 
-/** When the neighbours are told after a take-over: a switch or a lossy link may miss the first. */
+/** Announcement times after taking the address. A switch or a lossy link may miss the first. */
 const announceAtMs: readonly number[] = [0, 200, 1_000, 3_000, 10_000];
-/** From then on they are told so often: a partition between clients and this host heals unseen. */
+/** The later interval, because a partition between clients and this host can heal unnoticed. */
 const announceEveryMs = 30_000;
 
-/** How long after announcement number `count` (the first is 0) the next one follows. */
+/** The delay after announcement number `count`, counted from 0. */
 export function nextAnnouncementMs(count: number): number {
   const from = announceAtMs[count];
   const to = announceAtMs[count + 1];

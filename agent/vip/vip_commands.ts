@@ -1,13 +1,13 @@
 /**
- * The commands around a virtual address as argument lists, and what their answers mean. Programs:
- * ip(8) of iproute2, arping(8) of iputils (not the other program of that name), and for IPv6
- * ndisc6(8) and ndptool(8), which are optional.
+ * Builds the commands that manage the virtual IP, and parses their output. Uses ip(8) from
+ * iproute2, arping(8) from iputils (not the other program of that name) and, optionally for IPv6,
+ * ndisc6(8) and ndptool(8).
  */
 import type { VipConfig } from "../config/config_shape.ts";
 
 export type Command = readonly string[];
 
-/** A command and what it reads. */
+/** A command and its standard input. */
 export interface Instruction {
   readonly command: Command;
   readonly stdin?: string;
@@ -18,29 +18,29 @@ export interface ListedAddress {
   readonly interface: string;
   readonly address: string;
   readonly prefix: number;
-  /** Infinity for an address that the kernel does not remove by itself. */
+  /** Infinity for a permanent address. */
   readonly validSeconds: number;
-  /** Other names of the interface, which ip(8) takes as well. */
+  /** Alternative interface names, which ip(8) also accepts. */
   readonly altNames?: readonly string[];
-  /** What its neighbours send to; left out where it has none. */
+  /** The interface's MAC address, if it has one. */
   readonly hardware?: string;
 }
 
-/** What `valid_life_time` says for ever. */
+/** The `valid_life_time` of a permanent address. */
 const forever = 4_294_967_295;
 
 const wholeIpv4 = 32;
-/** Behind every route to the same network that the host has by an address of its own. */
+/** Ranks after any route to the same network through the host's own addresses. */
 const routeMetric = 30_000;
 
-/** The address as it stands on the interface. */
+/** The address with the prefix that it gets on the interface. */
 export function placed<T extends { readonly address: string; readonly prefix: number }>(vip: T): T {
-  // Beside an address of the same IPv4 network, one of the two is secondary, and the kernel removes it with
-  // the other one: the host would lose its own. An address without a network is neither.
+  // Of two addresses in one IPv4 network, one is secondary and is removed with the other, so the
+  // host could lose its own address. A /32 is neither primary nor secondary.
   return isIpv6(vip.address) ? vip : { ...vip, prefix: wholeIpv4 };
 }
 
-/** Adds the address, or lengthens its life: one instruction for both, safe to repeat. */
+/** Adds the address or renews its lease. Idempotent. */
 export function addCommand(vip: VipConfig): Instruction {
   const [first = [], ...more] = addWords(vip);
   const ip = ["ip", family(vip.address)];
@@ -56,12 +56,12 @@ function addWords(vip: VipConfig): readonly Command[] {
   const { address, prefix, leaseMs, interface: name } = vip;
   const seconds = leaseMs === Infinity ? "forever" : String(Math.ceil(leaseMs / 1000));
   const place = ["addr", "replace", `${address}/${placed(vip).prefix}`, "dev", name];
-  // A deprecated address is served but never chosen for connections that this host opens, which
-  // would break when the address moves. The kernel's own probe would hold it back for seconds.
+  // A deprecated address accepts connections but is never chosen for outgoing ones, which would
+  // break when it moves. Duplicate address detection would delay it by seconds.
   if (isIpv6(address)) return [[...place, "valid_lft", seconds, "preferred_lft", "0", "nodad"]];
   const add = [...place, "valid_lft", seconds, "preferred_lft", seconds];
   if (prefix === wholeIpv4) return [add];
-  // Its network is reached by a route, which goes with the address.
+  // The route to its network is removed with the address.
   const route = ["route", "replace", `${networkOf(address, prefix)}/${prefix}`, "dev", name];
   return [add, [...route, "scope", "link", "src", address, "metric", String(routeMetric)]];
 }
@@ -74,7 +74,7 @@ export function networkOf(address: string, prefix: number): string {
   }).join(".");
 }
 
-/** Takes an address away that `ip` listed, from the interface where it was seen. */
+/** Removes a listed address from its interface. */
 export function removeCommand(
   listed: Pick<ListedAddress, "address" | "prefix" | "interface">,
 ): Command {
@@ -82,7 +82,10 @@ export function removeCommand(
   return ["ip", family(address), "addr", "del", `${address}/${prefix}`, "dev", listed.interface];
 }
 
-/** The same, and what is left then: one process, as clients wait for it. An address that is absent is no end. */
+/**
+ * Removes the address and lists the rest in one process, because clients are waiting. An absent
+ * address is not an error.
+ */
 export function removeAndList(
   listed: Pick<ListedAddress, "address" | "prefix" | "interface">,
 ): Instruction {
@@ -96,17 +99,17 @@ export function listCommand(address: string): Command {
   return ["ip", family(address), "-json", "addr", "show"];
 }
 
-/** Lets the kernel forget what it knows of the address, so that it has to ask for it anew. */
+/** Deletes the neighbor entry, so that the kernel sends a new request. */
 export function forgetCommand({ address, interface: name }: VipConfig): Command {
   return ["ip", family(address), "neigh", "del", address, "dev", name];
 }
 
-/** What the kernel heard when it last asked for an IPv6 address. */
+/** Shows the neighbor entry of an IPv6 address. */
 export function heardCommand({ address, interface: name }: VipConfig): Command {
   return ["ip", family(address), "neigh", "show", address, "dev", name];
 }
 
-/** Who has the address as far as is known: `holder` is a hardware address. */
+/** The result of a probe. `holder` is a MAC address. */
 export type Occupancy =
   | { readonly kind: "free" }
   | { readonly kind: "taken"; readonly holder: string }
@@ -114,14 +117,14 @@ export type Occupancy =
 
 const hardwareAddress = /([0-9a-f]{2}:){5}[0-9a-f]{2}/i;
 
-/** Reads the output of `heardCommand`, some time after the kernel began to ask; null: it never asked. */
+/** Parses the output of `heardCommand`. Null if the kernel sent no request. */
 export function readHeard(text: string): Occupancy | null {
   const holder = hardwareAddress.exec(text)?.[0];
   if (holder !== undefined) return { kind: "taken", holder };
   return /\b(INCOMPLETE|FAILED)\b/.test(text) ? { kind: "free" } : null;
 }
 
-/** The same of an IPv4 address, from /proc/net/arp: a hardware address of zeros is one that nobody gave. */
+/** The same for IPv4, from /proc/net/arp. An all-zero MAC address means no reply. */
 export function readNeighbours(
   table: string,
   { address, interface: name }: Pick<VipConfig, "address" | "interface">,
@@ -134,7 +137,7 @@ export function readNeighbours(
   return null;
 }
 
-/** Asks for the address past the kernel, and listens for a whole second. */
+/** Probes without the kernel's neighbor table, and listens for a full second. */
 export function probeCommand(vip: VipConfig): Command {
   if (isIpv6(vip.address)) {
     return ["ndisc6", "-1", "-q", "-r", "1", "-w", "1000", vip.address, vip.interface];
@@ -142,7 +145,9 @@ export function probeCommand(vip: VipConfig): Command {
   return ["arping", "-D", "-c", "1", "-w", "1", "-I", vip.interface, vip.address];
 }
 
-/** Reads how `probeCommand` ended; null for every end but one after a whole second or an answer. */
+/**
+ * Parses the result of `probeCommand`. Null unless it got a reply or listened for the full second.
+ */
 export function readProbe(
   command: Command,
   ended: { readonly code: number; readonly output: string },
@@ -150,7 +155,7 @@ export function readProbe(
   const { code, output } = ended;
   const holder = hardwareAddress.exec(output)?.[0];
   if (holder !== undefined) return { kind: "taken", holder };
-  // An interface such as "lo" has no neighbours who could have the address.
+  // An interface such as "lo" has no neighbors that could have the address.
   if (/is not ARPable/.test(output)) return { kind: "free" };
   const silent = command[0] === "arping"
     ? code === 0 && /Received 0 response/.test(output)
@@ -158,7 +163,7 @@ export function readProbe(
   return silent ? { kind: "free" } : null;
 }
 
-/** Tells the neighbours where the address is. Some listen to requests only, some to replies only. */
+/** Announces the address. Some neighbors accept only requests, and some only replies. */
 export function announceCommands(vip: VipConfig): readonly Command[] {
   if (isIpv6(vip.address)) {
     return [["ndptool", "-t", "na", "-U", "-i", vip.interface, "-T", vip.address, "send"]];
@@ -167,12 +172,12 @@ export function announceCommands(vip: VipConfig): readonly Command[] {
   return [["arping", "-U", ...rest], ["arping", "-A", ...rest]];
 }
 
-/** Shows the version of each program besides ip(8), to see whether it is there. */
+/** Version commands that show whether each optional program is installed. */
 export function helperCommands({ address }: VipConfig): readonly Command[] {
   return isIpv6(address) ? [["ndisc6", "-V"], ["ndptool", "-h"]] : [["arping", "-V"]];
 }
 
-/** Reads the output of `listCommand`. Throws where it is not a list of interfaces. */
+/** Parses the output of `listCommand`. Throws if it is not a list of interfaces. */
 export function readAddresses(text: string): readonly ListedAddress[] {
   const links: unknown = JSON.parse(text === "" ? "[]" : text);
   if (!Array.isArray(links)) throw new TypeError(`Expected a list of interfaces, found ${text}`);
@@ -186,7 +191,7 @@ export function readAddresses(text: string): readonly ListedAddress[] {
   });
 }
 
-/** Is it on the interface of this name? */
+/** Whether the address is on the named interface. */
 export function isOn(listed: ListedAddress, name: string): boolean {
   return listed.interface === name || listed.altNames?.includes(name) === true;
 }
@@ -194,7 +199,7 @@ export function isOn(listed: ListedAddress, name: string): boolean {
 function readEntry(ifname: string, entry: unknown): ListedAddress {
   const { local, prefixlen, valid_life_time: seconds } = asRecord(entry);
   return {
-    // The other end of a veth pair stands behind an @ in some versions.
+    // Some versions append "@" and the name of the veth peer.
     interface: ifname.replace(/@.*$/, ""),
     address: String(local),
     prefix: Number(prefixlen),
@@ -206,7 +211,7 @@ function asRecord(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? value as Record<string, unknown> : {};
 }
 
-/** True for two spellings of one address; IPv6 has many. */
+/** Compares addresses, allowing for the many spellings of IPv6. */
 export function sameAddress(left: string, right: string): boolean {
   return canonical(left) === canonical(right);
 }
@@ -224,7 +229,7 @@ function family(address: string): "-4" | "-6" {
   return isIpv6(address) ? "-6" : "-4";
 }
 
-/** Which Debian package brings a program. */
+/** The Debian package of each program. */
 const packages: Readonly<Record<string, string>> = {
   ip: "iproute2",
   arping: "iputils-arping",
@@ -233,14 +238,14 @@ const packages: Readonly<Record<string, string>> = {
   nft: "nftables",
 };
 
-/** What an operator can do about a command that failed; null when its own words say enough. */
+/** The fix for a failed command, or null if its output is enough. */
 export function fixFor(
   command: Command,
   failure: { readonly started: boolean; readonly output: string },
 ): string | null {
   const program = command[0] ?? "";
   if (!failure.started) return `install the package ${packages[program] ?? program}`;
-  // Another program of that name takes other options; its own errors would lead astray.
+  // The other arping has different options, and its errors would be misleading.
   if (program === "arping" && command[1] === "-V") return "install the package iputils-arping";
   if (/not permitted|permission denied/i.test(failure.output)) {
     return "run the agent as root or give it the capabilities CAP_NET_ADMIN and CAP_NET_RAW";

@@ -21,7 +21,7 @@ import {
 const four = { address: "192.0.2.9", prefix: 24, interface: "eth0", leaseMs: 2_000 };
 const six = { address: "2001:db8::9", prefix: 64, interface: "eth0", leaseMs: 2_000 };
 
-Deno.test("an IPv4 address is added with the lease as its life", () => {
+Deno.test("an IPv4 address is added with the lease as its lifetime", () => {
   const { command, stdin } = addCommand({ ...four, prefix: 32 });
   assert.equal(
     command.join(" "),
@@ -32,13 +32,13 @@ Deno.test("an IPv4 address is added with the lease as its life", () => {
   assert.equal(listCommand(four.address).join(" "), "ip -4 -json addr show");
 });
 
-Deno.test("an address is removed, and looked for, by one process", () => {
+Deno.test("one process removes the address and lists the remaining ones", () => {
   const { command, stdin } = removeAndList(placed(four));
   assert.equal(command.join(" "), "ip -force -4 -json -batch -");
   assert.equal(stdin, "addr del 192.0.2.9/32 dev eth0\naddr show\n");
 });
 
-Deno.test("an IPv4 address stands beside the host's own, and its network is a route", () => {
+Deno.test("an IPv4 address is added as a /32, with a route to its network", () => {
   const { command, stdin } = addCommand(four);
   assert.equal(command.join(" "), "ip -4 -batch -");
   assert.deepEqual(stdin?.split("\n"), [
@@ -50,7 +50,7 @@ Deno.test("an IPv4 address stands beside the host's own, and its network is a ro
   assert.match(wide.stdin ?? "", /route replace 172\.31\.240\.0\/20 /);
 });
 
-Deno.test("an IPv6 address is served at once and never a source of connections", () => {
+Deno.test("an IPv6 address is usable at once and is never a source address", () => {
   assert.equal(
     addCommand(six).command.join(" "),
     "ip -6 addr replace 2001:db8::9/64 dev eth0 valid_lft 2 preferred_lft 0 nodad",
@@ -58,7 +58,7 @@ Deno.test("an IPv6 address is served at once and never a source of connections",
   assert.equal(removeCommand(placed(six)).join(" "), "ip -6 addr del 2001:db8::9/64 dev eth0");
 });
 
-Deno.test("the kernel is told to forget what it knows, and later asked what it heard", () => {
+Deno.test("the neighbor entry is deleted before a probe and read afterwards", () => {
   assert.equal(forgetCommand(four).join(" "), "ip -4 neigh del 192.0.2.9 dev eth0");
   assert.equal(heardCommand(six).join(" "), "ip -6 neigh show 2001:db8::9 dev eth0");
   const holder = "02:00:00:00:00:01";
@@ -75,7 +75,7 @@ Deno.test("the kernel is told to forget what it knows, and later asked what it h
   assert.equal(readNeighbours(table, four), null);
 });
 
-Deno.test("a probe proves something when it was answered or listened to its end", () => {
+Deno.test("a probe counts only if it got a reply or listened to the end", () => {
   const [arping, ndisc6] = [probeCommand(four), probeCommand(six)];
   const free = { kind: "free" };
   const silent = "Sent 1 probes (1 broadcast(s))\nReceived 0 response(s)\n";
@@ -105,7 +105,7 @@ Deno.test("the probe and the announcements use the program of the family", () =>
   );
 });
 
-Deno.test("readAddresses() reads what ip prints, with and without an end", () => {
+Deno.test("readAddresses() parses addresses with and without a lifetime", () => {
   const text = `[{"ifindex":2,"ifname":"eth0@if7","flags":["UP"],"addr_info":[
     {"family":"inet","local":"192.0.2.1","prefixlen":24,"valid_life_time":4294967295},
     {"family":"inet","local":"192.0.2.9","prefixlen":24,"dynamic":true,"valid_life_time":2}]},

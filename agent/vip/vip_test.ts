@@ -14,7 +14,7 @@ import {
 const leadership = { confirmedAt: 10_000, leaseMs: 1_500, paused: false };
 const idle = { renewedFor: 9_000, renewedAt: 9_000, underWay: false, addressMs: 2_000 };
 
-Deno.test("waitBeforeAddMs() counts the old lease from the last word of the old leader", () => {
+Deno.test("waitBeforeAddMs() counts the old lease from the old leader's last heartbeat", () => {
   const cases = [
     [0, false, 2_300],
     [300, false, 2_000],
@@ -31,9 +31,9 @@ Deno.test("waitBeforeAddMs() counts the old lease from the last word of the old 
   }
 });
 
-Deno.test("waitBeforeAddMs() knows that the address lives longer in a pause", () => {
+Deno.test("waitBeforeAddMs() allows for the longer lease of a pause", () => {
   const cases = [
-    // Silent for so long, so long ago the pause ended, and the wait.
+    // Time since the last heartbeat, time since the pause ended, expected wait.
     [0, 0, 10_300],
     [4_000, 0, 6_300],
     [4_000, 7_000, 3_300],
@@ -47,7 +47,7 @@ Deno.test("waitBeforeAddMs() knows that the address lives longer in a pause", ()
   }
 });
 
-Deno.test("standing() is fresh, then aging, then over", () => {
+Deno.test("leaseFreshness() is fresh, then aging, then over", () => {
   assert.equal(leaseFreshness(leadership, 10_000), "fresh");
   assert.equal(leaseFreshness(leadership, 10_000 + confirmationAgeMsMax), "fresh");
   assert.equal(leaseFreshness(leadership, 10_001 + confirmationAgeMsMax), "aging");
@@ -59,21 +59,21 @@ Deno.test("standing() is fresh, then aging, then over", () => {
   );
 });
 
-Deno.test("standing() of a leadership lease shorter than the freshness is over in time", () => {
+Deno.test("leaseFreshness() ends a lease that is shorter than the freshness limit in time", () => {
   assert.equal(leaseFreshness({ confirmedAt: 0, leaseMs: 200, paused: false }, 200), "over");
 });
 
-Deno.test("standing() in a pause is never over by itself", () => {
+Deno.test("leaseFreshness() is never over during a pause", () => {
   assert.equal(leaseFreshness({ ...leadership, paused: true }, 99_000), "aging");
 });
 
-Deno.test("confirmedAt() is the sending of the round, and now where no lease is needed", () => {
+Deno.test("confirmedAt() is the heartbeat's send time, or now if no lease is needed", () => {
   assert.equal(confirmedAt({ endAt: 11_500, leaseMs: 1_500 }, 10_700), 10_000);
   assert.equal(confirmedAt({ endAt: Infinity, leaseMs: 1_500 }, 10_700), 10_700);
   assert.equal(confirmedAt({ endAt: -Infinity, leaseMs: 1_500 }, 10_700), -Infinity);
 });
 
-Deno.test("renewalDue() wants a new and fresh word of the quorum, one command at a time", () => {
+Deno.test("renewalDue() needs a new, fresh confirmation and no running command", () => {
   assert.equal(renewalDue(idle, leadership, 10_010), true);
   assert.equal(renewalDue({ ...idle, underWay: true }, leadership, 10_010), false);
   assert.equal(renewalDue({ ...idle, renewedFor: 10_000 }, leadership, 10_010), false);
@@ -82,11 +82,11 @@ Deno.test("renewalDue() wants a new and fresh word of the quorum, one command at
   assert.equal(renewalDue(idle, leadership, 60_000), false);
 });
 
-Deno.test("no renewal outlives the wait of a winner by more than the age of its confirmation", () => {
+Deno.test("a lease outlasts a new leader's wait by at most the age of its confirmation", () => {
   const addressMs = idle.addressMs;
   for (let now = 10_000; now < 14_000; now += 7) {
     if (!renewalDue(idle, leadership, now)) continue;
-    // A follower heard the confirmed round not before it was sent, and wins at once.
+    // Worst case: a follower received the heartbeat when it was sent, and wins at once.
     const addedAt = leadership.confirmedAt +
       waitBeforeAddMs({ oldLeaderSilentMs: 0, released: false, sincePauseMs: null }, addressMs);
     assert.ok(now + addressMs + kernelLateMs - addedAt <= confirmationAgeMsMax);
@@ -100,7 +100,7 @@ Deno.test("afterCommand() removes what a late command brought back", () => {
   assert.equal(afterCommand({ wanted: false, standing: "fresh" }), "remove");
 });
 
-Deno.test("announcements are dense after a take-over and never stop", () => {
+Deno.test("announcements are frequent at first and never stop", () => {
   const times = [0];
   for (let count = 0; count < 6; count++) {
     times.push((times.at(-1) ?? 0) + nextAnnouncementMs(count));
@@ -108,7 +108,7 @@ Deno.test("announcements are dense after a take-over and never stop", () => {
   assert.deepEqual(times, [0, 200, 1_000, 3_000, 10_000, 40_000, 70_000]);
 });
 
-Deno.test("without a virtual address a take waits for the opening, and fails with it", async () => {
+Deno.test("without a virtual IP, take() waits for the promotion and fails with it", async () => {
   const { signal } = new AbortController();
   const claim = { oldLeaderSilentMs: 0, released: false, sincePauseMs: null, signal };
   await noVirtualIp.take({ ...claim, opened: Promise.resolve() });

@@ -1,53 +1,55 @@
 /**
- * What becomes of the virtual address when this agent is killed or frozen: a shell beside it hears of each
- * renewal, and gives the address up when it hears nothing more. The kernel would do that too, moments
- * later, but without a word to the clients, who would wait for their answers for ever.
+ * Removes the virtual IP if the agent is killed or frozen. A shell process is notified of each
+ * renewal; when the notifications stop, it resets the clients and removes the address. The kernel
+ * would remove it moments later, but without resets, so clients would wait forever.
  */
 import type { VipConfig } from "../config/config_shape.ts";
 import { type Place, refuseCommand, resetCommand } from "./client_reset_commands.ts";
 import { placed, removeCommand } from "./vip_commands.ts";
 
-/** The kernel removes an address on time or late, and never early. */
+/**
+ * The watchdog fires this long before the lease ends. The kernel never removes an address early.
+ */
 const beforeMs = 100;
 const over = "over";
 const wait = `while read -r -t "$1" word; do [ "$word" = ${over} ] && exit; done`;
 const refuse = `printf %s "$2" | nft -f -`;
 
-/** One for each agent. Where there is no bash, the kernel's lease has to do. */
+/** Without bash, only the kernel's lease applies. */
 export class VipWatchdog {
   readonly #vip: VipConfig;
-  /** Heard by the shell; null while there is none. */
-  #words: WritableStreamDefaultWriter<Uint8Array> | null = null;
-  #carriedOut = false;
+  /** The shell's standard input; null while no shell is running. */
+  #stdin: WritableStreamDefaultWriter<Uint8Array> | null = null;
+  #fired = false;
 
   constructor(vip: VipConfig) {
     this.#vip = vip;
   }
 
   /**
-   * The address was added, or its lease lengthened. True where the will was carried out since the last
-   * time, as the agent was late: clients may still be refused.
+   * Reports a renewal. Returns true if the watchdog has fired since the last call, in which case
+   * clients may still be rejected.
    */
   renew(place: Place): boolean {
-    const late = this.#carriedOut;
-    this.#carriedOut = false;
-    this.#words ??= this.#write(place);
-    void this.#say("renewed");
+    const late = this.#fired;
+    this.#fired = false;
+    this.#stdin ??= this.#spawn(place);
+    void this.#send("renewed");
     return late;
   }
 
-  /** The agent has seen to the address itself, or its next run will. */
+  /** Stops the shell: this agent, or its next process, takes care of the address. */
   async revoke(): Promise<void> {
-    const said = this.#say(over);
-    this.#words = null;
-    await said;
+    const sent = this.#send(over);
+    this.#stdin = null;
+    await sent;
   }
 
-  /** Null where there is no bash. */
-  #write(place: Place): WritableStreamDefaultWriter<Uint8Array> | null {
+  /** Starts the shell. Null if bash is missing. */
+  #spawn(place: Place): WritableStreamDefaultWriter<Uint8Array> | null {
     const vip = this.#vip;
     const { stdin: refusal = "" } = refuseCommand(place);
-    // No word of theirs means anything to a shell: the configuration takes no such names.
+    // These arguments need no quoting: the configuration rejects shell metacharacters.
     const rest = [resetCommand(place), removeCommand(placed(vip))].map((words) => words.join(" "));
     const script = [wait, refuse, ...rest].join("; ");
     const seconds = String((vip.leaseMs - beforeMs) / 1_000);
@@ -58,9 +60,9 @@ export class VipWatchdog {
       shell.unref();
       const words = shell.stdin.getWriter();
       void shell.status.then(() => {
-        if (this.#words !== words) return;
-        this.#carriedOut = true;
-        this.#words = null;
+        if (this.#stdin !== words) return;
+        this.#fired = true;
+        this.#stdin = null;
       });
       return words;
     } catch {
@@ -68,8 +70,8 @@ export class VipWatchdog {
     }
   }
 
-  async #say(word: string): Promise<void> {
-    // Nobody reads it where the shell has ended.
-    await this.#words?.write(new TextEncoder().encode(`${word}\n`)).catch(() => {});
+  async #send(word: string): Promise<void> {
+    // The write fails if the shell has exited.
+    await this.#stdin?.write(new TextEncoder().encode(`${word}\n`)).catch(() => {});
   }
 }

@@ -1,26 +1,27 @@
-/** Does the binary log of a server that cannot say where it ends still move? Pure. */
+/** Detects a stalled binary log on a server that cannot report the log's end position. Pure. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 
-/** What that question remembers from look to look. */
+/** State kept between polls. */
 export interface LogMemory {
   readonly since: number;
-  /** How far the log was written then. */
+  /** How far the log had been written at `since`. */
   readonly written: string;
-  /** Commits that are in the log wait for their acknowledgement. */
+  /** Logged commits are waiting for their acknowledgement. */
   readonly waiting: boolean;
 }
 
 /**
- * A rotation may wait behind commits that wait, and their disk is fine. But the next commit brings an
- * acknowledgement that was lost, and a full disk lets no commit through: so not for ever.
+ * A log rotation can wait for unacknowledged commits although the disk is healthy. The wait is
+ * still limited: the next commit would replace a lost acknowledgement, unless a full disk blocks
+ * it.
  */
 const waitingMsMax = 60_000;
 
 /**
- * For how long has something held the binary log without writing to it? A large commit writes, and a full
- * disk does not; either keeps all other commits waiting. A rotation (FLUSH LOGS, or a full file) writes
- * nothing either while it waits for commits that are in the log and wait for their acknowledgement: that
- * is a time of its own, as what they wait for is not the disk. Null while nothing holds the log.
+ * Tracks how long the binary log has been locked without progress; null if it is not locked. Both a
+ * large commit and a full disk block other commits, but only the large commit writes. A rotation
+ * (FLUSH LOGS or a full file) that waits for unacknowledged commits does not write either. It is
+ * timed separately, because the disk is not the cause.
  */
 export function watchLog(
   memory: LogMemory | null,
@@ -33,14 +34,14 @@ export function watchLog(
   return { since: at, written, waiting };
 }
 
-/** Was it held for too long, at the time `now`? */
+/** Whether the log has been locked without progress for too long. */
 export function isStuck(log: LogMemory | null, now: number, patienceMs: number): boolean {
   return log !== null && now - log.since >= (log.waiting ? waitingMsMax : patienceMs);
 }
 
 /**
- * Since when a look has waited that was just answered: with the binary log, where that has just moved; and
- * for nothing, `Infinity`, while nobody knows yet how long it is held.
+ * The time from which to measure this poll's latency. If the binary log has just resumed, that is
+ * the start of its stall. `Infinity` while the length of the stall is unknown.
  */
 export function polledSince(
   now: LogMemory | null,
@@ -52,14 +53,14 @@ export function polledSince(
   return held === null || held === now ? Infinity : held.since;
 }
 
-/** The binary log as one look after the other sees it. */
+/** Tracks the binary log across polls. */
 export class BinlogProgress {
   #log: LogMemory | null = null;
-  #standsStill = false;
+  #stalled = false;
 
   /**
-   * `waitedMs` is how slow the server was: see `polledSince`. What stood still for longer than `patienceMs`, as an
-   * operator may allow by `stillMs`, was frozen and not slow. `news` is for the log.
+   * `waitedMs` is the server's latency; see `polledSince`. A stall longer than `patienceMs`, which
+   * `stillMs` may allow, counts as a freeze and not as latency. `news` is a message for the log.
    */
   see(
     facts: Parameters<typeof watchLog>[1],
@@ -67,15 +68,15 @@ export class BinlogProgress {
       Record<"begun" | "now" | "patienceMs" | "stillMs", number>
     >,
   ): { readonly stuck: boolean; readonly news: string | null; readonly waitedMs: number } {
-    const [held, stoodStill] = [this.#log, this.#standsStill];
+    const [held, wasStalled] = [this.#log, this.#stalled];
     const log = watchLog(held, facts, begun);
     this.#log = log;
-    this.#standsStill = isStuck(log, now, patienceMs);
+    this.#stalled = isStuck(log, now, patienceMs);
     const stuck = isStuck(log, now, Math.max(patienceMs, stillMs));
-    const news = this.#standsStill && !stoodStill && !stuck
-      ? "The binary log does not move, and all commits wait: its disk is frozen or fails"
+    const news = this.#stalled && !wasStalled && !stuck
+      ? "The binary log is stalled and all commits are waiting: its disk is frozen or failing"
       : null;
-    const waitedMs = now - polledSince(log, stoodStill ? null : held, begun);
+    const waitedMs = now - polledSince(log, wasStalled ? null : held, begun);
     return { stuck, news, waitedMs };
   }
 }

@@ -7,7 +7,7 @@ const held = (binlogHeld: string | null, waitSessions = 0) => ({
   semiSyncSource: { ...followerFacts.semiSyncSource, waitSessions },
 });
 
-Deno.test("a binary log that is held counts as stuck only while nothing is written to it", () => {
+Deno.test("a locked binary log is stuck only while nothing is written to it", () => {
   const first = watchLog(null, held("100"), 1_000);
   assert.deepEqual(first, { since: 1_000, written: "100", waiting: false });
   assert.equal(watchLog(first, held("100"), 1_900), first, "a full disk");
@@ -16,22 +16,22 @@ Deno.test("a binary log that is held counts as stuck only while nothing is writt
   assert.equal(watchLog(grown, held(null), 2_100), null);
 });
 
-Deno.test("a rotation that waits for commits without an acknowledgement is no stuck binary log", () => {
+Deno.test("a rotation that waits for unacknowledged commits is not a stuck binary log", () => {
   const first = watchLog(null, held("100", 1), 1_000);
   assert.equal(watchLog(first, held("100", 1), 9_000), first);
   assert.ok(!isStuck(first, 60_000, 1_000));
-  // A full disk that holds back all new commits is seen once the older ones were acknowledged.
+  // A full disk that blocks new commits is detected once the older ones are acknowledged.
   const alone = watchLog(first, held("100"), 10_000);
   assert.equal(watchLog(alone, held("100"), 11_000), alone);
   assert.ok(!isStuck(alone, 10_900, 1_000) && isStuck(alone, 11_000, 1_000));
 });
 
-Deno.test("a full disk that holds back the commit after a lost acknowledgement is seen in a minute", () => {
+Deno.test("a full disk after a lost acknowledgement is detected within a minute", () => {
   const waiting = watchLog(null, held("100", 1), 1_000);
   assert.ok(!isStuck(waiting, 60_900, 1_000) && isStuck(waiting, 61_000, 1_000));
 });
 
-Deno.test("how long a binary log was held counts as a slow look once it moved", () => {
+Deno.test("a binary log stall counts as poll latency once it has ended", () => {
   const before = { since: 1_000, written: "100", waiting: false };
   assert.equal(polledSince(null, null, 1_900), 1_900, "an ordinary look");
   assert.equal(polledSince(before, null, 1_000), Infinity, "it is held");

@@ -1,7 +1,8 @@
 /**
- * Against flapping. What made one leader's server too slow, a load or a storage that all share, meets the next one
- * too, and each failover leaves a colder cache. So after the second one a leader has patience for a while. Only doubt
- * is held back: what is dead, stopped or cut off is replaced as fast as ever. Pure.
+ * Prevents flapping. The load or shared storage that made one primary too slow affects the next one
+ * too, and each failover leaves a colder cache. After the second such failover, the timeout for a
+ * slow server is therefore raised for a while. A dead, stopped or partitioned primary is still
+ * replaced at once. Pure.
  */
 import { formatDuration } from "../../raft/reason_messages.ts";
 import type { Durable } from "../../raft/types.ts";
@@ -11,13 +12,16 @@ import { pollTimeoutMsMax } from "./poll_failure.ts";
 
 export type Cooldown = NonNullable<NodeStatus["cooldown"]>;
 
-/** Null while there is none. It is read from the history, so it outlives leaders and agents. */
+/**
+ * The cooldown in force, or null. It is derived from the history, so it survives failovers and
+ * agent restarts.
+ */
 export function cooldownOf(
   parts: readonly Part[],
   { membership, pause }: Pick<Durable, "membership" | "pause">,
   { date, forMs }: { readonly date: number; readonly forMs: number },
 ): Cooldown | null {
-  // `cluster resume` is a pause that ends at once: an operator has seen what was before.
+  // `cluster resume` is a pause that ends at once, and acknowledges all earlier failovers.
   const seenAt = pause?.until ?? -Infinity;
   const [last, before] = parts
     .filter((part) => part.cluster === membership?.cluster && wasTooSlow(part))
@@ -27,14 +31,16 @@ export function cooldownOf(
   if (last === undefined || before === undefined || last - before >= forMs) return null;
   const leftMs = last + forMs - date;
   if (leftMs <= 0) return null;
-  const sentence = `cooldown for another ${formatDuration(leftMs)}, as two leaders were replaced ` +
-    `for a slow MySQL: this one may be silent for ${formatDuration(pollTimeoutMsMax)} ` +
-    '("xenon cluster resume" ends that)';
+  const sentence = `cooldown for another ${formatDuration(leftMs)} after two failovers ` +
+    `caused by a slow MySQL: the primary may be unresponsive for ${
+      formatDuration(pollTimeoutMsMax)
+    } ` +
+    '("xenon cluster resume" ends the cooldown)';
   const until = new Date(last + forMs).toISOString();
   return { leftMs, until, patienceMs: pollTimeoutMsMax, sentence };
 }
 
-/** Times are those of other hosts. One whose clock is further ahead would make it last that much longer. */
+/** The times come from other hosts. A clock further ahead than this would prolong the cooldown. */
 const aheadMsMax = 60_000;
 
 function wasTooSlow(part: Part): boolean {

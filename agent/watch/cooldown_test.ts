@@ -29,13 +29,13 @@ function after(parts: readonly Lost[], pause: Durable["pause"] = null, forMs = 1
   return cooldownOf(parts, { membership, pause }, { date, forMs });
 }
 
-Deno.test("a cooldown runs from the second slow leader on, and says how it is ended", () => {
+Deno.test("a cooldown starts after the second slow primary, and names the command that ends it", () => {
   assert.deepEqual(after([slow(11), slow(2), slow(40)]), {
     leftMs: 8 * minute,
     until: "2026-12-24T03:08:00.000Z",
     patienceMs: 10_000,
-    sentence: "cooldown for another 8 min, as two leaders were replaced for a slow MySQL: this " +
-      'one may be silent for 10 s ("xenon cluster resume" ends that)',
+    sentence: "cooldown for another 8 min after two failovers for a slow MySQL: this " +
+      'one may be unresponsive for 10 s ("xenon cluster resume" ends the cooldown)',
   });
 });
 
@@ -53,15 +53,15 @@ const without: Readonly<Record<string, readonly Lost[]>> = {
 };
 
 for (const [what, parts] of Object.entries(without)) {
-  Deno.test(`no cooldown comes of ${what}`, () => assert.equal(after(parts), null));
+  Deno.test(`no cooldown after ${what}`, () => assert.equal(after(parts), null));
 }
 
-Deno.test("cluster resume ends a cooldown, and two more slow leaders begin the next", () => {
+Deno.test("cluster resume ends a cooldown, and two more slow primaries start the next", () => {
   const resumed = { number: 1, reason: "", until: date - 3 * minute };
   assert.equal(after([slow(5), slow(4), slow(2)], resumed), null);
   assert.equal(after([slow(4), slow(2), slow(1)], resumed)?.leftMs, 9 * minute);
 });
 
-Deno.test("a cooldown of 0 is none", () => {
+Deno.test("a duration of 0 disables the cooldown", () => {
   assert.equal(after([slow(-0.5), slow(-0.5)], null, 0), null);
 });

@@ -1,30 +1,31 @@
-/** Why a server is not started, in sentences for its status. */
+/** Status messages that explain why MySQL is not being started. */
 import { messageOf } from "../../lib/message_of.ts";
 import type { Server } from "../ports.ts";
 
-export const gone = "the server process is gone";
+export const gone = "the server process has exited";
 
-export const keepsDying = "it died soon after its start, so the next one waits, up to a minute: " +
+export const keepsDying =
+  "it crashed soon after starting, so the next restart is delayed by up to a minute: " +
   '"xenon mysql start" starts it at once';
 
-/** No start helps here, and a server could only leave debris behind. */
+/** Starting would fail and leave files behind. */
 export function noData(folder: string): string {
-  return `its data folder ${JSON.stringify(folder)} holds no data: ` +
-    '"xenon mysql rebuildme" gives it a copy of the cluster\'s';
+  return `its data directory ${JSON.stringify(folder)} is empty: ` +
+    'rebuild it with "xenon mysql rebuildme"';
 }
 
 /**
- * A server that starts on a full disk waits, whoever started it, and would notice new space up to a minute
- * later. Null while there is space.
+ * A server that starts on a full disk blocks, and takes up to a minute to notice free space. Null
+ * if there is space.
  */
 export async function noSpace(server: Pick<Server, "fullDataFolder">): Promise<string | null> {
   const folder = await server.fullDataFolder();
   if (folder === null) return null;
-  return `the disk of its data folder ${JSON.stringify(folder)} is full: ` +
-    "free some space, then it is started";
+  return `the disk of its data directory ${JSON.stringify(folder)} is full: ` +
+    "free some space, and it will start";
 }
 
-/** No process came of a start. The lines of its error log are for the log, not for a status. */
+/** Shortens a start error for the status. The error log lines go only to the agent's log. */
 export function noProcess(error: unknown): string {
   return messageOf(error).replace(
     /[;:] the last lines of its error log.*$/s,

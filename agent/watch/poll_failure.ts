@@ -1,36 +1,41 @@
-/** What a look that failed says about the server: that it goes down, hangs, or only keeps the agent out. */
+/** Classifies a failed poll: the server is shutting down, is hung, or only rejects the agent. */
 import { slowLoginAdvice } from "../../mysql/client/slow_logins.ts";
 import type { ServerSnapshot } from "../ports.ts";
 
 export type FailedPoll = ServerSnapshot & { readonly kind: "failed" };
 export type SuccessfulPoll = ServerSnapshot & { readonly kind: "seen" };
 
-/** What is known besides. */
+/** The context of a failed poll. */
 export interface Unresponsiveness {
-  /** Did this run of the server answer before? */
+  /** Whether this mysqld process has responded before. */
   readonly answered: boolean;
   readonly silentMs: number;
   readonly patienceMs: number;
 }
 
-/** How a server is that tells nothing. A slow one counts as hung, though it may only have too much to do. */
+/**
+ * The health of an unresponsive server. A slow one is treated as hung, although it may only be
+ * overloaded.
+ */
 export type Unhealthy = "dead" | "hung" | "slow" | "unknown";
 
-/** The most that patience with a server that does not answer is stretched to. */
+/** The upper limit of the adaptive poll timeout. */
 export const pollTimeoutMsMax = 10_000;
 
-const waiting = `MySQL has not said a word to my login yet: ${slowLoginAdvice}`;
+const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slowLoginAdvice}`;
 
-/** Null while nothing can be said yet. Who is "hung" or "slow" gives up leading, and is killed if need be. */
+/**
+ * Null if it is too early to tell. A "hung" or "slow" primary is fenced, and killed if necessary.
+ */
 export function classifyPollFailure(
   { reason, because }: FailedPoll,
   { answered, silentMs, patienceMs }: Unresponsiveness,
 ): { readonly health: Unhealthy; readonly because: string } | null {
-  // It answers, so patience would not help.
+  // The server responded, so waiting longer would not help.
   if (reason === "denied") return { health: "unknown", because };
   if (reason === "refused" && answered) {
-    // A clean stop closes the door first and then tells waiting clients "committed".
-    const stopping = "it takes no connections any more: somebody is stopping it";
+    // A clean shutdown first refuses connections, then reports waiting commits as successful.
+    const stopping = "it refuses connections and is probably shutting down";
     return { health: "hung", because: stopping };
   }
   if (silentMs < patienceMs || reason === "stalled") return null;

@@ -1,14 +1,17 @@
-/** What was seen of the present run of a server, and how the last one ended. */
+/** Tracks the current mysqld process, and how the previous one ended. */
 export class ServerRun {
   #state: "new" | "answered" | "closing" = "new";
   #killed = false;
 
-  /** Did it answer before? Then a door that closes means that it is going down. */
+  /** Whether it has responded. If so, a refused connection means that it is shutting down. */
   get answered(): boolean {
     return this.#state !== "new";
   }
 
-  /** Did the last one end at once, with nobody asking it to stop? False where this agent did not see it. */
+  /**
+   * Whether the previous process ended abruptly, without a shutdown. False if this agent did not
+   * see it end.
+   */
   get killed(): boolean {
     return this.#killed;
   }
@@ -17,7 +20,7 @@ export class ServerRun {
     this.#state = "answered";
   }
 
-  /** It takes no connections. */
+  /** The server refused a connection. */
   refuses(): void {
     if (this.answered) this.#state = "closing";
   }
@@ -27,7 +30,7 @@ export class ServerRun {
     this.#state = "new";
   }
 
-  /** Nothing is known of it any more. */
+  /** Resets what is known about the current process. */
   forget(): void {
     this.#state = "new";
   }

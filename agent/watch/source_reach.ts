@@ -1,7 +1,7 @@
 /**
- * Notices that the source cannot be reached any more, seconds before the receiver does: MySQL believes
- * in a silent connection for replica_net_timeout, and a receiver that connects again is slow to stop,
- * which the next vote would have to wait for.
+ * Detects an unreachable source seconds before the receiver does. MySQL keeps a dead connection for
+ * replica_net_timeout, and a reconnecting receiver is slow to stop, which would delay the next
+ * vote.
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { Clock, TakesConnections } from "../ports.ts";
@@ -12,28 +12,28 @@ export interface SourceReachOptions {
   readonly takesConnections: TakesConnections;
 }
 
-/** The receiver has stood at one place of its source's binary log, short of the end, for a while. */
+/** The receiver has stayed at one position, short of the end of the source's binary log. */
 interface Stall {
   readonly source: { readonly host: string; readonly port: number };
   readonly place: string;
   readonly since: number;
-  /** Probes in a row that found nobody. */
+  /** Consecutive failed probes. */
   readonly failed: number;
-  /** Not before this is the source asked again; Infinity while it is being asked. */
-  readonly askAt: number;
+  /** The time of the next probe; Infinity while one is running. */
+  readonly probeAt: number;
 }
 
-/** A receiver is often behind for a moment. */
+/** Brief lag is normal. */
 const stalledMs = 150;
 const probeMs = 300;
-/** One lost packet is no cut. */
+/** One lost packet is not a partition. */
 const failuresNeeded = 2;
-/** A source that answers has a slow replica, or a huge event on its way, and is not asked all the time. */
+/** If the source answers, the replica is slow or a large event is in transit, so probe rarely. */
 const answeredPauseMs = 5_000;
-/** A leader that was silent for longer tells nothing about what is to be received now. */
+/** An older heartbeat does not show what the receiver should have by now. */
 const heardAgoMsMax = 1_000;
 
-/** One for each agent. Asks only while the receiver claims to run and gets nothing that it should get. */
+/** Probes only while the receiver is running, behind, and making no progress. */
 export class SourceReach {
   readonly #options: SourceReachOptions;
   #stall: Stall | null = null;
@@ -42,32 +42,32 @@ export class SourceReach {
     this.#options = options;
   }
 
-  /** True when the source of the running receiver does not answer; to be called with every look. */
+  /** True if the running receiver's source is unreachable. Call it at every poll. */
   lost(facts: ServerFacts, end: LeaderEnd | null): boolean {
     const now = this.#options.clock.now();
     const stall = stallOf(this.#stall, facts, { end, now });
     this.#stall = stall;
     if (stall === null) return false;
-    if (now - stall.since >= stalledMs && now >= stall.askAt) this.#ask(stall);
+    if (now - stall.since >= stalledMs && now >= stall.probeAt) this.#probe(stall);
     return stall.failed >= failuresNeeded;
   }
 
-  #ask(stall: Stall): void {
+  #probe(stall: Stall): void {
     const { clock, takesConnections } = this.#options;
-    const asking = { ...stall, askAt: Infinity };
-    this.#stall = asking;
+    const probing = { ...stall, probeAt: Infinity };
+    this.#stall = probing;
     void takesConnections(stall.source, probeMs).then((answered) => {
-      // What was learned of an earlier standstill says nothing about the present one.
-      if (this.#stall?.place !== asking.place || this.#stall.since !== asking.since) return;
-      const failed = answered ? 0 : asking.failed + 1;
-      const next = { ...asking, failed, askAt: clock.now() + (answered ? answeredPauseMs : 0) };
+      // Ignore the result if the stall has ended meanwhile.
+      if (this.#stall?.place !== probing.place || this.#stall.since !== probing.since) return;
+      const failed = answered ? 0 : probing.failed + 1;
+      const next = { ...probing, failed, probeAt: clock.now() + (answered ? answeredPauseMs : 0) };
       this.#stall = next;
-      if (failed > 0 && failed < failuresNeeded) this.#ask(next);
+      if (failed > 0 && failed < failuresNeeded) this.#probe(next);
     });
   }
 }
 
-/** Any progress, and any change of the source, ends a standstill. */
+/** Any progress, or a change of source, ends a stall. */
 function stallOf(
   before: Stall | null,
   { replication }: ServerFacts,
@@ -85,6 +85,6 @@ function stallOf(
     place,
     since: now,
     failed: 0,
-    askAt: now,
+    probeAt: now,
   };
 }

@@ -1,4 +1,4 @@
-/** When a receiver's source counts as out of reach, and how seldom it is asked. */
+/** When the receiver's source counts as unreachable, and how often it is probed. */
 import assert from "node:assert/strict";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
@@ -6,14 +6,14 @@ import { SourceReach } from "./source_reach.ts";
 
 const lookEveryMs = 200;
 
-/** A follower whose leader has written up to 900, on a network that can be cut. */
+/** A replica whose primary has written up to position 900, on a network that can be partitioned. */
 class Stage {
   readonly clock = new FakeClock();
   readonly asked: number[] = [];
   connected = true;
   position = 900;
   logEnd: string | null = "binlog.000001:900";
-  /** Whether the agents hear each other. */
+  /** Whether heartbeats arrive. */
   heard = true;
   #heardAt = this.clock.now();
   readonly #reach = new SourceReach({
@@ -25,7 +25,7 @@ class Stage {
     },
   });
 
-  /** Looks for so long; gives after how many ms the source counted as lost first, -1 for never. */
+  /** Polls for this long. Returns when the source first counted as lost, or -1. */
   async look(ms: number): Promise<number> {
     const begun = this.clock.now();
     let lostAfterMs = -1;
@@ -47,14 +47,14 @@ class Stage {
   }
 }
 
-Deno.test("a receiver that has everything asks nobody", async () => {
+Deno.test("a caught-up receiver triggers no probe", async () => {
   const stage = new Stage();
   stage.connected = false;
   assert.equal(await stage.look(10_000), -1);
   assert.deepEqual(stage.asked, []);
 });
 
-Deno.test("a source that lets nobody in is lost within 1.2 s", async () => {
+Deno.test("an unreachable source is detected within 1.2 s", async () => {
   const stage = new Stage();
   stage.connected = false;
   stage.logEnd = "binlog.000001:1000";
@@ -66,7 +66,7 @@ Deno.test("a source that lets nobody in is lost within 1.2 s", async () => {
   assert.equal(await stage.look(1_000), -1, "it is back, though nothing has come yet");
 });
 
-Deno.test("a receiver that comes forward is slow, and its source is not asked", async () => {
+Deno.test("a slow receiver that makes progress triggers no probe", async () => {
   const stage = new Stage();
   stage.connected = false;
   stage.logEnd = "binlog.000001:1000000";
@@ -77,14 +77,14 @@ Deno.test("a receiver that comes forward is slow, and its source is not asked", 
   assert.deepEqual(stage.asked, []);
 });
 
-Deno.test("a huge event on its way is no cut, and the source is hardly asked meanwhile", async () => {
+Deno.test("a large event in transit is not a partition, and triggers few probes", async () => {
   const stage = new Stage();
   stage.logEnd = "binlog.000001:900000000";
   assert.equal(await stage.look(20_000), -1);
   assert(stage.asked.length >= 3 && stage.asked.length <= 5, String(stage.asked.length));
 });
 
-Deno.test("one lost packet is no cut", async () => {
+Deno.test("one lost packet is not a partition", async () => {
   const stage = new Stage();
   stage.logEnd = "binlog.000001:1000";
   stage.connected = false;
@@ -94,7 +94,7 @@ Deno.test("one lost packet is no cut", async () => {
   assert.equal(await stage.look(5_000), -1);
 });
 
-Deno.test("a leader that says nothing tells nothing about what is missing", async () => {
+Deno.test("without heartbeats the receiver does not count as stalled", async () => {
   const stage = new Stage();
   stage.connected = false;
   stage.heard = false;

@@ -1,4 +1,4 @@
-/** Facts about the server, reduced to what the protocol needs. Pure: one look in, one view out. */
+/** Reduces a poll of the server to the `ServerView` that the Raft core needs. Pure. */
 import { isLaterLog } from "../../mysql/binary_log/name.ts";
 import { applierHasFailed, type ServerFacts, unapplied } from "../../mysql/facts/facts.ts";
 import { count, type GtidSet } from "../../mysql/gtid.ts";
@@ -18,31 +18,31 @@ import type { ServerIdentity } from "../ports.ts";
 import { gtidPositions, position } from "../positions.ts";
 import type { Unhealthy } from "./poll_failure.ts";
 
-/** The protocol's word for one life of the server. */
+/** The Raft core's identifier for a mysqld process. */
 export function incarnationOf(identity: ServerIdentity | null): Incarnation | null {
   if (identity === null) return null;
   return { boot: identity.bootId, process: `${identity.pid}/${identity.startTime}` };
 }
 
-/** What the agent adds to a look. */
+/** What the agent knows in addition to the poll. */
 export interface ViewContext {
   readonly incarnation: Incarnation | null;
-  /** GTIDs that were born here while this node did not lead. */
+  /** GTIDs that originated here while this server was not the primary. */
   readonly errant: string;
   readonly inStep: boolean;
-  /** The receiver still runs, and its source takes no connections. */
+  /** The receiver is running, but its source is unreachable. */
   readonly sourceLost: boolean;
-  /** Commits have waited for their acknowledgement without any progress. */
+  /** Commits have been waiting for acknowledgements without any progress. */
   readonly blocked: boolean;
-  /** When the look began. */
+  /** When the poll began. */
   readonly at: number;
-  /** A reason of the agent's own against leading; null when there is none. */
+  /** The agent's own reason why the node is ineligible, or null. */
   readonly unfit: Reason | null;
-  /** The view before this one. */
+  /** The previous view. */
   readonly before: Pick<ServerView, "applying">;
 }
 
-/** The view of a server that answered. */
+/** The view of a server that responded. */
 export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
   const { replication } = facts;
   const reasons = whyIneligible(facts, "stand");
@@ -72,7 +72,7 @@ export function viewOf(facts: ServerFacts, context: ViewContext): ServerView {
     relayLog: relayLogOf(facts),
     relayLogLost: relayLogLost(facts),
     startForgot: facts.durability.relayLogRecovery
-      ? "relay_log_recovery=ON throws received transactions away"
+      ? "relay_log_recovery=ON discards received transactions"
       : null,
     processRestartForgets: processForgets(facts),
     hostRestartForgets: processForgets(facts) ?? hostForgets(facts),
@@ -84,7 +84,10 @@ function relayLogOf(facts: ServerFacts): RelayLog | null {
   return file === null ? null : { name: facts.relayLogBase, file };
 }
 
-/** Later transactions may be applied before it, so only the first one tells that the applier is held up. */
+/**
+ * Tracks the first unapplied transaction, because a parallel applier can finish later ones while it
+ * is stuck.
+ */
 function applyingNow(left: GtidSet, { before, at }: ViewContext): ServerView["applying"] {
   const [first] = left.sources;
   if (first === undefined) return null;
@@ -94,7 +97,7 @@ function applyingNow(left: GtidSet, { before, at }: ViewContext): ServerView["ap
     : { transaction, since: at };
 }
 
-/** Can clients log in and write here? */
+/** Whether clients can log in and write. */
 export function acceptsWrites(
   { superReadOnly, readOnly, offlineMode }: Pick<
     ServerFacts,
@@ -104,13 +107,13 @@ export function acceptsWrites(
   return !superReadOnly && !readOnly && !offlineMode;
 }
 
-/** executed ∪ received, without what is known to be errant. */
+/** Executed and received transactions, without known errant ones. */
 export function heldOf(facts: ServerFacts, errant: string): Position {
   const all = gtidPositions.union(position(facts.executed), position(facts.received));
   return errant === "" ? all : gtidPositions.subtract(all, position(errant));
 }
 
-/** The view of a server that did not answer, or whose process is gone. */
+/** The view of a server that did not respond or is not running. */
 export function unreachableView(
   before: ServerView,
   health: Unhealthy,
@@ -134,21 +137,21 @@ export function unreachableView(
 
 function processForgets(facts: ServerFacts): string | null {
   if (facts.durability.flushLogAtTrxCommit !== 0) return null;
-  return "innodb_flush_log_at_trx_commit=0 loses what was applied";
+  return "innodb_flush_log_at_trx_commit=0 loses applied transactions";
 }
 
 function hostForgets(facts: ServerFacts): string | null {
   const { syncRelayLog, syncBinlog, flushLogAtTrxCommit } = facts.durability;
   if (syncRelayLog !== 1) return `sync_relay_log=${syncRelayLog} loses received transactions`;
-  // The relay log drops what was applied, so that it may be in no file any more.
-  if (syncBinlog !== 1) return `sync_binlog=${syncBinlog} loses what was applied`;
+  // Applied transactions are purged from the relay log, so they may then be in no file.
+  if (syncBinlog !== 1) return `sync_binlog=${syncBinlog} loses applied transactions`;
   if (flushLogAtTrxCommit !== 1) {
-    return `innodb_flush_log_at_trx_commit=${flushLogAtTrxCommit} loses what was applied`;
+    return `innodb_flush_log_at_trx_commit=${flushLogAtTrxCommit} loses applied transactions`;
   }
   return null;
 }
 
-/** What a crash of its host costs a server that follows with these settings; null for nothing. */
+/** Why a host crash would lose transactions on a replica with these settings, or null. */
 export function settingsForget(settings: readonly Setting[]): string | null {
   const loose = settings.find(({ name, value }) =>
     name === "sync_relay_log" && value !== "1" ||
@@ -157,21 +160,21 @@ export function settingsForget(settings: readonly Setting[]): string | null {
   return loose === undefined ? null : `slave-sysvars has ${loose.name}=${loose.value}`;
 }
 
-/** They are set at the start of replication, which acknowledges before the next look tells of them. */
+/** The replica settings take effect when replication starts, before a poll can show them. */
 export function withSettings(view: ServerView, host: string | null): ServerView {
   return { ...view, hostRestartForgets: view.hostRestartForgets ?? host };
 }
 
-/** What the question "do commits wait without progress?" remembers from look to look. */
+/** State kept between polls to detect blocked commits. */
 export interface WaitMemory {
   readonly since: number | null;
   readonly executed: string;
 }
 
-/** Every commit waits a moment; only this long without a single one getting through counts. */
+/** Every commit waits briefly. Commits count as blocked only if none completes for this long. */
 const blockedMs = 1_000;
 
-/** Has the source half of semi-sync held all commits up for a second? */
+/** Whether semi-sync has blocked all commits for a second. */
 export function watchWaiting(
   memory: WaitMemory,
   facts: ServerFacts,
@@ -185,22 +188,23 @@ export function watchWaiting(
   return { memory: { since, executed }, blocked: at - since >= blockedMs };
 }
 
-/** What the question "in step with the leader?" remembers from look to look. */
+/** State kept between polls to decide whether the replica has caught up. */
 export interface StepMemory {
-  /** Since when the receiver has been seen running against one source, without a gap. */
+  /** Since when the receiver has been running continuously against one source. */
   readonly runningSince: number | null;
   readonly source: string;
 }
 
-/** Where a leader's binary log ended, and when this node heard it. */
+/** The end of the primary's binary log, and when this node heard of it. */
 export interface LeaderEnd {
   readonly logEnd: string | null;
   readonly heardAt: number;
 }
 
 /**
- * In step: the applier works, and the receiver read up to an end of the leader's binary log that was looked up after the
- * receiver had connected. The leader's executed set would not do: it leaves out commits that wait.
+ * A replica has caught up if its applier works and its receiver has reached an end of the primary's
+ * binary log that was read after the receiver connected. The primary's executed GTID set cannot be
+ * used, because it omits waiting commits.
  */
 export function watchStep(
   memory: StepMemory,
@@ -224,7 +228,7 @@ export function watchStep(
   return { memory: next, inStep: reaches(read, end.logEnd) };
 }
 
-/** Is this place of a binary log at its `end`? */
+/** Whether a binary log position is at or after `end`. */
 export function reaches(read: readonly [string, number], end: string): boolean {
   const colon = end.lastIndexOf(":");
   const [file, offset] = [end.slice(0, colon), Number(end.slice(colon + 1))];

@@ -27,14 +27,14 @@ Deno.test("only a server without read-only flags and offline_mode is writable fo
   assert.deepEqual(seen({ readOnly: true, superReadOnly: true }), [false, false]);
 });
 
-Deno.test("the end of the binary log is as old as its look, and unknown of a silent server", () => {
+Deno.test("the binary log end has the time of its poll, and is unknown without a response", () => {
   const view = viewOf(open, context);
   assert.equal(view.logEnd, "binlog.000001:4");
   assert.equal(view.logEndAt, 100);
   assert.equal(unreachableView(view, "unknown", "nobody may look").logEnd, null);
 });
 
-Deno.test("a view says where the relay log stands, and why it cannot be read", () => {
+Deno.test("a view has the relay log position, and why the log cannot be read", () => {
   const seen = (replication: Partial<ReplicationFacts> | null) => {
     const { relayLog, relayLogLost } = viewOf(followerWith({ replication }), context);
     return [relayLog, relayLogLost];
@@ -52,7 +52,7 @@ Deno.test("a view says where the relay log stands, and why it cannot be read", (
   ]);
 });
 
-Deno.test("what a start threw away is told apart from what the next restart costs", () => {
+Deno.test("a loss at startup is reported separately from the risk of the next restart", () => {
   const told = (durability: Partial<ServerFacts["durability"]>) => {
     const kept = { ...open.durability, syncRelayLog: 1, ...durability };
     const view = viewOf({ ...open, durability: kept }, context);
@@ -68,7 +68,7 @@ Deno.test("what a start threw away is told apart from what the next restart cost
   assert.deepEqual(told({ flushLogAtTrxCommit: 0 }), [null, `${flush}=0`, `${flush}=0`]);
 });
 
-Deno.test("settings of followers that lose something count before the server has them", () => {
+Deno.test("unsafe replica settings count before they are applied", () => {
   const kept = { ...open.durability, syncRelayLog: 1 };
   const incarnation = { boot: "1", process: "1" };
   const view = viewOf({ ...open, durability: kept }, { ...context, incarnation });

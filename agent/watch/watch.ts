@@ -1,6 +1,6 @@
 /**
- * Watches the server beside the agent: glances at its process, a look inside it a few
- * times a second, and a restart when it died. Reports views; decides nothing.
+ * Monitors the local MySQL: checks its process, polls it several times a second, and restarts it
+ * after a crash. It reports views to the Raft core and makes no failover decisions.
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -39,26 +39,28 @@ import {
 } from "./view.ts";
 import type { WatchOptions } from "./watch_options.ts";
 
-/** A process that somebody stopped is hung at once; this much is forgiven. */
+/** A process that has been stopped by a signal for this long counts as hung. */
 const stoppedMaxMs = 260;
-/** A dead server is started again after the hand-over, not beside it: both want the processor. */
+/**
+ * Delays the restart of a crashed server, so that it does not compete with the failover for CPU.
+ */
 const restartAfterMs = 500;
-/** Replicas that have not got in after so long never will. */
+/** How long replicas may take to log in before waiting commits count as blocked. */
 const enteringMsMax = 60_000;
-/** How often the files of a running server are looked for. */
+/** How often to check that a running server's data files still exist. */
 const dataEveryMs = 1_000;
 /** A killed server's sockets can stay open for over 100 ms, but /proc shows its death at once. */
 const processCheckEveryMs = 20;
 /** How often to search for mysqld while it is not running. */
 const searchEveryMs = 100;
 
-/** The watch over one server. Everything it starts ends with `stop`. */
+/** `stop` ends all of its tasks. */
 export class Watch {
   readonly run = new ServerRun();
   readonly #options: WatchOptions;
   #identity: ServerIdentity | null = null;
-  /** Why what answers is not our server; then nobody looks into it. */
-  #stranger: string | null = null;
+  /** Describes a foreign server found in place of this one. It is not polled. */
+  #foreignServer: string | null = null;
   #view: ServerView = UNSEEN_SERVER;
   #facts: ServerFacts | null = null;
   #factsAt = -Infinity;
@@ -66,35 +68,35 @@ export class Watch {
   #step: StepMemory = { runningSince: null, source: "" };
   #log = new BinlogProgress();
   #waiting: WaitMemory = { since: null, executed: "" };
-  /** Looks that began before the last change of the server are not believed. */
+  /** Incremented when the server is changed, so that earlier polls are discarded. */
   #generation = 0;
   #stoppedSince: number | null = null;
-  #slowestLookMs = 0;
+  #slowestPollMs = 0;
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #stopped = false;
   #unfit = { because: null as Reason | null, until: -Infinity };
-  /** It was started here and has not answered since. */
+  /** The agent has started the server, which has not responded yet. */
   #starting = false;
-  /** Who runs the server; null until it is found or started. */
+  /** Who started the server; null until it is found or started. */
   #startedBy: "agent" | "other" | null = null;
-  /** Somebody waits for a start that he asked for, whatever the monitor thinks. */
-  #startWish: PromiseWithResolvers<void> | null = null;
-  #soughtAt = -Infinity;
+  /** A pending operator request to start the server, even if monitoring is off. */
+  #startRequest: PromiseWithResolvers<void> | null = null;
+  #searchedAt = -Infinity;
   readonly #tasks: Readonly<Record<"find" | "poll" | "data" | "process", Periodic>>;
 
   constructor(options: WatchOptions) {
     this.#options = options;
     this.#reach = new SourceReach(options);
     const onError = (error: unknown) =>
-      options.log.write("error", `Cannot watch the server: ${messageOf(error)}`, {});
+      options.log.write("error", `Cannot monitor the server: ${messageOf(error)}`, {});
     const task = (run: PeriodicOptions["run"], intervalMs: PeriodicOptions["intervalMs"]) =>
       new Periodic({ clock: options.clock, run, intervalMs, onError });
     this.#tasks = {
       find: task(() => this.#findProcess(), null),
-      poll: task(() => this.#look(), options.lookEveryMs),
+      poll: task(() => this.#poll(), options.lookEveryMs),
       data: task(() => this.#checkData(), dataEveryMs),
-      process: task(() => this.#glance(), processCheckEveryMs),
+      process: task(() => this.#checkProcess(), processCheckEveryMs),
     };
   }
 
@@ -106,28 +108,28 @@ export class Watch {
     return this.#identity;
   }
 
-  /** Is a start of this agent under way, and likely to be over soon? */
+  /** Whether the agent is starting the server and expects it to be up soon. */
   get starting(): boolean {
     const tookMs = this.#options.clock.now() - (this.#restarts.startedAt ?? -Infinity);
     return this.#starting && this.#view.health === "dead" && tookMs < usualStartMsMax;
   }
 
-  /** Is the server left to whoever started it, also after a crash? */
+  /** Whether the server is left to the process that started it, even after a crash. */
   get observesOnly(): boolean {
     return this.#startedBy === "other" && !this.#options.managed();
   }
 
-  /** Monotonic time of the last look that was answered. */
+  /** Monotonic time of the last successful poll. */
   get factsAt(): number {
     return this.#factsAt;
   }
 
-  /** Monotonic time of the last look, -Infinity while the server does not answer. */
+  /** Like `factsAt`, but -Infinity while the server is not responding. */
   get answeredAt(): number {
     return this.#facts === null ? -Infinity : this.#factsAt;
   }
 
-  /** The state of the server in few words. */
+  /** A short description of the server's health. */
   get condition(): string {
     const { health, unfit } = this.#view;
     return unfit === null ? health : `${health}: ${reasonMessage(unfit)}`;
@@ -140,39 +142,41 @@ export class Watch {
 
   stop(): void {
     this.#stopped = true;
-    this.#startWish?.reject(new Error("Cannot start the server as the agent ends"));
+    this.#startRequest?.reject(new Error("Cannot start the server: the agent is stopping"));
     for (const task of Object.values(this.#tasks)) task.stop();
   }
 
-  /** Starts the server unless it runs, at once; rejects with the reason when that cannot be done. */
+  /**
+   * Starts the server now unless it is running. Rejects with the reason if it cannot be started.
+   */
   startNow(): Promise<void> {
     if (this.#identity !== null) return Promise.resolve();
-    this.#startWish ??= Promise.withResolvers<void>();
+    this.#startRequest ??= Promise.withResolvers<void>();
     this.#tasks.find.runNow();
-    return this.#startWish.promise;
+    return this.#startRequest.promise;
   }
 
-  /** A promotion failed here: for a while somebody else should try. */
+  /** Makes the node ineligible for a while, for example after a failed promotion. */
   unfitFor(ms: number, because: Reason): void {
     this.#unfit = { because, until: this.#options.clock.now() + ms };
   }
 
-  /** The server was changed on purpose: what was read before says nothing any more. */
+  /** The agent has changed the server, so polls in progress are discarded. */
   changed(): void {
     this.#generation++;
   }
 
-  /** Something waits for the next look: it is taken at once. */
+  /** Polls now. */
   hurry(): void {
     this.#tasks.poll.runNow();
   }
 
-  #glance(): void {
+  #checkProcess(): void {
     if (this.#stopped) return;
     const identity = this.#identity;
     const { clock, server } = this.#options;
     if (identity === null) {
-      if (clock.now() - this.#soughtAt >= searchEveryMs) this.#tasks.find.runNow();
+      if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
       return;
     }
     const life = server.glance(identity);
@@ -183,7 +187,7 @@ export class Watch {
     }
     this.#stoppedSince ??= clock.now();
     if (clock.now() - this.#stoppedSince >= stoppedMaxMs && this.#view.health !== "hung") {
-      this.#silent("hung", "the server process is stopped (SIGSTOP)");
+      this.#reportUnavailable("hung", "the server process is stopped (SIGSTOP)");
     }
   }
 
@@ -193,137 +197,142 @@ export class Watch {
     this.#restartAt = this.#options.clock.now() + restartAfterMs;
     this.#stoppedSince = null;
     this.changed();
-    this.#silent("dead", this.#startFailed() ?? gone);
+    this.#reportUnavailable("dead", this.#startFailed() ?? gone);
   }
 
-  /** Says once why a start came to nothing; null when it was no start that failed. */
+  /** Logs a failed start once. Null if no start was in progress. */
   #startFailed(): string | null {
     if (!this.#starting) return null;
     this.#starting = false;
-    const said = this.#options.server.whyItDied().replaceAll("\n", " | ");
-    this.#options.log.write("warning", `The server ended during its start; ${said}`, {});
-    return "it ended during its start: its error log says why";
+    const logTail = this.#options.server.whyItDied().replaceAll("\n", " | ");
+    this.#options.log.write("warning", `The server exited during startup; ${logTail}`, {});
+    return "it exited during startup: see its error log";
   }
 
-  /** Without its files a server goes on from memory, and what it acknowledges dies with it. */
+  /**
+   * A server whose files were deleted keeps running from memory, and would lose what it
+   * acknowledges.
+   */
   async #checkData(): Promise<void> {
     const { server, log, apart, managed } = this.#options;
     const identity = this.#identity;
     if (identity === null || !this.run.answered || apart() !== null || !managed()) return;
     const folder = await server.emptyDataFolder();
     if (folder === null || identity !== this.#identity || apart() !== null) return;
-    const why = `its data folder ${JSON.stringify(folder)} holds no data any more`;
-    log.write("error", `Killing the server, as ${why}: it must not acknowledge anything`, {});
+    const why = `its data directory ${JSON.stringify(folder)} has been emptied`;
+    log.write("error", `Killing the server because ${why}: it must not acknowledge anything`, {});
     server.kill(identity);
   }
 
-  #silent(health: Unhealthy, because: string): void {
+  #reportUnavailable(health: Unhealthy, because: string): void {
     this.#view = unreachableView(this.#view, health, because);
     this.#facts = null;
     this.#log = new BinlogProgress();
     this.#options.report(this.#view, null);
   }
 
-  /** Knows the process by pid and start time; starts it when it should run and does not. */
+  /** Finds the process, or starts it if it should be running. */
   async #findProcess(): Promise<void> {
-    const wish = this.#startWish;
-    // Nobody asks for another search meanwhile.
-    this.#soughtAt = Infinity;
+    const request = this.#startRequest;
+    // Prevent another search from being scheduled meanwhile.
+    this.#searchedAt = Infinity;
     try {
-      await this.#findOrStart(wish !== null);
+      await this.#findOrStart(request !== null);
     } catch (error) {
-      if (wish === null) throw error;
-      wish.reject(error);
+      if (request === null) throw error;
+      request.reject(error);
     } finally {
-      this.#soughtAt = this.#options.clock.now();
+      this.#searchedAt = this.#options.clock.now();
     }
-    if (wish === null) return;
-    wish.resolve();
-    this.#startWish = null;
+    if (request === null) return;
+    request.resolve();
+    this.#startRequest = null;
   }
 
-  async #findOrStart(wished: boolean): Promise<void> {
+  async #findOrStart(requested: boolean): Promise<void> {
     if (this.#identity !== null) return;
     const { clock, server, log, monitor } = this.#options;
     this.#identity = await server.identify();
-    this.#stranger = this.#identity === null ? server.stranger?.() ?? null : null;
-    if (this.#identity !== null || this.#stranger !== null) this.#startedBy ??= "other";
+    this.#foreignServer = this.#identity === null ? server.stranger?.() ?? null : null;
+    if (this.#identity !== null || this.#foreignServer !== null) this.#startedBy ??= "other";
     const waits = this.#identity === null ? null : await noSpace(server);
     if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
     if (this.#identity !== null) return;
     const folder = await server.emptyDataFolder();
     const failed = this.#startFailed();
     if (failed !== null || this.#view.health !== "dead") {
-      this.#silent("dead", failed ?? "the server is not running");
+      this.#reportUnavailable("dead", failed ?? "the server is not running");
     }
     const apart = this.#options.apart();
     if (apart !== null) {
-      if (wished) throw new Error(`Cannot start the server: ${apart}`);
+      if (requested) throw new Error(`Cannot start the server: ${apart}`);
       return;
     }
-    if (this.#stranger !== null) return this.#notStarted(this.#stranger, wished);
-    if (folder !== null) return this.#notStarted(noData(folder), wished);
-    if (wished) {
+    if (this.#foreignServer !== null) return this.#notStarted(this.#foreignServer, requested);
+    if (folder !== null) return this.#notStarted(noData(folder), requested);
+    if (requested) {
       this.#restarts = noRestarts;
     } else {
       if (clock.now() < this.#restartAt || !monitor() || this.observesOnly) return;
-      if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#heldBack();
+      if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#reportBackoff();
     }
-    const hindrance = await this.#options.hindrance(wished);
+    const hindrance = await this.#options.hindrance(requested);
     if (hindrance !== null) return this.#notStarted(hindrance, false);
     const full = await noSpace(server);
-    if (full !== null) return this.#notStarted(full, wished);
+    if (full !== null) return this.#notStarted(full, requested);
     this.#restarts = noteStart(this.#restarts, clock.now());
-    const why = wished ? "an operator asked for it" : "it is not running";
-    log.write("warning", `Starting the server, as ${why}`, {});
+    const why = requested ? "an operator requested it" : "it is not running";
+    log.write("warning", `Starting the server because ${why}`, {});
     this.#starting = true;
     this.#startedBy = "agent";
     try {
       await server.start();
-      this.#silent("dead", "it was started and does not answer yet");
+      this.#reportUnavailable("dead", "it is starting and does not accept connections yet");
     } catch (error) {
       this.#starting = false;
-      this.#silent("dead", noProcess(error));
+      this.#reportUnavailable("dead", noProcess(error));
       throw error;
     }
   }
 
-  /** Any other reason says more. */
-  #heldBack(): void {
-    if (this.#view.unfit === gone) this.#silent("dead", keepsDying);
+  /** Reports the restart backoff, unless a more specific reason is already shown. */
+  #reportBackoff(): void {
+    if (this.#view.unfit === gone) this.#reportUnavailable("dead", keepsDying);
   }
 
-  #notStarted(because: string, wished: boolean): void {
-    if (this.#view.unfit !== because) this.#silent("dead", because);
-    if (wished) throw new Error(because);
+  #notStarted(because: string, requested: boolean): void {
+    if (this.#view.unfit !== because) this.#reportUnavailable("dead", because);
+    if (requested) throw new Error(because);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, database, hungMs, stillMs, apart } = this.#options;
-    if (this.#leftToJob(apart() ?? this.#stranger)) return;
+    if (this.#leftToJob(apart() ?? this.#foreignServer)) return;
     const generation = this.#generation;
     const begun = clock.now();
-    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestLookMs));
+    const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestPollMs));
     const look = await database.look(patienceMs);
     if (this.#stopped || generation !== this.#generation || apart() !== null) return;
-    if (look.kind === "failed") return this.#lookFailed(look, patienceMs);
+    if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
     const log = this.#log;
     const limits = { begun, now: clock.now(), patienceMs, stillMs: stillMs() };
     const { stuck, news, waitedMs } = log.see(look.facts, limits);
-    if (stuck) this.#fail("slow", "its binary log does not move: look at its disk");
+    if (stuck) this.#fail("slow", "its binary log is stalled: check its disk");
     if (news !== null) this.#options.log.write("warning", news, {});
     this.#log = log;
     if (stuck) return;
-    // Slow is not dead: that stretches the patience, and is forgotten slowly.
-    this.#slowestLookMs = Math.max(look.stalled ? 0 : waitedMs, this.#slowestLookMs * 0.98);
+    // A slow poll raises the timeout, which then decays gradually.
+    this.#slowestPollMs = Math.max(look.stalled ? 0 : waitedMs, this.#slowestPollMs * 0.98);
     this.#seen(look, begun);
   }
 
-  /** What a job does to the server is none of the protocol's business: for it there is no server. */
+  /** While a job controls the server, the Raft core sees it as down. */
   #leftToJob(apart: string | null): boolean {
     if (apart === null) return false;
-    if (this.#view.health !== "dead" || this.#view.unfit !== apart) this.#silent("dead", apart);
-    // Its looks begin anew afterwards: a closed door is no sign of a server that goes down.
+    if (this.#view.health !== "dead" || this.#view.unfit !== apart) {
+      this.#reportUnavailable("dead", apart);
+    }
+    // Start afresh afterwards, so that a refused connection is not mistaken for a shutdown.
     this.run.forget();
     this.#factsAt = this.#options.clock.now();
     return true;
@@ -348,7 +357,7 @@ export class Watch {
       errant: errant(facts, following()),
       inStep,
       sourceLost: this.#reach.lost(facts, leaderEnd()),
-      // Another leader would wait for the same logins.
+      // Another primary would wait for the same logins.
       blocked: waiting.blocked && !(replicasEnter && waitedMs < enteringMsMax),
       before: this.#view,
       unfit: this.#options.unwanted() ??
@@ -357,24 +366,28 @@ export class Watch {
     report(this.#view, facts);
   }
 
-  #lookFailed(look: FailedPoll, patienceMs: number): void {
+  #pollFailed(look: FailedPoll, patienceMs: number): void {
     if (this.#identity === null) return;
-    // The sockets of a process that was killed close a moment before anybody looks for it.
+    // A killed process may close its sockets before the next process check.
     if (this.#options.server.glance(this.#identity) === "dead") return this.#died();
     if (look.reason === "refused") this.run.refuses();
     const silentMs = this.#options.clock.now() - this.#factsAt;
-    const judged = classifyPollFailure(look, { answered: this.run.answered, silentMs, patienceMs });
+    const failure = classifyPollFailure(look, {
+      answered: this.run.answered,
+      silentMs,
+      patienceMs,
+    });
     const { health } = this.#view;
-    if (judged === null || (health === "dead" && look.reason !== "denied")) return;
-    // A server that hangs greets nobody either.
+    if (failure === null || (health === "dead" && look.reason !== "denied")) return;
+    // A hung server sends no greeting either.
     if (health === "hung" && look.reason === "entering") return;
-    this.#fail(judged.health, judged.because);
+    this.#fail(failure.health, failure.because);
   }
 
-  /** Says it once; a growing silence is not news. */
+  /** Reports each failure once. */
   #fail(health: Unhealthy, because: string): void {
     if (this.#view.health === "hung" && health !== "unknown") return;
     if (this.#view.health === health && this.#view.unfit === because) return;
-    this.#silent(health, because);
+    this.#reportUnavailable(health, because);
   }
 }

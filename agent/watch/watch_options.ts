@@ -1,4 +1,4 @@
-/** What the watch over a server is built of, and whom it tells what it sees. */
+/** The ports, settings and callbacks of the server monitor. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { ServerView } from "../../raft/types.ts";
@@ -7,9 +7,9 @@ import type { LeaderEnd } from "./view.ts";
 
 export interface WatchOptions {
   readonly lookEveryMs: number;
-  /** Without an answer for this long the server counts as hung, unless it was slow before. */
+  /** The server counts as hung after this long without a response; longer if it was slow before. */
   readonly hungMs: () => number;
-  /** For how long its binary log may stand still, where that is longer. */
+  /** How long the binary log may stall, if that is longer. */
   readonly stillMs: () => number;
   readonly clock: Clock;
   readonly database: Database;
@@ -18,18 +18,18 @@ export interface WatchOptions {
   readonly monitor: () => boolean;
   /** False outside a cluster: a server that the agent did not start is then neither started nor killed. */
   readonly managed: () => boolean;
-  /** A reason of the operator's against leading; null when there is none. */
+  /** An operator's reason why the node is ineligible, or null. */
   readonly unwanted: () => Reason | null;
-  /** Why the server is left to a job: it is neither started nor looked at meanwhile. Else null. */
+  /** Why a job controls the server, or null. The server is neither started nor polled meanwhile. */
   readonly apart: () => string | null;
-  /** Takes in a poll, and returns the errant transactions. */
+  /** Processes a poll and returns the errant transactions. */
   readonly errant: (facts: ServerFacts, following: boolean) => string;
-  /** Why the dead server does not start yet; null when it may. See rewind.ts. */
+  /** Why the stopped server must not start yet, or null. See rewind.ts. */
   readonly hindrance: (wished: boolean) => Promise<string | null>;
   readonly takesConnections: TakesConnections;
-  /** Does this node follow now (neither lead nor close)? */
+  /** Whether this node is a follower with no operation in progress. */
   readonly following: () => boolean;
   readonly leaderEnd: () => LeaderEnd | null;
-  /** A new view; `facts` is null when the server did not answer. */
+  /** Receives each new view. `facts` is null if the server did not respond. */
   readonly report: (view: ServerView, facts: ServerFacts | null) => void;
 }

@@ -1,4 +1,4 @@
-/** What the watch does about a server that dies, or whose files are gone. */
+/** How the monitor handles a server that crashes, hangs or loses its files. */
 import assert from "node:assert/strict";
 import { FakeClock } from "../../tests/fakes/clock.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
@@ -8,7 +8,7 @@ import { reasonMessage } from "../../raft/reason_messages.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
-/** A server that answers nothing but its name: enough for its process and its files. */
+/** A fake server with only a process and files. */
 class Stage {
   readonly clock = new FakeClock();
   readonly lines: string[] = [];
@@ -34,7 +34,8 @@ class Stage {
     clock: this.clock,
     database: {
       look: async () => {
-        const { look } = this;
+        const refused = { kind: "failed", reason: "refused", because: "not running" } as const;
+        const look = this.runs ? this.look : refused;
         if (this.lookMs > 0) {
           await new Promise<void>((resolve) => this.clock.after(this.lookMs, resolve));
         }
@@ -76,14 +77,17 @@ class Stage {
   });
 }
 
-Deno.test("a server without its files is not started, and the condition names the way back", async () => {
+Deno.test("a server without data is not started, and the status names the fix", async () => {
   const stage = new Stage();
   stage.runs = false;
   stage.emptyFolder = "/db/data";
   stage.watch.start();
   await stage.clock.advance(5_000);
   assert.deepEqual(stage.done, []);
-  assert.match(stage.watch.condition, /"\/db\/data" holds no data: "xenon mysql rebuildme"/);
+  assert.match(
+    stage.watch.condition,
+    /"\/db\/data" is empty: rebuild it with "xenon mysql rebuildme"/,
+  );
   await assert.rejects(async () => {
     const started = stage.watch.startNow();
     await stage.clock.advance(200);
@@ -102,14 +106,14 @@ Deno.test("a server whose disk is full is not started before there is space", as
   stage.watch.start();
   await stage.clock.advance(120_000);
   assert.deepEqual(stage.done, []);
-  assert.match(stage.watch.condition, /^dead: the disk of its data folder "\/db\/data" is full/);
+  assert.match(stage.watch.condition, /^dead: the disk of its data directory "\/db\/data" is full/);
   stage.fullFolder = null;
   await stage.clock.advance(1_000);
   assert.deepEqual(stage.done, ["start"]);
   stage.watch.stop();
 });
 
-Deno.test("a server that its unit started on a full disk waits for space, and its condition says so", async () => {
+Deno.test("a server that systemd started on a full disk is reported as waiting for space", async () => {
   const stage = new Stage();
   stage.look = { kind: "seen", facts: followerFacts };
   stage.watch.start();
@@ -120,34 +124,34 @@ Deno.test("a server that its unit started on a full disk waits for space, and it
   stage.runs = true;
   stage.look = { kind: "failed", reason: "refused", because: "nobody listens" };
   await stage.clock.advance(1_000);
-  assert.match(stage.watch.condition, /^dead: the disk of its data folder "\/db\/data" is full/);
+  assert.match(stage.watch.condition, /^dead: the disk of its data directory "\/db\/data" is full/);
   stage.look = { kind: "seen", facts: followerFacts };
   await stage.clock.advance(1_000);
   assert.equal(stage.watch.condition, "alive");
   stage.watch.stop();
 });
 
-Deno.test("a start that fails says once why, in one line", async () => {
+Deno.test("a failed start is logged once, on one line", async () => {
   const stage = new Stage();
   stage.runs = false;
   stage.startable = false;
   stage.watch.start();
   await stage.clock.advance(900);
-  assert.equal(stage.watch.condition, "dead: it ended during its start: its error log says why");
+  assert.equal(stage.watch.condition, "dead: it exited during startup: see its error log");
   assert.deepEqual(stage.lines.slice(0, 2), [
-    "Starting the server, as it is not running",
-    "The server ended during its start; its log says: | no memory",
+    "Starting the server because it is not running",
+    "The server exited during startup; its log says: | no memory",
   ]);
   stage.watch.stop();
 });
 
-Deno.test("a start that takes its time, as after an upgrade, is called one", async () => {
+Deno.test("a slow start, as after an upgrade, is reported as starting", async () => {
   const stage = new Stage();
   stage.runs = false;
   stage.watch.start();
   await stage.clock.advance(900);
   assert.deepEqual(stage.done, ["start"]);
-  assert.equal(stage.watch.condition, "dead: it was started and does not answer yet");
+  assert.equal(stage.watch.condition, "dead: it is starting and does not accept connections yet");
   assert.equal(stage.watch.starting, true);
   stage.frozen = true;
   await stage.clock.advance(900);
@@ -155,7 +159,7 @@ Deno.test("a start that takes its time, as after an upgrade, is called one", asy
   stage.watch.stop();
 });
 
-Deno.test("nobody counts on the end of a start that has taken half a minute", async () => {
+Deno.test("a start that has taken half a minute is no longer expected to end soon", async () => {
   const stage = new Stage();
   stage.runs = false;
   stage.watch.start();
@@ -166,7 +170,7 @@ Deno.test("nobody counts on the end of a start that has taken half a minute", as
   stage.watch.stop();
 });
 
-Deno.test("a server that dies soon after each start waits longer, and its condition says so", async () => {
+Deno.test("restarts of a crashing server back off, and the status shows it", async () => {
   const stage = new Stage();
   stage.look = { kind: "seen", facts: followerFacts };
   stage.watch.start();
@@ -179,11 +183,11 @@ Deno.test("a server that dies soon after each start waits longer, and its condit
     await stage.clock.advance(1_000);
     if (deaths < 3) stage.look = { kind: "seen", facts: followerFacts };
   }
-  assert.match(stage.watch.condition, /^dead: it died soon after its start.*"xenon mysql start"/);
+  assert.match(stage.watch.condition, /^dead: it crashed soon after starting.*"xenon mysql start"/);
   stage.watch.stop();
 });
 
-Deno.test("a server whose data folder was emptied is killed: it must not acknowledge any more", async () => {
+Deno.test("a server whose data directory was emptied is killed, so that it stops acknowledging", async () => {
   const stage = new Stage();
   stage.look = { kind: "seen", facts: followerFacts };
   stage.watch.start();
@@ -194,13 +198,13 @@ Deno.test("a server whose data folder was emptied is killed: it must not acknowl
   assert.deepEqual(stage.done, ["kill"]);
   assert.match(
     stage.lines.join("\n"),
-    /Killing the server, as its data folder "\/db\/data" holds no/,
+    /Killing the server because its data directory "\/db\/data" has been emptied/,
   );
-  assert.match(stage.watch.condition, /"xenon mysql rebuildme" gives it a copy/);
+  assert.match(stage.watch.condition, /rebuild it with "xenon mysql rebuildme"/);
   stage.watch.stop();
 });
 
-Deno.test("a start that no process comes of says its own cause, without the lines of a log", async () => {
+Deno.test("a start that creates no process reports its cause without error log lines", async () => {
   const causes = [
     [
       "Cannot use mysqld: there is no program /x",
@@ -221,16 +225,16 @@ Deno.test("a start that no process comes of says its own cause, without the line
   }
 });
 
-/** A look at a server that does not say where its binary log ends. */
+/** A poll of a server that cannot report the end of its binary log. */
 function heldLook(written: string, waitSessions = 0): ServerSnapshot {
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions };
   const facts = { ...followerFacts, semiSyncSource, binlogEnd: null, binlogHeld: written };
   return { kind: "seen", facts };
 }
 
-const stuck = "hung: its binary log does not move: look at its disk";
+const stuck = "hung: its binary log is stalled: check its disk";
 
-Deno.test("a server is hung when its binary log stands still, but not while its commits wait", async () => {
+Deno.test("a stalled binary log means hung, unless commits wait for acknowledgements", async () => {
   const stage = new Stage();
   stage.watch.start();
   stage.look = heldLook("100", 1);
@@ -247,14 +251,14 @@ Deno.test("a server is hung when its binary log stands still, but not while its 
   stage.watch.stop();
 });
 
-Deno.test("a disk may stand still for longer, and that stretches no other patience", async () => {
+Deno.test("a longer limit for disk stalls does not raise the poll timeout", async () => {
   const stage = new Stage();
   stage.stillMs = 15_000;
   stage.watch.start();
   stage.look = heldLook("100");
   await stage.clock.advance(14_000);
   assert.equal(stage.watch.condition, "alive");
-  const said = stage.lines.filter((line) => line.startsWith("The binary log does not move"));
+  const said = stage.lines.filter((line) => line.startsWith("The binary log is stalled"));
   assert.equal(said.length, 1);
   stage.look = { kind: "seen", facts: followerFacts };
   await stage.clock.advance(500);
@@ -267,7 +271,7 @@ Deno.test("a disk may stand still for longer, and that stretches no other patien
   stage.watch.stop();
 });
 
-Deno.test("a server that the agent itself stalls is not hung, and its patience stays as it was", async () => {
+Deno.test("a stall caused by the agent is not a hang and does not raise the timeout", async () => {
   const stage = new Stage();
   stage.look = { kind: "seen", facts: followerFacts };
   stage.watch.start();
@@ -285,14 +289,14 @@ Deno.test("a server that the agent itself stalls is not hung, and its patience s
   stage.watch.stop();
 });
 
-/** How a server is lost for long. */
+/** Kinds of long outage. */
 const outages: readonly (readonly [string, (stage: Stage, lost: boolean) => void])[] = [
   ["death", (stage, lost) => void (stage.runs = !lost)],
   ["job", (stage, lost) => void (stage.apart = lost ? "a rebuild has it" : null)],
   ["full disk", () => {}],
 ];
 
-/** The log of a server is held when it is lost, and `look` is what it answers ten minutes later. */
+/** The binary log is locked when the outage begins; `look` is the poll result ten minutes later. */
 async function recovered(
   set: (stage: Stage, lost: boolean) => void,
   look: ServerSnapshot,
@@ -312,7 +316,7 @@ async function recovered(
 }
 
 for (const [outage, set] of outages) {
-  Deno.test(`the time of a server's ${outage} is no slow look, and stretches no patience`, async () => {
+  Deno.test(`a server's ${outage} does not count as latency or raise the timeout`, async () => {
     const stage = await recovered(set, { kind: "seen", facts: followerFacts });
     stage.look = { kind: "failed", reason: "timeout", because: "slow" };
     await stage.clock.advance(1_500);
@@ -320,13 +324,13 @@ for (const [outage, set] of outages) {
     stage.watch.stop();
   });
 
-  Deno.test(`a log that is held again after a server's ${outage} is not held since before`, async () => {
+  Deno.test(`a binary log stall after a server's ${outage} is timed from its own start`, async () => {
     const stage = await recovered(set, heldLook(outage === "full disk" ? "200" : "100"));
     stage.watch.stop();
   });
 }
 
-Deno.test("a leader whose replicas are still logging in is not held up, for a minute", async () => {
+Deno.test("a primary is not blocked for a minute while its replicas are logging in", async () => {
   const stage = new Stage();
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions: 1 };
   const facts = { ...followerFacts, semiSyncSource };
@@ -354,6 +358,6 @@ Deno.test("the primary's process is checked every 20 ms for a SIGSTOP or a crash
   assert.match(stage.watch.condition, /SIGSTOP/);
   stage.runs = false;
   await stage.clock.advance(20);
-  assert.equal(stage.watch.condition, "dead: the server process is gone");
+  assert.equal(stage.watch.condition, "dead: the server process has exited");
   stage.watch.stop();
 });

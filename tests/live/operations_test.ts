@@ -142,7 +142,7 @@ async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
     };
     await edit('slave-sysvars = "long_query_time=0.25"\nno-such-key = 1\n');
     node.signalAgent("SIGHUP");
-    const refused = /no-such-key: Unknown key.*goes on with the former settings/s;
+    const refused = /no-such-key: Unknown key.*keeps the previous settings/s;
     assert.ok(await poll(patienceMs, async () => refused.test(await logOf(node)) || null));
     assert.match(failureOf(await xenon(leader, ["config", "reload"])), /no-such-key: Unknown key/);
 
