@@ -92,7 +92,7 @@ Deno.test("a server without data is not started, and the status names the fix", 
     const started = stage.watch.startNow();
     await stage.clock.advance(200);
     await started;
-  }, /^Error: its data folder "\/db\/data" holds no data/);
+  }, /^Error: its data directory "\/db\/data" is empty/);
   stage.emptyFolder = null;
   await stage.clock.advance(1_000);
   assert.deepEqual(stage.done, ["start"]);
