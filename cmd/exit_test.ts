@@ -18,7 +18,7 @@ Deno.test("explain() shows the causes of an unexpected failure once each", () =>
   assert.match(outcome.stderr, /^xenon: fetch failed: connection refused; next: /);
 });
 
-Deno.test("explain() survives a cause that names itself and a thrown text", () => {
+Deno.test("explain() handles a circular cause and a thrown string", () => {
   const error = new Error("round");
   error.cause = error;
   assert.match(explain(error).stderr, /^xenon: round; next: /);
@@ -36,7 +36,7 @@ Deno.test("a CommandError keeps the code it was given", () => {
   assert.equal(explain(error).code, exitCodes.partial);
 });
 
-Deno.test("explain() puts findings above the line that sums them up, and not without end", () => {
+Deno.test("explain() prints a limited number of details above the error line", () => {
   const details = Array.from({ length: 103 }, (_, index) => `a.toml:${index + 1}:1 wrong\nindeed`);
   const { stderr } = explain(new CommandError("Cannot use it", { next: "correct it", details }));
   const lines = stderr.trimEnd().split("\n");

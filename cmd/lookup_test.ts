@@ -36,12 +36,12 @@ function without(...names: readonly string[]): Readonly<Record<string, string>> 
   return Object.fromEntries(Object.entries(everywhere).filter(([path]) => !names.includes(path)));
 }
 
-Deno.test("findConfig() takes the flag before everything else", async () => {
+Deno.test("findConfig() prefers --config", async () => {
   const world = worldOf({ files: everywhere, env: { XENON_CONFIG: "/b.toml" } });
   assert.deepEqual(await findConfig(world, "a.toml"), { path: "/home/op/a.toml", text: "flag" });
 });
 
-Deno.test("findConfig() takes the environment before files, unless it is empty", async () => {
+Deno.test("findConfig() prefers a non-empty XENON_CONFIG to config.path", async () => {
   const world = worldOf({ files: everywhere, env: { XENON_CONFIG: "/b.toml" } });
   assert.equal((await findConfig(world, undefined)).text, "env");
   const empty = worldOf({ files: everywhere, env: { XENON_CONFIG: "" } });
@@ -56,12 +56,12 @@ Deno.test("findConfig() follows config.path here, then beside the executable", a
   assert.deepEqual(beside, { path: "/opt/beside.toml", text: "beside" });
 });
 
-Deno.test("findConfig() takes the packaged place last", async () => {
+Deno.test("findConfig() falls back to /etc/xenon/xenon.toml", async () => {
   const files = without("/home/op/config.path", "/opt/config.path");
   assert.equal((await findConfig(worldOf({ files }), undefined)).path, packagedConfig);
 });
 
-Deno.test("findConfig() lists every place it looked at", async () => {
+Deno.test("findConfig() lists every location that it tried", async () => {
   await assert.rejects(findConfig(worldOf({}), undefined), (error) => {
     assert.ok(error instanceof CommandError);
     assert.equal(
@@ -90,21 +90,21 @@ Deno.test("findConfig() never falls back when a named config is missing", async 
   );
 });
 
-Deno.test("findConfig() names a config to which an editor added an ending", async () => {
+Deno.test("findConfig() reports a config with an added .txt extension", async () => {
   const files = { "/a.toml.txt": "", [`${packagedConfig}.txt`]: "" };
   const expected = /^CommandError: Cannot find the config "(.*)": the file is named "\1\.txt"$/;
   await assert.rejects(findConfig(worldOf({ files }), "/a.toml"), expected);
   await assert.rejects(findConfig(worldOf({ files }), undefined), expected);
 });
 
-Deno.test("findConfig() refuses an empty config.path and names a file it may not read", async () => {
+Deno.test("findConfig() reports an empty config.path and an unreadable file", async () => {
   const files = { ...everywhere, "/home/op/config.path": " \n" };
   await assert.rejects(findConfig(worldOf({ files }), undefined), /config\.path" is empty/);
   const world = worldOf({ files: everywhere, locked: "/home/op/here.toml" });
   await assert.rejects(findConfig(world, undefined), /Cannot read "\/home\/op\/here\.toml"/);
 });
 
-Deno.test("findConfig() looks once where the executable stands in the working folder", async () => {
+Deno.test("findConfig() lists config.path once if the executable is in the working directory", async () => {
   const world = worldOf({ executable: "/home/op/xenon" });
   await assert.rejects(
     findConfig(world, undefined),

@@ -48,7 +48,7 @@ export async function runPerf(command: PerfCommand, around: Surroundings): Promi
     table: { header: ["Program", "PID", "Stacks"], rows: [[program, String(pid), text]] },
     exact: { status: text },
     value: { status: text, program, pid },
-    notes: [`stacks of process ${pid} taken by ${program}`],
+    notes: [`stack traces of process ${pid} captured by ${program}`],
   };
   return printFacts(facts, { form: command.form, world });
 }

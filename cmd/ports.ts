@@ -1,4 +1,4 @@
-/** What commands need from the world, owned by them. The real ones are in cmd/real. */
+/** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
 
 import type { NodeReplication } from "../agent/adoption/wire_replication.ts";
 import type { FileFindings, FoundConfig } from "../agent/config/config.ts";
@@ -11,95 +11,95 @@ import type { Stacks } from "./mysql/stacks.ts";
 
 export type { Answer, Cluster, FileFindings, FoundConfig, KnownMembers, Question };
 
-/** What a command runs in. */
+/** Everything that a command's runner receives. */
 export interface Surroundings {
   readonly world: World;
   readonly programs: Programs;
 }
 
-/** The parts of xenon that are loaded only by the commands that need them. */
+/** Operations with side effects that only some commands need. */
 export interface Programs {
-  /** A signed client of the agents, built from the config of this host. */
+  /** An authenticated client for the agents, built from the local config. */
   openCluster(found: FoundConfig): Promise<Cluster>;
-  /** Runs the agent of this host until it is told to stop; the number is the exit code. */
+  /** Runs the agent until it is stopped, and returns the exit code. */
   runAgent(found: FoundConfig, world: World): Promise<number>;
-  /** Takes the stacks of the server of this host. */
+  /** Captures the stack traces of the local mysqld. */
   takeStacks(found: FoundConfig): Promise<Stacks>;
-  /** Reads the files that a config names, as an agent does when it starts. */
+  /** Checks the files that a config refers to, as the agent does at startup. */
   checkFiles(found: FoundConfig): Promise<FileFindings>;
-  /** The state of the agent of this host, which must not run. */
+  /** Opens the local agent's state. The agent must be stopped. */
   openIdleState(found: FoundConfig): Promise<IdleState>;
-  /** Writes a file of mode 0600, whole or not at all; refuses to replace one unless told so. */
+  /** Atomically writes a file with mode 0600. Overwrites only if `replace` is set. */
   writePrivate(path: string, text: string, how: { readonly replace: boolean }): Promise<void>;
-  /** The terminal, for a command that shows something as it happens. */
+  /** Terminal output for streaming progress. */
   openScreen(): Promise<Screen>;
-  /** The terminal, for a command that shows the same again and again. */
+  /** Terminal output that is redrawn in place. */
   openPages(): Promise<Pages>;
-  /** This host, for writing its first configuration. */
+  /** Prompts and host inspection, mainly for `xenon init`. */
   openSetup(): Promise<Setup>;
   openDoctor(): Promise<Doctor>;
-  /** Runs the demonstration; the number is the exit code. */
+  /** Runs the demo and returns the exit code. */
   runDemo(options: DemoOptions, world: World): Promise<number>;
 }
 
-/** What an agent that does not run remembers; it cannot start before this is disposed of. */
+/** The state of a stopped agent. The agent cannot start until this is disposed of. */
 export interface IdleState extends Disposable {
   readonly cluster: string | null;
   readonly members: readonly string[];
-  /** The agent starts as a new node. Gives where the former state is kept. */
+  /** Moves the state aside, so that the agent starts as a new node. Returns the saved path. */
   forget(): Promise<string>;
-  /** Stores new addresses of members, by their old ones, and the new text of the configuration. */
+  /** Stores the members' new addresses (keyed by old address) and the new config text. */
   readdress(addresses: ReadonlyMap<string, string>, configText: string): Promise<void>;
 }
 
-/** Output while a command still runs. Disposing of it leaves a clean line. */
+/** Streaming output. Disposing of it clears the progress line. */
 export interface Screen extends Disposable {
   line(text: string): void;
-  /** A line that the next one replaces; null takes it away. */
+  /** Replaces the progress line. Null clears it. */
   progress(text: string | null): void;
-  /** Ctrl-C was pressed: what is shown goes on without us. */
+  /** True after Ctrl-C. The job keeps running. */
   readonly detached: boolean;
-  /** Ends after so long, or at Ctrl-C. */
+  /** Sleeps, but returns early on Ctrl-C. */
   wait(ms: number): Promise<void>;
 }
 
-/** Looks at a host, and writes what an operator agreed to. */
+/** Inspects this host and applies the fixes that the operator confirmed. */
 export interface Doctor {
   see(config: Config): Promise<HostFacts>;
   /** The replication that the server takes part in. */
   replication?(config: Config): Promise<NodeReplication>;
-  /** An option file of our own for the server. */
+  /** Writes xenon's own MySQL option file. */
   writeOptions(path: string, text: string): Promise<void>;
   /** Writes the drop-in of `stop_hook.ts` for this unit and reloads systemd. */
   installStopHook(unit: string, configPath: string): Promise<void>;
-  /** Says these statements to the server as the agent would. */
+  /** Executes statements with the agent's MySQL account. */
   tell(config: Config, statements: readonly string[]): Promise<void>;
 }
 
-/** One page in place of the one before. Disposing of it leaves the terminal as it was. */
+/** Full-screen output. Disposing of it restores the terminal. */
 export interface Pages extends Disposable {
   show(page: Outcome): void;
-  /** What the work gives, or null as soon as somebody wants to leave. */
+  /** The result of `work`, or null as soon as the user quits. */
   until<Result>(work: Promise<Result>): Promise<Result | null>;
 }
 
-/** A host that is being set up. */
+/** Prompts the user and inspects this host. */
 export interface Setup {
-  /** True when somebody at a terminal can be asked. */
+  /** True if standard input is a terminal. */
   readonly interactive: boolean;
-  /** One line of an answer, without blanks around it. */
+  /** Prompts for one line and returns it trimmed. */
   ask(question: string): Promise<string>;
   /** Every address of every interface. */
   addresses(): Promise<readonly ListedAddress[]>;
-  /** A secret that nobody can guess. */
+  /** Generates a random cluster secret. */
   newSecret(): string;
-  /** The MySQL server that runs here and listens there; null where none is found. */
+  /** The local mysqld that listens on this socket or port, or null. */
   findServer(place: MysqlPlace): Promise<FoundServer | null>;
-  /** One login; nothing is changed there. */
+  /** Tests a login without changing anything. */
   visit(place: MysqlPlace, account: MysqlLogin): Promise<Welcome>;
 }
 
-/** A socket goes before a port. */
+/** The socket takes precedence over the port. */
 export interface MysqlPlace {
   readonly socket: string | null;
   readonly port: number;
@@ -111,15 +111,15 @@ export interface MysqlLogin {
 }
 
 export type Welcome =
-  /** `lacks`: what its settings need before it can be a member, a sentence each. */
+  /** `lacks` has one message per setting that must change before the server can join. */
   | { readonly kind: "in"; readonly lacks: readonly string[] }
-  /** In MySQL's words, which name the account that it takes the visitor for. */
+  /** MySQL's error text, which names the account that it matched. */
   | { readonly kind: "refused"; readonly because: string }
   | { readonly kind: "silent"; readonly because: string }
-  /** It let the visitor in, and is no server that an agent can manage. */
+  /** The login succeeded, but xenon does not support this server. */
   | { readonly kind: "foreign"; readonly because: string };
 
-/** What the running server shows of itself; null for what the defaults of a configuration hold. */
+/** What was detected about the running server. Null means that the config default applies. */
 export interface FoundServer {
   readonly pid: number;
   readonly socket: string | null;
@@ -128,21 +128,21 @@ export interface FoundServer {
   readonly mysqld: string | null;
 }
 
-/** What `xenon demo` was told. */
+/** The options of `xenon demo`. */
 export interface DemoOptions {
   readonly keep: boolean;
-  /** The server program to start, undefined to look for one on this machine. */
+  /** If undefined, mysqld is searched for on this machine. */
   readonly mysqld: string | undefined;
   readonly writers: number;
 }
 
 /** Where a password comes from. */
 export type SecretSource =
-  /** The operator typed it as a word of the command. */
+  /** Given on the command line. */
   | { readonly kind: "given"; readonly text: string }
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "stdin" }
-  /** Asked for on the terminal, without showing it. */
+  /** Prompted for on the terminal, without echo. */
   | { readonly kind: "prompt" };
 
 /** The process a command runs in. */
@@ -151,20 +151,20 @@ export interface World {
   /** Absolute path of the xenon executable, empty when started from source. */
   readonly executable: string;
   readonly version: string;
-  /** True where standard output is a terminal that shows colours. */
+  /** True if standard output is a terminal and colors are enabled. */
   readonly colour: boolean;
-  /** Width of the terminal on standard output; null where it is none. */
+  /** Terminal width, or null if standard output is not a terminal. */
   readonly columns: number | null;
-  /** Milliseconds since an arbitrary start; never goes back. */
+  /** Monotonic milliseconds. */
   now(): number;
   sleep(ms: number): Promise<void>;
-  /** Milliseconds since 1970 by the clock of this host, for people; nothing is decided by it. */
+  /** Wall-clock Unix time in milliseconds. Never use it for timeouts. */
   date(): number;
-  /** Shows one line of progress at once, on standard error. */
+  /** Prints a progress line to standard error immediately. */
   say(line: string): void;
   /** Reads a password; rejects when there is none. */
   readSecret(source: SecretSource, fileOption: string): Promise<string>;
   env(name: string): string | undefined;
-  /** The text of a file, undefined where there is none; rejects when it cannot be read. */
+  /** Returns undefined if the file does not exist. Rejects if it cannot be read. */
   readText(path: string): Promise<string | undefined>;
 }

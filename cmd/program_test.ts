@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { buildTree, parseArguments } from "./program.ts";
 import { expectCommands, expectRefusals, nothing } from "../tests/fakes/expect_commands.ts";
 
-Deno.test("common options stand before or behind the command", () => {
+Deno.test("global options may come before or after the command", () => {
   const agent = { group: "agent", common: { ...nothing, config: "a.toml" } } as const;
   expectCommands({
     "version": { group: "version", kind: "own" },
@@ -14,7 +14,7 @@ Deno.test("common options stand before or behind the command", () => {
   });
 });
 
-Deno.test("each mistake is refused in one line that names the next step", () => {
+Deno.test("a usage error is one line that names the help command", () => {
   expectRefusals({
     "mysql stat": /unknown command 'stat' \(Did you mean status\?\); next: xenon help mysql$/,
     "mysql st": /'st' \(Did you mean status, start, startmonitor, stopmonitor\?\); next/,
@@ -38,7 +38,7 @@ Deno.test("the value of an option of any command is never taken for a command", 
   });
 });
 
-Deno.test("help is the same by either way of asking and has an example for every command", () => {
+Deno.test("help and --help print the same text, with an example for every command", () => {
   const tree = buildTree(() => {});
   for (const group of tree.commands) {
     for (const words of [[group.name()], ...group.commands.map((c) => [group.name(), c.name()])]) {

@@ -15,7 +15,7 @@ const world = createFakeWorld({
   readText: (path) => Promise.resolve(files[path]),
 });
 
-/** Programs that remember what they were started with. */
+/** Fake programs that record their arguments. */
 function programsOf(cluster = createFakeCluster({})) {
   const started: string[] = [];
   const programs: Programs = {
@@ -53,7 +53,7 @@ Deno.test("run() prints the version without looking for a config", async () => {
   assert.deepEqual(started, []);
 });
 
-Deno.test("run() prints help to stdout with 0 and mistakes to stderr with 2", async () => {
+Deno.test("run() prints help to stdout with exit code 0 and usage errors to stderr with 2", async () => {
   const { programs } = programsOf();
   const help = await run(["help"], { world, programs });
   assert.equal(help.code, exitCodes.ok);
@@ -72,7 +72,7 @@ Deno.test("run() starts the agent with the config it found and the demo without 
   assert.deepEqual(started, ["agent /etc/xenon/xenon.toml", "demo 2"]);
 });
 
-Deno.test("run() gives facts a short deadline, changes a long one, and obeys --timeout", async () => {
+Deno.test("run() uses a short timeout for queries, a long one for changes, and obeys --timeout", async () => {
   const cluster = createFakeCluster({ [local]: { kind: "up", status: statusOf(local) } });
   const { programs, started } = programsOf(cluster);
   await run(["raft", "nodes"], { world, programs });
@@ -94,16 +94,16 @@ Deno.test("run() turns a program that throws into one line and the code 1", asyn
   assert.match(outcome.stderr, /^xenon: Cannot read the config as line 3 is wrong; next: .*\n$/);
 });
 
-Deno.test("run() prints stacks as the original did, and says on stderr which program took them", async () => {
+Deno.test("run() prints stack traces in radondb/xenon's format and names the tool on stderr", async () => {
   const { programs } = programsOf();
   const text = await run(["perf", "quickstack"], { world, programs });
   assert.equal(text.stdout, "#0 main\n");
-  assert.equal(text.stderr, "xenon: stacks of process 42 taken by gdb\n");
+  assert.equal(text.stderr, "xenon: stack traces of process 42 captured by gdb\n");
   const json = await run(["perf", "quickstack", "json"], { world, programs });
   assert.equal(json.stdout, '{"status":"#0 main\\n"}\n');
 });
 
-Deno.test("run() pings in silence within a second, and fails when nobody is there", async () => {
+Deno.test("ping prints nothing on success and fails within a second without an agent", async () => {
   const up = createFakeCluster({ [local]: { kind: "up", status: statusOf(local) } });
   for (const words of [["ping"], ["xenon", "ping"]]) {
     const { programs } = programsOf(up);

@@ -8,7 +8,7 @@ function resolved(word: string): number | null {
   return when === null ? null : resolveWhen(when, nowMs);
 }
 
-Deno.test("parseWhen() reads the original's form as a time of the operator's own zone", () => {
+Deno.test("parseWhen() reads radondb/xenon's format as local time", () => {
   assert.equal(resolved("2026/07/31 15:58:33"), new Date(2026, 6, 31, 15, 58, 33).getTime());
   assert.equal(resolved("2026-07-31 15:58"), new Date(2026, 6, 31, 15, 58).getTime());
   assert.equal(resolved("2026-07-31"), new Date(2026, 6, 31).getTime());
@@ -19,7 +19,7 @@ Deno.test("parseWhen() reads ISO 8601 with a zone, as the log lines have it", ()
   assert.equal(resolved("2026-07-31T15:58:33+02:00"), Date.UTC(2026, 6, 31, 13, 58, 33));
 });
 
-Deno.test("parseWhen() reads times of today and spans that ended now", () => {
+Deno.test("parseWhen() reads times of day and durations", () => {
   const today = new Date(nowMs);
   assert.equal(resolved("15:58"), new Date(today).setHours(15, 58, 0, 0));
   assert.equal(resolved("15:58:33"), new Date(today).setHours(15, 58, 33, 0));
@@ -27,7 +27,7 @@ Deno.test("parseWhen() reads times of today and spans that ended now", () => {
   assert.equal(resolved("2d"), nowMs - 172_800_000);
 });
 
-Deno.test("resolveAhead() takes spans and times of day as those to come", () => {
+Deno.test("resolveAhead() resolves durations and times of day into the future", () => {
   const ahead = (word: string) => {
     const when = parseWhen(word);
     return when === null ? null : resolveAhead(when, nowMs);
@@ -41,7 +41,7 @@ Deno.test("resolveAhead() takes spans and times of day as those to come", () => 
   assert.equal(ahead("2026-07-30T15:58:33Z"), Date.UTC(2026, 6, 30, 15, 58, 33), "as it is");
 });
 
-Deno.test("parseWhen() refuses what is no time", () => {
+Deno.test("parseWhen() rejects invalid times", () => {
   for (const word of ["", "now", "yesterday", "25:00", "2026/02/31", "2026/13/01", "10", "-5m"]) {
     assert.equal(parseWhen(word), null, word);
   }

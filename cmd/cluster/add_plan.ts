@@ -15,14 +15,14 @@ export async function showAddPlan(
     params,
     deadlineMs,
     what: "plan the change",
-    next: "run the same version of xenon as the agent of this host",
+    next: "use the same xenon version as the local agent",
   });
   const { report, obstacles } = answer;
   const printed = report.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("") +
     printReport(answer).stdout;
   if (obstacles.length === 0) return success(`${printed}Dry run: nothing was changed\n`);
-  const refusal = new CommandError("The nodes could not be added, for the reasons above", {
-    next: "correct them and repeat the dry run",
+  const refusal = new CommandError("Adding the nodes would fail for the reasons above", {
+    next: "fix them and repeat the dry run",
     details: obstacles.map((obstacle) => `- ${obstacle}`),
   });
   return withFailure(success(printed), refusal);

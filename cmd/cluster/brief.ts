@@ -1,4 +1,4 @@
-/** `cluster status` for a narrow terminal: the verdict, then a line a node, and who needs help with it. */
+/** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
 import { unhealthy } from "../../agent/cluster/conditions.ts";
 import type { Gathered, NodeAnswer, Unanswered } from "../../agent/cluster/gather.ts";
 import { readerLines } from "./node_json.ts";
@@ -7,37 +7,36 @@ import { secondsBehind } from "./node_tables.ts";
 import { verdictOf } from "../../agent/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 
-/** Older facts are told with their age: the server or its agent may stand still. */
+/** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;
 
-/** What a job of the agent does, by the words of the column Backup. */
-const jobWords: Readonly<Record<string, string>> = {
-  BACKUPING: "data is copied",
-  APPLYLOGGING: "a copy is prepared",
-  CANCELED: "a job is undone",
+/** Descriptions of the states in the Backup column. */
+const jobLabels: Readonly<Record<string, string>> = {
+  BACKUPING: "copying data",
+  APPLYLOGGING: "preparing copied data",
+  CANCELED: "rolling back a job",
 };
 
-/** The verdict and all nodes. */
 export function statusBrief(gathered: Gathered, columns: number): string {
   const readers = gathered.nodes.flatMap(readerLines).flatMap((line) => wrap(line, columns));
   return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...readers]
     .map((line) => `${line}\n`).join("");
 }
 
-/** The leader first, then whoever needs help, then the rest. */
+/** The leader first, then unhealthy nodes, then the rest. */
 export function nodeLines(
   { nodes, view }: Gathered | Unanswered,
   columns: number,
 ): readonly string[] {
   const shown = nodes.map((node) => {
-    const help = needsHelp(node, view);
-    return { node, help, rank: isLeader(node) ? 0 : help ? 1 : 2 };
+    const flagged = needsAttention(node, view);
+    return { node, flagged, rank: isLeader(node) ? 0 : flagged ? 1 : 2 };
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
-  return shown.flatMap(({ node, help }) => {
-    const { role, state } = wordsOf(node, nodes);
-    const line = `${help ? "!" : " "} ${role.padEnd(9)} ${node.id.padEnd(idWidth)}  ${state}`;
-    return [line, ...(help ? wrap(whyOf(node), columns, "    ") : [])];
+  return shown.flatMap(({ node, flagged }) => {
+    const { role, state } = labelsOf(node, nodes);
+    const line = `${flagged ? "!" : " "} ${role.padEnd(9)} ${node.id.padEnd(idWidth)}  ${state}`;
+    return [line, ...(flagged ? wrap(reasonOf(node), columns, "    ") : [])];
   });
 }
 
@@ -45,8 +44,8 @@ function isLeader(node: NodeAnswer): boolean {
   return node.kind === "answered" && node.status.role === "LEADER";
 }
 
-/** Without a leader nobody replicates, and who can vote and lead does all it can. */
-function needsHelp(node: NodeAnswer, view: (Gathered | Unanswered)["view"]): boolean {
+/** Without a leader no node replicates, so a node is healthy if it can vote and be elected. */
+function needsAttention(node: NodeAnswer, view: (Gathered | Unanswered)["view"]): boolean {
   if (view === null) return true;
   if (node.kind === "answered" && node.status.troubles.length > 0) return true;
   if (view.role === "LEADER" || node.kind === "missing") return unhealthy(node, view) !== null;
@@ -54,27 +53,27 @@ function needsHelp(node: NodeAnswer, view: (Gathered | Unanswered)["view"]): boo
   return role === "INVALID" || (role !== "WITNESS" && mysql.state !== "ALIVE");
 }
 
-/** The role and a few words; the sentence of who needs help stands below. */
-function wordsOf(
+/** The role and a short state. */
+function labelsOf(
   node: NodeAnswer,
   all: readonly NodeAnswer[],
 ): { readonly role: string; readonly state: string } {
-  if (node.kind === "missing") return { role: "SILENT", state: "does not answer" };
+  if (node.kind === "missing") return { role: "UNKNOWN", state: "unreachable" };
   const { role, mysql, leader, ageMs, backup } = node.status;
   const state = () => {
     if (role === "WITNESS") return "votes only";
     if (mysql.state !== "ALIVE") return "MySQL is down";
-    if (role === "LEADER") return mysql.option === "READWRITE" ? "takes writes" : "is not open yet";
-    if (leader === "") return "waits for a leader";
-    if (!mysql.receiverRunning || !mysql.applierRunning) return "does not replicate";
+    if (role === "LEADER") return mysql.option === "READWRITE" ? "writable" : "still read-only";
+    if (leader === "") return "waiting for a primary";
+    if (!mysql.receiverRunning || !mysql.applierRunning) return "not replicating";
     const behind = secondsBehind(node.status);
     if (behind !== "" && behind !== "0") return `${behind} s behind`;
     // MySQL reports no lag until it notices that its source is gone.
     const known = behind === "0" && ageMs < staleMs && isUp(all.find(({ id }) => id === leader));
-    return known ? "in step" : "lag unknown";
+    return known ? "caught up" : "lag unknown";
   };
   const age = ageMs >= staleMs ? [`seen ${Math.round(ageMs / 1_000)} s ago`] : [];
-  const job = jobWords[backup.state];
+  const job = jobLabels[backup.state];
   return { role, state: [state(), ...age, ...job === undefined ? [] : [job]].join(", ") };
 }
 
@@ -82,7 +81,7 @@ function isUp(node: NodeAnswer | undefined): boolean {
   return node?.kind === "answered" && node.status.mysql.state === "ALIVE";
 }
 
-function whyOf(node: NodeAnswer): string {
+function reasonOf(node: NodeAnswer): string {
   if (node.kind === "answered") return sentenceOf(node);
   return oneLine(node.because).replace(`Node ${node.id} `, "");
 }

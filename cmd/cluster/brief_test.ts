@@ -13,7 +13,7 @@ function lineOf(status: NodeStatus, source: NodeAnswer): string {
   ) ?? "";
 }
 
-Deno.test("a replica is shown as caught up only by recent facts and with a primary that answers", () => {
+Deno.test("a replica is shown as caught up only with recent data and a reachable primary", () => {
   const status = statusOf(replica);
   const up = { kind: "answered", id: primary, status: statusOf(primary) } as const;
   assert.match(lineOf(status, up), /in step$/);

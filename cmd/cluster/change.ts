@@ -1,4 +1,4 @@
-/** What changes the cluster: `cluster add`, `addidle`, `remove` and `removeidle`. */
+/** Membership changes: `cluster add`, `addidle`, `remove` and `removeidle`. */
 import {
   type Condition,
   nodesAreGone,
@@ -16,9 +16,9 @@ import { callAgent } from "../../agent/cluster/agents.ts";
 import { unreachableAgent } from "../calls/gather.ts";
 import { enableGtid } from "./enable_gtid.ts";
 
-/** The options of `add`. The agent gets those that were given. */
+/** The options of `add`. Only those that were given are sent to the agent. */
 export interface AddOptions {
-  /** A cluster of this node only is wanted. */
+  /** Bootstrap a single-node cluster. */
   readonly alone?: boolean;
   readonly primary?: string;
   readonly ignoreManagers?: boolean;
@@ -32,11 +32,10 @@ export interface ChangeRequest extends AddOptions {
 
 export type ChangeVerb = "add" | "addidle" | "remove" | "removeidle";
 
-/** Such a change as it was typed. */
 export interface ChangeCommand<Kind extends ChangeVerb = ChangeVerb> extends AddOptions {
   readonly kind: Kind;
   readonly nodes: readonly string[];
-  /** Until the change is complete, not only stored. */
+  /** Wait until the change has taken effect, not only until it is stored. */
   readonly wait: boolean;
   readonly dryRun?: boolean;
   readonly enableGtid?: boolean;
@@ -46,16 +45,17 @@ export interface ChangeCommand<Kind extends ChangeVerb = ChangeVerb> extends Add
 
 interface Change {
   readonly method: `cluster.${"add" | "addIdle" | "remove" | "removeIdle"}`;
-  /** What failed, in front of the reason. */
+  /** Completes "Cannot ..." in the error message. */
   readonly cannot: (nodes: string) => string;
   readonly next: string;
   readonly complete: (nodes: readonly string[]) => Condition;
 }
 
-const askAgainMs = 500;
-const addAgain = "correct what it names (an agent takes its configuration after xenon config " +
-  "reload, or a restart), then add again; it is safe to repeat";
-const lookAround = "see every node's own sentence with xenon cluster status";
+const retryMs = 500;
+const addAgain =
+  "fix the reported problem (config changes need xenon config reload or a restart), " +
+  "then retry; the command is safe to repeat";
+const checkStatus = "check each node's message in xenon cluster status";
 
 const changes: Readonly<Record<ChangeVerb, Change>> = {
   add: {
@@ -73,18 +73,18 @@ const changes: Readonly<Record<ChangeVerb, Change>> = {
   remove: {
     method: "cluster.remove",
     cannot: (nodes) => `remove ${nodes} from the cluster`,
-    next: lookAround,
+    next: checkStatus,
     complete: nodesAreGone,
   },
   removeidle: {
     method: "cluster.removeIdle",
-    cannot: (nodes) => `remove the idle ${nodes} from the cluster`,
-    next: lookAround,
+    cannot: (nodes) => `remove the idle member ${nodes} from the cluster`,
+    next: checkStatus,
     complete: nodesAreGone,
   },
 };
 
-/** Makes the change and, where the operator wants that, waits until it is complete. */
+/** Makes the change and, with `--wait`, waits until it has taken effect. */
 export async function runChange(
   cluster: Cluster,
   command: ChangeCommand,
@@ -97,25 +97,27 @@ export async function runChange(
     if (stopped !== null) return stopped;
   }
   const request = { ...command, deadlineMs: changeDeadlineMs(common) };
-  // An older agent would ignore --primary. It does not know the dry run either, and says so.
+  // An older agent would silently ignore --primary, but it rejects the dry run, so ask that first.
   if (dryRun || command.primary !== undefined) {
     const plan = await showAddPlan(cluster, { ...request, params: paramsOf(request) });
     if (dryRun) return plan;
   }
   const change = () => changeCluster(cluster, kind, request);
-  const told = await whileCatchingUp(change, waitMs(common), world);
-  if (!wait) return told;
+  const outcome = await whileCatchingUp(change, waitMs(common), world);
+  if (!wait) return outcome;
   const { failed, tookMs } = await waitUntil(cluster, {
     condition: changes[kind].complete(nodes),
-    wanted: `the change of ${nodes.join(", ")} complete`,
+    wanted: `the membership change of ${nodes.join(", ")}`,
     limitMs: waitMs(common),
     deadlineMs: roundDeadlineMs,
   }, world);
-  if (failed !== null) return withFailure(told, failed);
-  return success(`${told.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
+  if (failed !== null) return withFailure(outcome, failed);
+  return success(`${outcome.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
 }
 
-/** The agent waits some seconds for a replica to catch up, and then has to be asked again. */
+/**
+ * The agent waits only a few seconds for a replica to catch up, so the request must be repeated.
+ */
 class CatchingUp extends CommandError {}
 
 async function whileCatchingUp(
@@ -130,7 +132,7 @@ async function whileCatchingUp(
     } catch (error) {
       if (!(error instanceof CatchingUp) || world.now() >= endsAt) throw error;
       world.say(`Waiting: ${error.details.join("; ")}`);
-      await world.sleep(askAgainMs);
+      await world.sleep(retryMs);
     }
   }
 }
@@ -144,14 +146,14 @@ function paramsOf({ nodes, alone, primary, ignoreManagers }: ChangeRequest) {
   };
 }
 
-/** The local agent forms the cluster, or brings the wish to the leader and tells what happened. */
+/** The local agent bootstraps the cluster or forwards the request to the leader. */
 export async function changeCluster(
   cluster: Cluster,
-  word: ChangeVerb,
+  verb: ChangeVerb,
   request: ChangeRequest,
 ): Promise<Outcome> {
   const { nodes, deadlineMs } = request;
-  const { method, cannot, next } = changes[word];
+  const { method, cannot, next } = changes[verb];
   const params = paramsOf(request);
   const answer = await callAgent(cluster, cluster.local, { method, params, deadlineMs });
   if (answer.kind === "answered") return printReport(answer.result);
@@ -160,7 +162,7 @@ export async function changeCluster(
   const { because, reasons = [] } = answer;
   if (answer.busy) {
     throw new CatchingUp(`Cannot ${cannot(quoted)} yet`, {
-      next: "repeat the command later, or let it wait longer with --timeout SECONDS",
+      next: "retry later, or wait longer with --timeout SECONDS",
       details: [because],
     });
   }

@@ -15,7 +15,7 @@ function healthy(): Record<string, FakeNode> {
   return Object.fromEntries(guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }]));
 }
 
-Deno.test("cluster add hands the nodes to the local agent with the operator's deadline", async () => {
+Deno.test("cluster add sends the nodes to the local agent with the given timeout", async () => {
   const cluster = createFakeCluster(healthy());
   const nodes = [second, leader];
   const { result } = await cluster.finish(
@@ -28,14 +28,14 @@ Deno.test("cluster add hands the nodes to the local agent with the operator's de
   ]);
 });
 
-Deno.test("cluster add prints every sentence of the agent on a line of its own", async () => {
+Deno.test("cluster add prints each of the agent's messages on its own line", async () => {
   const sentences = ["Founded cluster 7", "a:1 stands first,\nas it holds what all others hold"];
   const cluster = createFakeCluster({ [first]: { kind: "garbled", result: { sentences } } });
   const { stdout } = await changeCluster(cluster, "add", { nodes: [second], deadlineMs });
   assert.equal(stdout, "Founded cluster 7\na:1 stands first, as it holds what all others hold\n");
 });
 
-Deno.test("cluster add does not claim success when the agent does not say what it did", async () => {
+Deno.test("cluster add fails if the agent's response is malformed", async () => {
   for (const result of [null, {}, { sentences: "done" }, { sentences: [1] }]) {
     const cluster = createFakeCluster({ [first]: { kind: "garbled", result } });
     await assert.rejects(
@@ -46,7 +46,7 @@ Deno.test("cluster add does not claim success when the agent does not say what i
   }
 });
 
-Deno.test("cluster remove brings the wish to the local agent and shows its refusal", async () => {
+Deno.test("cluster remove calls the local agent and shows its rejection", async () => {
   const nodes = [second];
   const cluster = createFakeCluster(healthy());
   const { result } = await cluster.finish(
@@ -91,7 +91,7 @@ Deno.test("cluster add shows each of several reasons on a line of its own", asyn
   assert.match(error.message, /to the cluster: Nothing was changed: see the 2 reasons above$/);
 });
 
-Deno.test("every change of the cluster has its own method and its own words", async () => {
+Deno.test("each membership command has its own RPC method and error text", async () => {
   const methods = { addidle: "cluster.addIdle", removeidle: "cluster.removeIdle" } as const;
   for (const [word, method] of Object.entries(methods)) {
     const cluster = createFakeCluster(healthy());

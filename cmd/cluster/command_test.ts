@@ -78,7 +78,7 @@ Deno.test("xenon cluster rejects invalid arguments", () => {
   });
 });
 
-Deno.test("xenon cluster add refuses more nodes than one addition may name", () => {
+Deno.test("xenon cluster add rejects more than 16 nodes", () => {
   const nodes = Array.from({ length: 17 }, (_, index) => `b${index}:1`).join(",");
   const parsed = parseArguments(["cluster", "add", nodes]);
   assert.match(parsed.kind === "usageError" ? parsed.because : "", /at most 16 nodes, but got 17/);

@@ -184,13 +184,13 @@ class GtidProcedure {
 
 /** A server that is left out of the procedure stops replicating at the first transaction with a GTID. */
 function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
-  const include = "start an agent beside it and name it in this command";
+  const include = "start an agent on that host and include it in this command";
   const details = [
     ...withoutServer.filter(({ witness }) => !witness).map(({ id, error }) => `${id}: ${error}`),
     ...servers.flatMap(({ id, server, sources, unmanaged }) =>
       [
         ...unmanaged.filter(({ serverUuid, byGtid }) => serverUuid !== "" && !byGtid).map((one) =>
-          `the replica at ${one.host} (server_id ${one.serverId}) uses no GTIDs and would stop: ` +
+          `the replica at ${one.host} (server_id ${one.serverId}) does not use GTIDs and would stop: ` +
           `${include}, or stop its replication and convert it later`
         ),
         ...server.gtidMode === "ON" ? [] : sources.flatMap(({ channel, node }) => {
@@ -198,7 +198,9 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
           if (stopped && primaries.includes(id)) return [];
           const { sourceHost, sourcePort } = channel;
           if (node === null) {
-            return `its source ${formatAddress(sourceHost, sourcePort)} is no node: ${include}`;
+            return `its source ${
+              formatAddress(sourceHost, sourcePort)
+            } is not among the nodes: ${include}`;
           }
           const runs = channel.receiver === "running" && channel.applier === "running";
           return runs ? [] : `start its replication first (${channelSummary(channel)})`;
@@ -213,7 +215,7 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
   });
 }
 
-/** The numbers of binary logs grow beyond six digits. */
+/** Binary log numbers can exceed six digits, so the names do not sort as text. */
 function hasReached(applied: LogPosition, end: LogPosition): boolean {
   const numberOf = ({ file }: LogPosition) => Number(/\d+$/.exec(file)?.[0] ?? 0);
   return (numberOf(applied) - numberOf(end) || applied.position - end.position) >= 0;

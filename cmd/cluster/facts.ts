@@ -1,4 +1,4 @@
-/** What the `cluster` commands show of every node. */
+/** Output of the read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
@@ -17,7 +17,7 @@ import type { Cluster } from "../ports.ts";
 import { askObserved, withObserved } from "./observed.ts";
 import { pauseOf, verdictOf } from "../../agent/cluster/verdict.ts";
 
-/** `cluster status`: the table, its row count, the arithmetic, and one sentence a node. */
+/** `cluster status`: the table, the quorum, and one status message per node. */
 export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const gathered = await gather(cluster, deadlineMs);
   const facts = statusFacts(gathered);
@@ -25,7 +25,7 @@ export async function clusterStatus(cluster: Cluster, deadlineMs: number): Promi
   return withObserved(facts, await askObserved(cluster, gathered.view, deadlineMs));
 }
 
-/** The facts of `cluster status` from answers that are there already. */
+/** Builds the output of `cluster status` from responses already collected. */
 export function statusFacts(gathered: Gathered): Facts {
   const { nodes, view: { cluster, quorum, margin, away } } = gathered;
   const pause = pauseOf(nodes);
@@ -49,7 +49,7 @@ export function statusFacts(gathered: Gathered): Facts {
   };
 }
 
-/** `cluster gtid`: the sets of every node, the leader last as the original reads it last. */
+/** `cluster gtid`. The primary comes last, as in radondb/xenon. */
 export async function clusterGtid(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const gathered = await gather(cluster, deadlineMs);
   const nodes = [...gathered.nodes].sort((left, right) => rank(left) - rank(right));
@@ -60,13 +60,13 @@ export async function clusterGtid(cluster: Cluster, deadlineMs: number): Promise
   };
 }
 
-/** `cluster mysql`: every server with its replication. */
+/** `cluster mysql`: each server's replication state. */
 export async function clusterMysql(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const { nodes } = await gather(cluster, deadlineMs);
   return { ...tables(mysqlColumns, nodes), value: { mysql: nodes.map(withExtra(idOf)) } };
 }
 
-/** `cluster raft`: every agent with what it counted since its start. */
+/** `cluster raft`: each agent's counters since it started. */
 export async function clusterRaft(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const { nodes } = await gather(cluster, deadlineMs);
   const raft = nodes.map((node) => ({
@@ -83,7 +83,7 @@ export async function clusterRaft(cluster: Cluster, deadlineMs: number): Promise
   return { ...tables(raftColumns, nodes), value: { raft } };
 }
 
-/** `cluster xenon`: every agent with the settings it runs by. */
+/** `cluster xenon`: each agent's settings. */
 export async function clusterXenon(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const { nodes } = await gather(cluster, deadlineMs);
   const xenon = nodes.map((node) => ({
@@ -106,12 +106,12 @@ function tables(
   };
 }
 
-/** The lines below a status table: the arithmetic with its margin, then each node's sentence. */
+/** The lines below the status table: quorum, failure tolerance, and each node's message. */
 function summary({ nodes, view }: Gathered): string {
   const { n, q, k } = view.quorum;
   const margin = view.margin.sentence === "" ? "" : `: ${oneLine(view.margin.sentence)}`;
-  // Only a leader knows the whole cluster; anybody else's arithmetic may be out of date.
-  const seen = view.role === "LEADER" || nodes.length === 1 ? "" : ` as ${view.id} sees it`;
+  // Only the leader's view of the quorum is current.
+  const seen = view.role === "LEADER" || nodes.length === 1 ? "" : ` according to ${view.id}`;
   return [
     ...(view.role === "LEADER" || view.cluster === null || pauseOf(nodes) !== null
       ? []
@@ -119,7 +119,7 @@ function summary({ nodes, view }: Gathered): string {
     `n=${n} q=${q} k=${k}${seen}${margin}`,
     ...(view.away === null
       ? []
-      : [`if ${view.id} died now, writes would be away for ${oneLine(view.away.sentence)}`]),
+      : [`Expected write downtime if ${view.id} fails now: ${oneLine(view.away.sentence)}`]),
     ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],
     ...nodes.map((node) => `${node.id}: ${sentenceOf(node)}`),
     ...nodes.flatMap(readerLines),

@@ -22,7 +22,7 @@ function healthy(): Record<string, FakeNode> {
   return Object.fromEntries(guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }]));
 }
 
-Deno.test("clusterStatus() ends with 0 when every member answered", async () => {
+Deno.test("clusterStatus() exits with 0 if every member responded", async () => {
   const cluster = createFakeCluster(healthy());
   const { result, elapsedMs } = await cluster.finish(
     print("table", clusterStatus(cluster, deadlineMs)),
@@ -61,7 +61,7 @@ Deno.test("clusterStatus() waits one deadline for any number of dead hosts", asy
   assert.match(result.stdout, /192\.168\.0\.154:8801: no status: no answer within 1\.5 s/);
 });
 
-Deno.test("clusterStatus() says that the local agent is down and what to do", async () => {
+Deno.test("clusterStatus() reports an unreachable local agent with a remedy", async () => {
   const cluster = createFakeCluster({ [first]: { kind: "hanging" } });
   const command = print("table", clusterStatus(cluster, deadlineMs));
   const error: unknown = await cluster.finish(command).then(() => undefined, (caught) => caught);
@@ -74,7 +74,7 @@ Deno.test("clusterStatus() says that the local agent is down and what to do", as
   });
 });
 
-Deno.test("clusterStatus() asks the others where the local agent is down and its files know them", async () => {
+Deno.test("clusterStatus() asks the members in the state file if the local agent is down", async () => {
   const [local = "", ...others] = guideNodes;
   const up = others.map((id) => [id, { kind: "up", status: statusOf(id) }] as const);
   const fake = createFakeCluster(Object.fromEntries(up));
@@ -94,7 +94,7 @@ Deno.test("clusterStatus() fails when the local agent refuses", async () => {
   assert.equal(cluster.calls.length, 1);
 });
 
-Deno.test("clusterStatus() shows a member that refuses or answers nonsense as unknown", async () => {
+Deno.test("clusterStatus() shows a member as unknown after a rejection or a malformed response", async () => {
   const nodes: Record<string, FakeNode> = {
     ...healthy(),
     [second]: { kind: "refusing", because: "wrong\ncluster" },
@@ -123,7 +123,7 @@ Deno.test("clusterStatus() of a node without a cluster is one row", async () => 
   assert.match(result.stdout, /\(1 rows\)\nn=0 q=0 k=0\n/);
 });
 
-Deno.test("clusterStatus() takes the arithmetic from the leader of the later term", async () => {
+Deno.test("clusterStatus() takes the quorum from the leader with the highest term", async () => {
   const nodes: Record<string, FakeNode> = {
     ...healthy(),
     [first]: {
@@ -172,7 +172,7 @@ Deno.test("clusterStatus() cuts a long error of a job in the table, and JSON has
   assert.ok((await shown("json")).includes(lastError));
 });
 
-Deno.test("clusterGtid() puts the leader last and every other member in its order", async () => {
+Deno.test("clusterGtid() lists the primary last and keeps the order of the others", async () => {
   const members = [leader, first, second];
   const nodes = Object.fromEntries(
     members.map((

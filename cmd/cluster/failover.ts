@@ -1,6 +1,7 @@
 /**
- * `xenon cluster failover`: somebody must lead and nobody does. Where an election can be won it is held; where
- * a majority is lost for good the others go on without it, once somebody has read what that may cost.
+ * `xenon cluster failover`: promotes a node when the cluster has no primary. If a quorum is
+ * reachable, it holds a normal election. If a majority is permanently lost, it evicts the lost
+ * members, after the operator has confirmed the possible data loss.
  */
 import { seconds } from "../../agent/history/changes.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
@@ -25,34 +26,34 @@ export interface FailoverRequest {
   readonly kind: "failover";
   readonly to: string;
   readonly allowDataLoss: boolean;
-  /** The cluster's id, or its beginning, instead of typing it. */
+  /** The cluster ID or a prefix of it, in place of the interactive confirmation. */
   readonly cluster: string | undefined;
   readonly dryRun: boolean;
   readonly form: FactsForm;
 }
 
-/** The agent waits for silent members before it answers. */
+/** Long, because the agent waits for unreachable members before it responds. */
 const surveyMs = 10_000;
 const pauseMs = 250;
-/** So much of the cluster's id names it. */
+/** Shortest prefix of the cluster ID that is accepted as confirmation. */
 const nameLength = 8;
 
-/** Lets the named node lead, or says what is in the way and what it would cost. */
+/** Promotes the given node, or reports what prevents that and what forcing it may lose. */
 export async function failOver(
   cluster: Cluster,
-  wish: FailoverRequest & { readonly common: CommonOptions },
+  request: FailoverRequest & { readonly common: CommonOptions },
   { world, programs }: Surroundings,
 ): Promise<Outcome> {
-  const { to, dryRun, allowDataLoss, common, form } = wish;
-  await refuseWhereLed(cluster, to);
+  const { to, dryRun, allowDataLoss, common, form } = request;
+  await refuseIfLeaderExists(cluster, to);
   const limitMs = changeDeadlineMs(common);
   const ask = () => surveyFrom(cluster, to);
   const survey = dryRun ? await ask() : await startServers(cluster, { ask, limitMs, world });
   const show = (facts: Facts) => printFacts(facts, { form, world });
   if (survey.electable.length > 0) {
-    refuseWhereNeedless(survey, wish);
+    refuseIfUnnecessary(survey, request);
     if (dryRun) return show(elected(to, false));
-    const leader = await tell(cluster, to, {
+    const leader = await promote(cluster, to, {
       method: "raft.tryToLeader",
       params: {},
       limitMs,
@@ -60,37 +61,37 @@ export async function failOver(
     });
     return show(elected(leader.id, true));
   }
-  if (!allowDataLoss) throw needsLoss(survey, to);
-  if (survey.refused !== null) throw unable(survey.refused, to);
+  if (!allowDataLoss) throw dataLossError(survey, to);
+  if (survey.refused !== null) throw refusalError(survey.refused, to);
   if (dryRun) return show(planned(survey, to, world.columns));
-  await confirm(survey, wish, { world, programs });
+  await confirm(survey, request, { world, programs });
   const params = { without: survey.silent.map(({ id }) => id) };
-  const leader = await tell(cluster, to, { method: "cluster.failover", params, limitMs, world });
-  // Those who were silent came back in time, and a majority elected.
+  const leader = await promote(cluster, to, { method: "cluster.failover", params, limitMs, world });
+  // The unreachable members returned in time, so the election was a normal one.
   if (leader.members.some((id) => params.without.includes(id))) {
     return show(elected(leader.id, true));
   }
   return show(done(survey, leader.id));
 }
 
-/** With a leader it is a hand-over, which loses nothing. */
-async function refuseWhereLed(cluster: Cluster, to: string): Promise<void> {
+/** If there is a leader, the operator needs a switchover, which loses nothing. */
+async function refuseIfLeaderExists(cluster: Cluster, to: string): Promise<void> {
   const { nodes, view } = await gatherAnywhere(cluster, roundDeadlineMs);
   if (view === null || view.role !== "LEADER") return;
   const answering = nodes.filter(({ kind, id }) => kind === "answered" && view.voters.includes(id));
-  // In a pause a leader stays one though its majority is gone.
-  const holdsOut = pauseOf(nodes) !== null && answering.length < view.quorum.q;
-  const next = holdsOut
-    ? "end the pause of failovers first: xenon cluster resume"
+  // During a pause, a leader keeps its role even without a majority.
+  const pausedWithoutQuorum = pauseOf(nodes) !== null && answering.length < view.quorum.q;
+  const next = pausedWithoutQuorum
+    ? "failovers are paused; run xenon cluster resume first"
     : view.promotion !== ""
-    ? `it waits before it takes writes: ${oneLine(view.sentence)}`
+    ? `its promotion is still in progress: ${oneLine(view.sentence)}`
     : view.id === to
-    ? "see how it is with xenon cluster status"
-    : `hand over without a loss: xenon cluster switchover --to ${to}`;
-  throw new CommandError(`Nothing was changed: ${view.id} leads`, { next });
+    ? "check xenon cluster status"
+    : `switch over without data loss: xenon cluster switchover --to ${to}`;
+  throw new CommandError(`Nothing was changed: ${view.id} is the primary`, { next });
 }
 
-/** Only the node that shall lead can say whom it reaches. */
+/** Only the candidate itself knows which members it can reach. */
 async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey> {
   const answer = await callAgent(cluster, to, {
     method: "cluster.survey",
@@ -100,113 +101,120 @@ async function surveyFrom(cluster: Cluster, to: string): Promise<FailoverSurvey>
   if (answer.kind === "silent") throw unreachableAgent(to, answer);
   if (answer.kind === "refused" && answer.denied) throw refusedBy(to, answer.because);
   if (answer.kind === "answered") return answer.result;
-  throw new CommandError(`Cannot ask ${to} who could go on with it: ${oneLine(answer.because)}`, {
-    next: "see that it is a member and that its agent is as new as this command, then try again",
+  throw new CommandError(`Cannot get a failover plan from ${to}: ${oneLine(answer.because)}`, {
+    next: "check that it is a member and runs this version of xenon, then retry",
   });
 }
 
-function refuseWhereNeedless(
+function refuseIfUnnecessary(
   { electable }: FailoverSurvey,
   { to, allowDataLoss }: FailoverRequest,
 ): void {
   const able = electable.includes(to);
   if (able && !allowDataLoss) return;
-  const whom = able ? to : listed(electable, "or");
+  const nodeList = able ? to : listed(electable, "or");
   throw new CommandError(
-    `Nothing was changed: ${whom} can be elected by those that answer, and nothing would be lost`,
+    `Nothing was changed: the reachable members can elect ${nodeList} without data loss`,
     { next: `xenon cluster failover --to ${able ? to : electable[0]}` },
   );
 }
 
-function needsLoss(survey: FailoverSurvey, to: string): CommandError {
+function dataLossError(survey: FailoverSurvey, to: string): CommandError {
   const { silent, refused } = survey;
-  const whom = listed(silent.map(({ id }) => id), "and");
+  const nodeList = listed(silent.map(({ id }) => id), "and");
   const because = silent.length === 0
-    ? "those that answer cannot elect it"
-    : `${whom} ${
-      silent.length === 1 ? "does" : "do"
-    } not answer, and without them nobody is elected`;
-  const message = `Cannot let ${to} lead without risking a loss: ${because}`;
-  const details = [...missing(survey, to), ...absent(survey)].map(({ node, sentence }) =>
-    `${node}: ${sentence}`
-  );
-  const back = silent.length === 0 ? "see xenon why" : "bring them back";
+    ? "the reachable members cannot elect it"
+    : `no election is possible without ${nodeList}, which ${
+      silent.length === 1 ? "is" : "are"
+    } unreachable`;
+  const message = `Cannot promote ${to} without risking data loss: ${because}`;
+  const details = [...possibleLoss(survey, to), ...unreachableLines(survey)].map((
+    { node, sentence },
+  ) => `${node}: ${sentence}`);
+  const back = silent.length === 0 ? "run xenon why" : "bring the unreachable members back";
   const next = refused === null
-    ? `${back}; if they are gone for good: xenon cluster failover --to ${to} --allow-data-loss`
-    : nextAfter(refused, to);
+    ? `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`
+    : remedyFor(refused, to);
   return new CommandError(message, { details, next });
 }
 
-function unable(refused: NonNullable<FailoverSurvey["refused"]>, to: string): CommandError {
-  const message = `Nothing was changed: ${to} cannot go on alone: ${oneLine(refused.sentence)}`;
-  return new CommandError(message, { next: nextAfter(refused, to) });
+function refusalError(refused: NonNullable<FailoverSurvey["refused"]>, to: string): CommandError {
+  const message = `Nothing was changed: cannot force a failover to ${to}: ${
+    oneLine(refused.sentence)
+  }`;
+  return new CommandError(message, { next: remedyFor(refused, to) });
 }
 
-/** By the name of the reason why a node that answers cannot take part. */
-const cures: Readonly<Record<string, string>> = {
-  server_unavailable: "run xenon mysql start on it",
-  disabled: "run xenon raft enable on it",
+/** Remedies, by the reason why a reachable node cannot take part. */
+const remedies: Readonly<Record<string, string>> = {
+  server_unavailable: "run xenon mysql start on that node",
+  disabled: "run xenon raft enable on that node",
 };
 
-function nextAfter({ reasons }: NonNullable<FailoverSurvey["refused"]>, to: string): string {
+function remedyFor({ reasons }: NonNullable<FailoverSurvey["refused"]>, to: string): string {
   const [first] = reasons;
   const node = String(first?.node ?? to);
   switch (first?.name) {
     case "cluster_led":
-      return `see its agent, and hand over: xenon cluster switchover --to ${to}`;
+      return `check the leader's agent, then switch over: xenon cluster switchover --to ${to}`;
     case "survivor_ahead":
-      return `let that one lead: xenon cluster failover --to ${node} --allow-data-loss`;
+      return `promote that node instead: xenon cluster failover --to ${node} --allow-data-loss`;
     case "survivor_stray":
-      return `stop the agent of ${node}, which gives its data up, and go on with another node`;
+      return `to give up the data of ${node}, stop its agent and fail over to another node`;
     case "survivor_unready":
       return `${
-        cures[String(first.reason)] ?? "mend that"
-      }, or stop its agent if its data is gone ` +
-        "for good; then try again";
+        remedies[String(first.reason)] ?? "fix that problem"
+      }, or stop its agent if its data is ` +
+        "permanently lost; then retry";
     default:
-      return "mend what is named, or name another node";
+      return "fix the reported problem, or specify another node";
   }
 }
 
-/** What is known of what this node may lack. */
-function missing(survey: FailoverSurvey, to: string): readonly Line[] {
+/** What is known about the transactions that the new primary may lack. */
+function possibleLoss(survey: FailoverSurvey, to: string): readonly Line[] {
   const { lastLeader, silentMs, held, lost } = survey;
-  const ago = silentMs === null ? "" : `, heard last ${seconds(silentMs)} ago`;
+  const ago = silentMs === null ? "" : `, last contact ${seconds(silentMs)} ago`;
   const known = lastLeader === null
-    ? [{ node: to, sentence: `does not know who led last${ago}` }]
+    ? [{ node: to, sentence: `does not know the last primary${ago}` }]
     : lastLeader.id === to
     ? [{
       node: to,
-      sentence: `led last, in term ${lastLeader.term}: it lacks only what others may have ` +
-        "committed since",
+      sentence: `was the last primary (term ${lastLeader.term}); it can lack only transactions ` +
+        "that other nodes committed since",
     }]
     : [{
       node: lastLeader.id,
-      sentence: `led last, in term ${lastLeader.term}${ago}: what it committed and ${to} did not ` +
-        "receive is lost",
+      sentence: `was the last primary (term ${lastLeader.term}${ago}); its transactions that ` +
+        `${to} did not receive will be lost`,
     }];
   const gone = lost === ""
     ? []
     : [{ node: to, sentence: `lacks ${oneLine(lost)}, which clients may have seen committed` }];
-  return [...known, { node: to, sentence: `holds ${oneLine(held) || "nothing"}` }, ...gone];
+  return [...known, { node: to, sentence: `has ${oneLine(held) || "no transactions"}` }, ...gone];
 }
 
-function absent({ silent }: FailoverSurvey): readonly Line[] {
+function unreachableLines({ silent }: FailoverSurvey): readonly Line[] {
   return silent.map(({ id, because }) => ({ node: id, sentence: oneLine(because) }));
 }
 
 function sectionsOf(survey: FailoverSurvey, to: string): readonly Section[] {
   const { members, n, q, k } = survey.next;
-  const waits = k === 0 ? "writes wait for nobody (ASYNC), so that the next loss loses more" : "";
+  const waits = k === 0
+    ? "commits will not wait for a replica (ASYNC), so another failure can lose more data"
+    : "";
   const after = [`members: ${members.join(", ")}; n=${n}, q=${q}, k=${k}`, waits];
-  const cut =
-    "Nobody here can tell a lost host from one that is cut off. There a leader may still take " +
-    "writes, and they are lost as well: switch these hosts off first";
+  const partitionWarning =
+    "An unreachable host may only be partitioned. A primary there could still accept writes, " +
+    "which would be lost too: power these hosts off first";
   return [
-    { title: "What may be lost", lines: missing(survey, to) },
-    { title: "Who is given up", lines: [...absent(survey), { node: "", sentence: cut }] },
+    { title: "Possible data loss", lines: possibleLoss(survey, to) },
     {
-      title: "The cluster after that",
+      title: "Members to evict",
+      lines: [...unreachableLines(survey), { node: "", sentence: partitionWarning }],
+    },
+    {
+      title: "Resulting cluster",
       lines: after.filter((line) => line !== "").map((sentence) => ({ node: "", sentence })),
     },
   ];
@@ -216,7 +224,7 @@ function without({ silent }: FailoverSurvey): string {
   return silent.length === 0 ? "" : ` without ${listed(silent.map(({ id }) => id), "and")}`;
 }
 
-/** A yes is typed too fast at night: the cluster has to be named. */
+/** Requires the cluster ID, because "yes" is too easy to type without reading. */
 async function confirm(
   survey: FailoverSurvey,
   { to, cluster: given }: FailoverRequest,
@@ -226,79 +234,85 @@ async function confirm(
   const name = cluster.slice(0, nameLength);
   const plan = planOf(survey, to, world.columns);
   if (given === undefined) { for (const line of plan.trimEnd().split("\n")) world.say(line); }
-  const typed = given ?? await asked(programs, name);
+  const typed = given ?? await askClusterId(programs, name);
   if (typed.length >= nameLength && cluster.startsWith(typed.toLowerCase())) return;
   throw new CommandError(
-    `Nothing was changed: ${JSON.stringify(typed)} does not name cluster ${cluster}`,
-    { next: `its name is ${name}, or all of its id` },
+    `Nothing was changed: ${JSON.stringify(typed)} does not match the cluster ID ${cluster}`,
+    { next: `confirm with ${name} or the full ID` },
   );
 }
 
-async function asked(programs: Programs, name: string): Promise<string> {
+async function askClusterId(programs: Programs, name: string): Promise<string> {
   const setup = await programs.openSetup();
-  if (setup.interactive) return await setup.ask(`Type ${name}, the cluster's name, to go on`);
-  throw new CommandError("Nothing was changed: this is no terminal, and somebody must agree", {
-    next: `read what --dry-run says, then add --cluster ${name}`,
+  if (setup.interactive) return await setup.ask(`Type the cluster ID ${name} to confirm`);
+  throw new CommandError("Nothing was changed: cannot ask for confirmation without a terminal", {
+    next: `review the output of --dry-run, then add --cluster ${name}`,
   });
 }
 
-interface Order extends MethodCall<"raft.tryToLeader" | "cluster.failover"> {
-  /** For the election, with all its attempts. */
+interface PromoteCall extends MethodCall<"raft.tryToLeader" | "cluster.failover"> {
+  /** Limit for the election, including retries. */
   readonly limitMs: number;
   readonly world: Pick<World, "now" | "sleep" | "say">;
 }
 
-/** Who leads and takes writes then: a node with priority 0 only hands on to another one. */
-async function tell(
+/** Returns the resulting primary. That is another node if the candidate has priority 0. */
+async function promote(
   cluster: Cluster,
   to: string,
-  order: Order,
+  call: PromoteCall,
 ): Promise<Pick<NodeStatus, "id" | "members">> {
-  const { method, params, limitMs, world } = order;
+  const { method, params, limitMs, world } = call;
   const endsAt = world.now() + limitMs;
   const answer = await callAgent(cluster, to, { method, params, deadlineMs: limitMs });
   if (answer.kind === "answered") return { id: to, members: [] };
-  const look = () => gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
-  let seen = await look();
-  if (isDue(seen)) {
-    const what = seen?.view?.role === "LEADER" ? "a leader that takes writes" : "the next election";
+  const poll = () => gatherAnywhere(cluster, roundDeadlineMs).catch(() => null);
+  let seen = await poll();
+  if (isPending(seen)) {
+    const what = seen?.view?.role === "LEADER" ? "a writable primary" : "the next election";
     world.say(`Waiting for ${what}: ${oneLine(answer.because)}`);
   }
-  while (isDue(seen) && world.now() < endsAt) {
+  while (isPending(seen) && world.now() < endsAt) {
     await world.sleep(pauseMs);
-    seen = await look();
+    seen = await poll();
   }
   if (seen !== null && seen.view !== null && seen.view.role === "LEADER") {
     const { view } = seen;
-    const onlyHandsOn = view.reasons[0]?.name === "successor_awaited";
-    // One that still opens is left to it.
-    if (primaryIsWritable(seen) === null || (view.id === to && !onlyHandsOn)) return view;
-    if (onlyHandsOn) {
-      const next = "bring a node back that takes writes; xenon why says what is in its way";
+    const awaitsSuccessor = view.reasons[0]?.name === "successor_awaited";
+    // A promotion that is still in progress counts as success.
+    if (primaryIsWritable(seen) === null || (view.id === to && !awaitsSuccessor)) return view;
+    if (awaitsSuccessor) {
+      const next =
+        "bring back a node that can be the primary; xenon why shows what blocks each one";
       throw new CommandError(`${view.id}: ${oneLine(view.sentence)}`, { next });
     }
   }
   const now = seen === null ? "" : `; now: ${assessCluster(seen).sentence}`;
-  throw new CommandError(`${to} does not lead: ${oneLine(answer.because)}${now}`, {
-    next: "say the same command again, or see what is in the way with xenon why",
+  throw new CommandError(`Failover to ${to} failed: ${oneLine(answer.because)}${now}`, {
+    next: "retry, or find the cause with xenon why",
   });
 }
 
 /**
- * Nothing but time is in its way: a receiver that still waits for a host that died may take a minute to stop.
+ * True if a primary will emerge by waiting. A receiver thread that is still connected to a dead
+ * host can take a minute to stop.
  */
-function isDue(seen: Gathered | Unanswered | null): boolean {
+function isPending(seen: Gathered | Unanswered | null): boolean {
   if (seen === null || seen.view === null) return false;
   if (seen.view.role === "LEADER") return primaryIsWritable(seen) !== null;
   return nextLeader(seen).winner !== null;
 }
 
 function planOf(survey: FailoverSurvey, to: string, columns: number | null): string {
-  return renderSections(`${to} would lead${without(survey)}`, sectionsOf(survey, to), columns);
+  return renderSections(
+    `${to} would become the primary${without(survey)}`,
+    sectionsOf(survey, to),
+    columns,
+  );
 }
 
 function planned(survey: FailoverSurvey, to: string, columns: number | null): Facts {
-  const sentence = `${to} would lead${without(survey)}. Nothing was changed`;
+  const sentence = `Dry run: ${to} would become the primary${without(survey)}. Nothing was changed`;
   return {
     ...factsOf(sentence, { to, survey, done: false }),
     text: renderSections(sentence, sectionsOf(survey, to), columns),
@@ -307,20 +321,23 @@ function planned(survey: FailoverSurvey, to: string, columns: number | null): Fa
 
 function done(survey: FailoverSurvey, to: string): Facts {
   const { n, q, k } = survey.next;
-  const sentence = `${to} leads now${without(survey)}: n=${n}, q=${q}, k=${k}`;
+  const sentence = `Forced failover complete: ${to} is the primary${
+    without(survey)
+  } (n=${n}, q=${q}, k=${k})`;
   const facts = factsOf(sentence, { to, survey, done: true });
-  const later = "Whoever of them comes back stays closed, and says how it is taken back";
+  const later =
+    "An evicted host that returns stays read-only; its status shows how to add it again";
   return { ...facts, text: `${sentence}\n${survey.silent.length === 0 ? "" : `${later}\n`}` };
 }
 
 function elected(to: string, isDone: boolean): Facts {
   const sentence = isDone
-    ? `${to} leads now, and nothing was lost`
-    : `${to} would be elected, and nothing would be lost. Nothing was changed`;
+    ? `Failover complete: ${to} is the primary. No data was lost.`
+    : `Dry run: ${to} would be elected without data loss. Nothing was changed`;
   return factsOf(sentence, { to, survey: null, done: isDone });
 }
 
-/** `survey` is null where nobody has to be given up. */
+/** `survey` is null if no member has to be evicted. */
 function factsOf(
   sentence: string,
   { to, survey, done }: {

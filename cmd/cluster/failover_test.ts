@@ -14,7 +14,7 @@ const [left = "", other = "", gone = ""] = guideNodes;
 const id = "5d4b9f7e-0000-4000-8000-000000000182";
 const silence = "refused the connection: no agent runs there";
 
-/** Two of three are lost; the one that is left followed the last leader. */
+/** Two of three members are lost. The survivor was a replica of the last primary. */
 const lost: FailoverSurvey = {
   cluster: id,
   electable: [],
@@ -27,7 +27,7 @@ const lost: FailoverSurvey = {
   next: { members: [left], n: 1, q: 1, k: 0 },
 };
 
-/** What it says once the others are given up. */
+/** The survivor's status after the eviction. */
 const alone = { members: [left], voters: [left], quorum: { n: 1, q: 1, k: 0 } };
 
 const dead = {
@@ -39,16 +39,16 @@ const closedSentence = "I never take writes, as my [raft] priority is 0";
 
 interface Place {
   readonly survey?: Partial<FailoverSurvey>;
-  /** What somebody at the terminal types; null where there is none. */
+  /** The reply to the confirmation prompt; null without a terminal. */
   readonly typed?: string | null;
   readonly leads?: boolean;
-  /** Its server is dead until somebody starts it. */
+  /** The survivor's MySQL is down until it is started. */
   readonly stopped?: boolean;
-  /** Its first election fails; it wins a later one by itself. */
+  /** The first election fails and a later one succeeds. */
   readonly slow?: boolean;
-  /** Its priority is 0: another one leads after it, or nobody can. */
+  /** The survivor has priority 0, and another node may or may not take over from it. */
   readonly handsOn?: "soon" | "never";
-  /** Its agent is of an earlier version. */
+  /** The survivor runs an older version. */
   readonly outdated?: boolean;
 }
 
@@ -125,7 +125,7 @@ async function failover(words: string, place: Place = {}) {
 
 const without = [{ method: "cluster.failover", params: { without: [other, gone] } }];
 
-Deno.test("cluster failover says what may be lost, and the command that accepts it", async () => {
+Deno.test("cluster failover shows the possible data loss and the command that accepts it", async () => {
   const { code, stderr, asked } = await failover("");
   assert.deepEqual([code, asked], [1, []]);
   assert.match(stderr, new RegExp(`${gone}: led last, in term 182, heard last 14 min 0 s ago`));
@@ -136,7 +136,7 @@ Deno.test("cluster failover says what may be lost, and the command that accepts 
   );
 });
 
-Deno.test("cluster failover --allow-data-loss wants the cluster named, not a yes", async () => {
+Deno.test("cluster failover --allow-data-loss requires the cluster ID as confirmation", async () => {
   for (const typed of ["5d4b9f7e", id]) {
     const { code, stdout, said, asked } = await failover("--allow-data-loss", { typed });
     assert.deepEqual([code, asked], [0, without]);
@@ -153,7 +153,7 @@ Deno.test("cluster failover --allow-data-loss wants the cluster named, not a yes
   }
 });
 
-Deno.test("cluster failover waits while its node stands again by itself", async () => {
+Deno.test("cluster failover waits while the node retries the election", async () => {
   const { code, stdout, said } = await failover("--allow-data-loss --cluster 5d4b9f7e", {
     slow: true,
   });
@@ -162,7 +162,7 @@ Deno.test("cluster failover waits while its node stands again by itself", async 
   assert.deepEqual(said, ["Waiting for the next election: not elected: no majority answered"]);
 });
 
-Deno.test("a script names the cluster by --cluster, and without it nothing happens", async () => {
+Deno.test("without a terminal, cluster failover requires --cluster", async () => {
   const named = await failover("--allow-data-loss --cluster 5d4b9f7e -o json");
   assert.deepEqual([named.code, named.asked], [0, without]);
   const value = JSON.parse(named.stdout);
@@ -180,7 +180,7 @@ Deno.test("cluster failover --dry-run changes nothing", async () => {
   assert.match(stdout, /What may be lost\n/);
 });
 
-Deno.test("where an election can be won it is held, and nobody is given up", async () => {
+Deno.test("cluster failover holds a normal election if one can be won", async () => {
   const survey = { electable: [left], silent: [] };
   const { code, stdout, asked } = await failover("", { survey });
   assert.deepEqual([code, asked], [0, [{ method: "raft.tryToLeader", params: {} }]]);
@@ -190,7 +190,7 @@ Deno.test("where an election can be won it is held, and nobody is given up", asy
   assert.match(needless.stderr, new RegExp(`next: xenon cluster failover --to ${left}\n$`));
 });
 
-Deno.test("a node that never takes writes hands on, and who leads then is named", async () => {
+Deno.test("cluster failover reports the final primary after electing a node with priority 0", async () => {
   const survey = { electable: [left], silent: [] };
   const soon = await failover("", { survey, handsOn: "soon" });
   assert.equal(soon.stderr, "");
@@ -204,7 +204,7 @@ Deno.test("a node that never takes writes hands on, and who leads then is named"
   );
 });
 
-Deno.test("a former leader's server that waits for a later one is started first", async () => {
+Deno.test("cluster failover first starts a fenced former primary's server", async () => {
   const { code, said, asked } = await failover("--allow-data-loss --cluster 5d4b9f7e", {
     stopped: true,
   });
@@ -217,7 +217,7 @@ Deno.test("a former leader's server that waits for a later one is started first"
   );
 });
 
-Deno.test("cluster failover is refused with the next command", async () => {
+Deno.test("each rejection of cluster failover names the next command", async () => {
   const ahead = {
     sentence: `${other} holds a2, which would be lost`,
     reasons: [{ name: "survivor_ahead", node: other }],

@@ -1,42 +1,44 @@
 /**
- * `xenon cluster leave`: the way out of a cluster that this node should never have been in, such as one that was
- * founded by mistake. Only the agent forgets; the server's data stays as it is.
+ * `xenon cluster leave`: takes this node out of a cluster that it joined or bootstrapped by
+ * mistake. Only the agent's state is reset; the MySQL data is unchanged.
  */
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, FoundConfig, IdleState, Programs } from "../ports.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface LeaveRequest {
-  /** Nobody is asked. */
+  /** Skip the confirmation. */
   readonly yes: boolean;
-  /** Members that do not answer count as gone for good. */
+  /** Treat unreachable members as permanently lost. */
   readonly force: boolean;
   readonly deadlineMs: number;
 }
 
-/** Takes this node out of its cluster, unless that is alive and counts on it. */
+/** Fails if a running member still lists this node. */
 export async function leaveCluster(
   cluster: Cluster,
-  wish: LeaveRequest,
+  request: LeaveRequest,
   { programs, found }: { readonly programs: Programs; readonly found: FoundConfig },
 ): Promise<Outcome> {
   using state = await programs.openIdleState(found);
   const self = cluster.local;
-  if (state.cluster === null) return success(`${self} is in no cluster: nothing to change\n`);
-  await refuseWhereNeeded(cluster, state, wish);
+  if (state.cluster === null) return success(`${self} is not in a cluster: nothing to change\n`);
+  await refuseIfStillMember(cluster, state, request);
   const others = state.members.filter((id) => id !== self);
-  const of = others.length === 0 ? "which has no other member" : `of ${others.join(", ")}`;
-  if (!wish.yes) await ask(programs, `${self} leaves cluster ${state.cluster}, ${of}. Type yes: `);
+  const of = others.length === 0 ? "no other members" : `other members: ${others.join(", ")}`;
+  if (!request.yes) {
+    await confirm(programs, `${self} will leave cluster ${state.cluster} (${of}). Type yes: `);
+  }
   const kept = await state.forget();
   return success(
-    `${self} left cluster ${state.cluster}, ${of}; its former state is in ${kept}\n` +
-      "Its server is untouched. Start the agent, which only observes until you run " +
-      `"xenon cluster add ${self}" on a member of the right cluster\n`,
+    `${self} left cluster ${state.cluster} (${of}). Its previous state is saved in ${kept}\n` +
+      "MySQL was not changed. Start the agent; it only observes until you run " +
+      `"xenon cluster add ${self}" on a member of the intended cluster\n`,
   );
 }
 
-/** Whoever still counts on this node must take it out, as only that moves its vote. */
-async function refuseWhereNeeded(
+/** A cluster that still lists this node must remove it, because only that adjusts the quorum. */
+async function refuseIfStillMember(
   cluster: Cluster,
   state: IdleState,
   { force, deadlineMs }: LeaveRequest,
@@ -50,30 +52,36 @@ async function refuseWhereNeeded(
       params: {},
       deadlineMs,
     });
-    if (answer.kind !== "answered") return { id, knows: null };
-    const { cluster: its, members } = answer.result;
-    return { id, knows: its === state.cluster && members.includes(self) };
+    if (answer.kind !== "answered") return { id, listsSelf: null };
+    const { cluster: theirCluster, members } = answer.result;
+    return { id, listsSelf: theirCluster === state.cluster && members.includes(self) };
   }));
-  const counting = answers.filter(({ knows }) => knows === true).map(({ id }) => id);
-  if (counting.length > 0) {
+  const listing = answers.filter(({ listsSelf }) => listsSelf === true).map(({ id }) => id);
+  if (listing.length > 0) {
     throw new CommandError(
-      `Cannot leave cluster ${state.cluster} as ${counting.join(", ")} still counts on this node`,
-      { next: `start its agent, then run xenon cluster remove ${self} on ${counting[0]}` },
+      `Cannot leave cluster ${state.cluster}: this node is still a member according to ${
+        listing.join(", ")
+      }`,
+      { next: `start this node's agent, then run xenon cluster remove ${self} on ${listing[0]}` },
     );
   }
-  const silent = answers.filter(({ knows }) => knows === null).map(({ id }) => id);
+  const silent = answers.filter(({ listsSelf }) => listsSelf === null).map(({ id }) => id);
   if (silent.length === 0 || force) return;
   throw new CommandError(
-    `Cannot tell whether cluster ${state.cluster} needs this node as ${
+    `Cannot verify that cluster ${state.cluster} no longer needs this node: no response from ${
       silent.join(", ")
-    } does not answer`,
-    { next: "bring it back, or say --force where it is gone for good" },
+    }`,
+    { next: "start those agents, or use --force if their hosts are permanently lost" },
   );
 }
 
-async function ask(programs: Programs, question: string): Promise<void> {
+async function confirm(programs: Programs, question: string): Promise<void> {
   const setup = await programs.openSetup();
-  const next = "say --yes if that is what you want";
-  if (!setup.interactive) throw new CommandError("Cannot ask as this is no terminal", { next });
-  if (await setup.ask(question) !== "yes") throw new CommandError("Nothing was changed", { next });
+  const next = "confirm with --yes";
+  if (!setup.interactive) {
+    throw new CommandError("Cannot ask for confirmation without a terminal", { next });
+  }
+  if (await setup.ask(question) !== "yes") {
+    throw new CommandError("Nothing was changed", { next });
+  }
 }

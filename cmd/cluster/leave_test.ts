@@ -11,7 +11,7 @@ const info = { id: other, member: "m", founding: false, witness: false, held: ""
 
 interface Place {
   readonly members: readonly string[];
-  /** What the other member says. */
+  /** The reply to the confirmation prompt; null without a terminal. */
   readonly answer?: Answer;
   /** What somebody at the terminal types; null where there is none. */
   readonly typed?: string | null;
@@ -46,14 +46,14 @@ async function leave(
   return { told, done: done.join() };
 }
 
-Deno.test("the only member of a cluster leaves it, and hears what comes next", async () => {
+Deno.test("the only member leaves its cluster and is shown the next step", async () => {
   const { told, done } = await leave({ members: [self] }, {});
   assert.match(told, /^10\.0\.0\.1:8801 left cluster c, which has no other member/);
   assert.match(told, /server is untouched.*cluster add 10\.0\.0\.1:8801/);
   assert.equal(done, "forgotten,free");
 });
 
-Deno.test("a member that others count on does not leave by itself", async () => {
+Deno.test("a node that other members still list cannot leave", async () => {
   const answer: Answer = {
     kind: "answered",
     result: { ...info, cluster: "c", members: [self, other] },
@@ -65,20 +65,20 @@ Deno.test("a member that others count on does not leave by itself", async () => 
   }
 });
 
-Deno.test("a member whose others left, or removed it, may go", async () => {
+Deno.test("a node can leave if the others have left or removed it", async () => {
   for (const result of [{ cluster: null, members: [] }, { cluster: "c", members: [other] }]) {
     const answer: Answer = { kind: "answered", result: { ...info, ...result } };
     assert.equal((await leave({ members: [self, other], answer }, {})).done, "forgotten,free");
   }
 });
 
-Deno.test("silent members may still need this node, unless the operator knows better", async () => {
+Deno.test("unreachable members block leaving, unless --force is given", async () => {
   const place = { members: [self, other] };
   assert.match((await leave(place, {})).told, /^refused: Cannot tell whether cluster c needs/);
   assert.equal((await leave(place, { force: true })).done, "forgotten,free");
 });
 
-Deno.test("somebody has to say yes", async () => {
+Deno.test("leaving requires confirmation", async () => {
   const members = [self];
   assert.equal(
     (await leave({ members }, { yes: false })).told,

@@ -1,4 +1,4 @@
-/** `cluster log`: the newest log lines of all nodes, merged by the times that stand on them. */
+/** `xenon cluster log`: recent log lines of all agents, merged by timestamp. */
 import type { LogPage } from "../../agent/log/log_ring.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
@@ -6,20 +6,20 @@ import type { Cluster, World } from "../ports.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface LogRequest {
-  /** Milliseconds since 1970, both included. */
+  /** Unix time in milliseconds, both inclusive. */
   readonly sinceMs: number;
   readonly untilMs: number;
   readonly deadlineMs: number;
 }
 
-/** Clocks that differ by less are in step for a reader of a log. */
+/** A smaller clock offset is not worth reporting. */
 const offsetMsMin = 100;
 
 type LogAnswer =
   | { readonly kind: "page"; readonly id: string; readonly page: LogPage; readonly clock: string }
   | { readonly kind: "none"; readonly id: string; readonly because: string };
 
-/** The lines of a span of time, and what a reader must know about them. */
+/** The lines in a time range, with notes on clock offsets and missing lines. */
 export async function clusterLog(
   cluster: Cluster,
   request: LogRequest,
@@ -33,7 +33,7 @@ export async function clusterLog(
   const lines = answers.flatMap((answer) =>
     answer.kind === "page" ? answer.page.lines.map((line) => ({ id: answer.id, ...line })) : []
   );
-  // The order of equal times is that of the members, and a node's own lines keep theirs.
+  // The sort is stable: equal timestamps keep the order of members and of each node's lines.
   lines.sort((left, right) => left.time < right.time ? -1 : left.time > right.time ? 1 : 0);
   const width = Math.max(0, ...answers.map(({ id }) => id.length));
   return {
@@ -43,13 +43,13 @@ export async function clusterLog(
       rows: lines.map((one) => [one.id, one.time, one.line]),
     },
     value: { log: lines },
-    notes: answers.flatMap(notesOf).concat(answers.length > 1 ? [ownClocks] : []),
+    notes: answers.flatMap(notesOf).concat(answers.length > 1 ? [clockCaveat] : []),
     complete: answers.every(({ kind }) => kind === "page"),
   };
 }
 
-const ownClocks =
-  "Times are those of each host's own clock: lines of different hosts may have happened in another order";
+const clockCaveat =
+  "Timestamps come from each host's clock, so the order across hosts may be inexact";
 
 async function askForLog(
   cluster: Cluster,
@@ -65,11 +65,11 @@ async function askForLog(
   return { kind: "page", id, page, clock: clockNote(Date.parse(page.now), askedAt, answeredAt) };
 }
 
-/** How far the clock of a node is from this host's, when that is sure; else nothing. */
+/** Describes a node's clock offset if it exceeds the measurement error. Otherwise empty. */
 function clockNote(nodeMs: number, askedAt: number, answeredAt: number): string {
   const offsetMs = nodeMs - (askedAt + answeredAt) / 2;
-  const doubtMs = Math.abs(answeredAt - askedAt) / 2;
-  if (!(Math.abs(offsetMs) > doubtMs + offsetMsMin)) return "";
+  const errorMs = Math.abs(answeredAt - askedAt) / 2;
+  if (!(Math.abs(offsetMs) > errorMs + offsetMsMin)) return "";
   const seconds = (Math.abs(offsetMs) / 1000).toFixed(1);
   return `its clock is ${seconds} s ${offsetMs > 0 ? "ahead of" : "behind"} the clock of this host`;
 }
@@ -82,11 +82,11 @@ function notesOf(answer: LogAnswer): readonly string[] {
   if (forgotBefore === null) return notes;
   return [
     ...notes,
-    `${id}: lines before ${forgotBefore} are not kept, read its log file or journal`,
+    `${id}: lines before ${forgotBefore} are no longer in memory; see its log file or journal`,
   ];
 }
 
-/** Within what four digits of a year can say. */
+/** Clamped to four-digit years. */
 function instant(ms: number): string {
   const [least, most] = [Date.UTC(1, 0), Date.UTC(9999, 11, 31, 23, 59, 59, 999)];
   return new Date(Math.min(most, Math.max(least, ms))).toISOString();

@@ -16,7 +16,7 @@ function at(ms: number): string {
   return new Date(startMs + ms).toISOString();
 }
 
-/** A node with these lines in its log, and a clock that is ahead by so much. */
+/** A node with these log lines and this clock offset. */
 function node(
   id: string,
   lines: Readonly<Record<number, string>>,
@@ -53,7 +53,7 @@ Deno.test("clusterLog() merges the lines of all nodes by time and names the node
   assert.deepEqual(asked[0]?.params, { since: at(0), until: at(60_000) });
 });
 
-Deno.test("clusterLog() says which clock is off, which lines are gone and which node is silent", async () => {
+Deno.test("clusterLog() reports clock offsets, dropped lines and unreachable nodes", async () => {
   const { result, elapsedMs } = await logOf({
     [first]: node(first, { 1: "a" }, { aheadMs: 2300 }),
     [second]: node(second, {}, { forgotBefore: at(5) }),
@@ -68,7 +68,7 @@ Deno.test("clusterLog() says which clock is off, which lines are gone and which 
   ]);
 });
 
-Deno.test("clusterLog() calls a node of another version by its name instead of failing", async () => {
+Deno.test("clusterLog() reports an incompatible node instead of failing", async () => {
   const { result } = await logOf({
     [first]: node(first, { 1: "a" }),
     [second]: { kind: "up", status: statusOf(second), answers: { "node.log": { old: true } } },

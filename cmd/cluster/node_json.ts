@@ -1,4 +1,6 @@
-/** The JSON texts about nodes that scripts were written against, J1 to J3, and what is added to them. */
+/**
+ * The per-node JSON formats of radondb/xenon, which scripts depend on, and xenon's additional keys.
+ */
 import { readerName } from "../../agent/status/readers.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { NodeAnswer } from "../../agent/cluster/gather.ts";
@@ -8,7 +10,10 @@ import { sentenceOf } from "../../agent/cluster/text.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** One element of J1, keys in the order scripts know; empty texts where the node is silent. */
+/**
+ * One element of `cluster status json`. Key order is fixed. Values are empty for an unreachable
+ * node.
+ */
 export function statusJson(node: NodeAnswer): Json {
   const of = reader(node);
   return {
@@ -23,7 +28,7 @@ export function statusJson(node: NodeAnswer): Json {
   };
 }
 
-/** One element of J2; the newlines inside a GTID set are removed. */
+/** One element of `cluster gtid json`. Newlines inside GTID sets are removed. */
 export function gtidJson(node: NodeAnswer): Json {
   const of = reader(node);
   return {
@@ -35,7 +40,7 @@ export function gtidJson(node: NodeAnswer): Json {
   };
 }
 
-/** J3. */
+/** The output of `mysql status`. */
 export function mysqlStatusJson(status: NodeStatus): Json {
   const alive = status.mysql.state === "ALIVE";
   return {
@@ -49,7 +54,7 @@ export function mysqlStatusJson(status: NodeStatus): Json {
   };
 }
 
-/** Keys that the original does not have; its own JSON never holds them. */
+/** Keys that radondb/xenon lacks. They never appear in the compatible JSON. */
 export function extraKeys(node: NodeAnswer): Json {
   if (node.kind === "missing") return { answered: false, sentence: sentenceOf(node) };
   const { status } = node;

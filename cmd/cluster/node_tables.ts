@@ -1,29 +1,28 @@
 /**
- * The tables about nodes, T1 to T5 in the order of the original's commands: for each column its
- * title and how it reads from a node's status. Titles and words are the original's, as scripts cut
- * them out of the text.
+ * Column definitions of the per-node tables. Titles and cell formats are those of radondb/xenon,
+ * because scripts parse them.
  */
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
 import { applierRuns, receiverRuns } from "../../agent/cluster/conditions.ts";
 
-/** What a cell says when its node did not answer; the original's spelling. */
+/** The cell of an unreachable node. The misspelling is radondb/xenon's. */
 export const unknown = "UNKNOW";
 
-/** Longer lines of a cell make a table that no terminal shows. */
+/** Longer lines would make the table too wide for a terminal. */
 const lineMax = 40;
 
 interface Column {
   readonly title: string;
   readonly of: (status: NodeStatus) => string;
-  /** The cell of a node that did not answer, where it is not UNKNOW. */
+  /** The cell of an unreachable node, if not UNKNOW. */
   readonly silent?: string;
   /** Only shown by `-o wide` and `-o tsv`. */
   readonly wide?: true;
 }
 
-/** T1: `cluster status`. */
+/** `cluster status`. */
 export const statusColumns: readonly Column[] = [
   { title: "Raft", of: ({ term, epoch, role }) => `[ViewID:${term} EpochID:${epoch}]@${role}` },
   { title: "Mysqld", of: ({ mysqld }) => mysqld.running },
@@ -38,7 +37,7 @@ export const statusColumns: readonly Column[] = [
   { title: "Sentence", of: ({ sentence }) => sentence, wide: true },
 ];
 
-/** T2: `cluster gtid`. */
+/** `cluster gtid`. */
 export const gtidColumns: readonly Column[] = [
   { title: "Raft", of: ({ role }) => role },
   { title: "Mysql", of: mysqlCell },
@@ -47,7 +46,7 @@ export const gtidColumns: readonly Column[] = [
   { title: "Server_UUID", of: ({ mysql }) => mysql.serverUuid, wide: true },
 ];
 
-/** T3: `cluster mysql`. */
+/** `cluster mysql`. */
 export const mysqlColumns: readonly Column[] = [
   { title: "Raft", of: ({ role }) => role },
   { title: "Mysql", of: ({ mysql }) => mysql.state },
@@ -64,7 +63,7 @@ export const mysqlColumns: readonly Column[] = [
   { title: "Semi_Sync", of: semiSyncCell, wide: true },
 ];
 
-/** T4: `cluster raft`. */
+/** `cluster raft`. */
 export const raftColumns: readonly Column[] = [
   { title: "Raft", of: ({ role }) => role },
   counter("IdleCnt", ({ idle }) => idle.length),
@@ -82,7 +81,7 @@ export const raftColumns: readonly Column[] = [
   { title: "Voters", of: ({ voters }) => voters.join("\n"), silent: "", wide: true },
 ];
 
-/** T5: `cluster xenon`. */
+/** `cluster xenon`. */
 export const xenonColumns: readonly Column[] = [
   { title: "Status", of: ({ role }) => role },
   { title: "Config", of: settingsCell },
@@ -96,7 +95,7 @@ export const versionColumns: readonly Column[] = [
   { title: "Mysql", of: ({ mysql }) => mysql.version },
 ];
 
-/** One row a node in the given order, its id first. */
+/** One row per node, in the given order. */
 export function tableOf(
   columns: readonly Column[],
   nodes: readonly NodeAnswer[],
@@ -114,35 +113,35 @@ export function tableOf(
   };
 }
 
-/** The text of the cell Backup, which is a key of J1 too. */
+/** The Backup cell, which is also a value in `cluster status json`. */
 export function backupCell({ backup }: NodeStatus): string {
   return `state:[${backup.state}]\nLastError:\n${backup.lastError}`.trim();
 }
 
-/** An error of a job can be long; "xenon jobs" and JSON have all of it. */
+/** Truncates long job errors. `xenon jobs` and the JSON output show them in full. */
 function shortened(cell: string): string {
   return cell.split("\n").map((line) => {
     return line.length > lineMax ? `${line.slice(0, lineMax - 3)}...` : line;
   }).join("\n");
 }
 
-/** The state of the server, and whether it takes writes. */
+/** The server's state, and whether it is writable. */
 export function mysqlCell({ mysql }: NodeStatus): string {
   if (mysql.state !== "ALIVE") return `[${mysql.state}]`;
   return mysql.option === "" ? "[ALIVE]" : `[ALIVE] [${mysql.option}]`;
 }
 
-/** Receiver and applier, in the original's spelling of booleans. */
+/** Receiver and applier state, in radondb/xenon's format. */
 export function threadsCell(status: NodeStatus): string {
   return `[${receiverRuns(status)}/${applierRuns(status)}]`;
 }
 
-/** Seconds behind the leader; empty while unknown. */
+/** Replication lag in seconds; empty if unknown. */
 export function secondsBehind(status: NodeStatus): string {
-  return leadsAlive(status) ? "0" : status.mysql.secondsBehind;
+  return isLivePrimary(status) ? "0" : status.mysql.secondsBehind;
 }
 
-function leadsAlive(status: NodeStatus): boolean {
+function isLivePrimary(status: NodeStatus): boolean {
   return status.role === "LEADER" && status.mysql.state === "ALIVE";
 }
 
@@ -155,7 +154,7 @@ function semiSyncCell({ mysql: { semiSync } }: NodeStatus): string {
   return semiSync.replica ? "replica" : "off";
 }
 
-/** Six tabs before each line, which the table turns into blanks as the original does. */
+/** Each line is indented by six tabs, which the table expands as radondb/xenon does. */
 function settingsCell({ settings }: NodeStatus): string {
   return settings.map(({ name, value }) => `${"\t".repeat(6)}${name}:[${value}]`).join("\n");
 }

@@ -1,4 +1,4 @@
-/** What commands print for an agent outside a cluster: the replication that its server takes part in. */
+/** Shows the existing replication of a server whose agent is not in a cluster. */
 import { topologyOf } from "../../agent/adoption/topology.ts";
 import { topologyLines } from "../../agent/adoption/topology_text.ts";
 import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
@@ -11,7 +11,7 @@ export const observedTitle = "Existing replication, as this server sees it";
 export const adoptionHint =
   'See what adopting it would change: "xenon cluster add NODES --dry-run"';
 
-/** The answer needs a new login. */
+/** The agent has to open a new MySQL connection for this. */
 const deadlineMsMin = 5_000;
 
 /** Null for a member, and if the agent cannot read its server or is of an older version. */

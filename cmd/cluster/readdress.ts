@@ -1,4 +1,4 @@
-/** `xenon cluster readdress`: new addresses for members, written while the agent of this host is stopped. */
+/** `xenon cluster readdress`: changes member addresses while the local agent is stopped. */
 import { editSetting } from "../../agent/config/config_edit.ts";
 import { isWildcard, parseEndpoint } from "../../agent/config/endpoint.ts";
 import { type Addresses, whyNotReaddressed } from "../../agent/members/readdress.ts";

@@ -21,7 +21,7 @@ import type { Input, MethodCall, MethodName } from "../../agent/rpc/methods.ts";
 
 type Seen = Inspection & { readonly id: string };
 
-/** A release that was interrupted waits for its operator, however long that takes. */
+/** An interrupted release stays paused until an operator finishes it. */
 const pauseMs = 365 * 86_400_000;
 const pauseReason = 'a release has begun; repeat "xenon cluster release"';
 /** MySQL's limit for a user name, less the suffix. */
@@ -54,7 +54,7 @@ class ReleaseRun {
     const { pause } = await askLocal(this.#cluster, this.#deadlineMs);
     const [own] = required(await this.#inspect([local]), "restart it with this version of xenon");
     const members = own?.member?.members ?? own?.released?.plan.members;
-    if (members === undefined) return success(`${local} is in no cluster: nothing to release\n`);
+    if (members === undefined) return success(`${local} is not in a cluster: nothing to release\n`);
     const replies = await this.#inspect(members);
     const seen = valuesIn(replies);
     const begun = begunPlan(seen, own?.member?.cluster ?? own?.released?.plan.cluster);
@@ -91,8 +91,8 @@ class ReleaseRun {
   async #plan(seen: readonly Seen[]): Promise<ReleasePlan> {
     const leader = seen.find(({ id, member }) => member?.leader === id);
     if (leader === undefined || leader.member === null) {
-      throw new CommandError("Cannot release the cluster: it has no leader", {
-        next: "see xenon why; the release keeps the present primary, so there must be one",
+      throw new CommandError("Cannot release the cluster: it has no primary", {
+        next: "run xenon why; a release keeps the current primary, so there must be one",
       });
     }
     const { id: primary, source, member: { cluster, term, members } } = leader;
@@ -101,7 +101,7 @@ class ReleaseRun {
     const servers = seen.filter(({ witness }) => !witness);
     const probes = required(
       await Promise.all(servers.map(({ id }) => this.#call(id, question))),
-      "start that server, or take the node out with xenon cluster remove",
+      "start that server, or remove the node with xenon cluster remove",
     );
     refuseAny(probes.flatMap(({ id, blocker }) => blocker === null ? [] : `${id}: ${blocker}`));
     const { user = "", semiSync } = probes.find(({ id }) => id === primary) ?? {};
@@ -214,7 +214,7 @@ function blockers(
       if (member?.cluster !== plan.cluster) return `${id}: it is not in cluster ${plan.cluster}`;
       if (member.blocker !== null) return `${id}: ${member.blocker}`;
       const follows = member.term === plan.term && member.leader === plan.primary;
-      return follows ? [] : `${id}: it does not follow the leader ${plan.primary}`;
+      return follows ? [] : `${id}: it does not replicate from the primary ${plan.primary}`;
     }),
   ];
 }
@@ -238,7 +238,7 @@ function required<T>(replies: Parameters<typeof valuesIn<T>>[0], next: string) {
 function refuseAny(reasons: readonly string[]): void {
   if (reasons.length === 0) return;
   throw new CommandError(`Cannot release the cluster, nothing was changed: ${reasons.join("; ")}`, {
-    next: "see xenon why, or take that node out with xenon cluster remove",
+    next: "run xenon why, or remove that node with xenon cluster remove",
   });
 }
 

@@ -1,4 +1,4 @@
-/** `xenon cluster switchover --at` and `--cancel`: an order that the leader's agent keeps. */
+/** `xenon cluster switchover --at` and `--cancel`. The leader's agent keeps the schedule. */
 import type { SuccessorsAnswer } from "../../agent/rpc/wire_cluster.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
@@ -10,33 +10,32 @@ import type { Answer, Cluster, World } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
-interface How {
+interface OutputOptions {
   readonly form: FactsForm;
   readonly common: CommonOptions;
   readonly world: World;
 }
 
-interface Order extends How {
+interface Schedule extends OutputOptions {
   readonly leader: string;
-  /** Null leaves the choice to the leader, at that time. */
+  /** If null, the leader chooses at the scheduled time. */
   readonly to: string | null;
   readonly at: When;
   readonly successors: SuccessorsAnswer["successors"];
 }
 
-/** Clocks that differ by less are the same to people. */
-const agreedMs = 5_000;
+/** A smaller clock difference is not worth reporting. */
+const clockToleranceMs = 5_000;
 
-/** Lets the leader's agent do it later. */
-export async function scheduleSwitchover(cluster: Cluster, order: Order): Promise<Outcome> {
-  const { leader, to, at, successors, form, world, common } = order;
+export async function scheduleSwitchover(cluster: Cluster, schedule: Schedule): Promise<Outcome> {
+  const { leader, to, at, successors, form, world, common } = schedule;
   const now = world.date();
   const atMs = resolveAhead(at, now);
   const time = timeOf(new Date(atMs).toISOString());
   if (atMs <= now) {
-    throw new CommandError(`Cannot switch over at ${time}, as that is over`, {
+    throw new CommandError(`Cannot schedule a switchover for ${time}: that time is in the past`, {
       code: exitCodes.usage,
-      next: `name a time to come: it is ${timeOf(new Date(now).toISOString())}`,
+      next: `specify a future time; it is now ${timeOf(new Date(now).toISOString())}`,
     });
   }
   const params = { at: atMs, to };
@@ -46,21 +45,23 @@ export async function scheduleSwitchover(cluster: Cluster, order: Order): Promis
     params,
     deadlineMs,
   });
-  const { date } = understood(leader, answer);
-  const whom = to === null ? "the best node then" : to;
+  const { date } = resultOf(leader, answer);
+  const target = to === null ? "the best candidate" : to;
   const aheadMs = date - world.date();
-  const differs = Math.abs(aheadMs) > agreedMs
+  const differs = Math.abs(aheadMs) > clockToleranceMs
     ? `, which is ${formatDuration(Math.abs(aheadMs))} ${
       aheadMs > 0 ? "ahead of" : "behind"
     } this one`
     : "";
-  const sentence = `${leader} hands over to ${whom} at ${time}, in ${formatDuration(atMs - date)}`;
+  const sentence = `Switchover from ${leader} to ${target} scheduled for ${time}, in ${
+    formatDuration(atMs - date)
+  }`;
   const refused = successors.find(({ id }) => id === to)?.refused ?? null;
   const lines = [
     sentence,
-    `The clock of ${leader} counts${differs}`,
-    ...refused === null ? [] : [`Now it could not: ${oneLine(refused.sentence)}`],
-    "A change of leadership before that ends the order, and so does xenon cluster switchover --cancel",
+    `The schedule uses the clock of ${leader}${differs}`,
+    ...refused === null ? [] : [`Warning: ${to} is not eligible now: ${oneLine(refused.sentence)}`],
+    "To cancel: xenon cluster switchover --cancel. An earlier change of primary also cancels it",
   ];
   return printFacts({
     text: lines.map((line) => `${line}\n`).join(""),
@@ -72,18 +73,20 @@ export async function scheduleSwitchover(cluster: Cluster, order: Order): Promis
   }, { form, world });
 }
 
-/** Ends the order; there may be none. */
+/** Succeeds even if no switchover is scheduled. */
 export async function cancelSwitchover(
   cluster: Cluster,
   leader: string,
-  { form, common, world }: How,
+  { form, common, world }: OutputOptions,
 ): Promise<Outcome> {
   const deadlineMs = changeDeadlineMs(common);
   const question = { method: "raft.cancelSwitchover", params: {}, deadlineMs } as const;
-  const { cancelled } = understood(leader, await callAgent(cluster, leader, question));
+  const { cancelled } = resultOf(leader, await callAgent(cluster, leader, question));
   const sentence = cancelled === null
-    ? "No switch over was ordered"
-    : `The switch over of ${timeOf(cancelled.at)} will not happen: ${leader} goes on leading`;
+    ? "No switchover is scheduled"
+    : `Canceled the switchover scheduled for ${
+      timeOf(cancelled.at)
+    }; ${leader} remains the primary`;
   return printFacts({
     text: `${sentence}\n`,
     table: { header: ["Leader", "Sentence"], rows: [[leader, sentence]] },
@@ -91,10 +94,10 @@ export async function cancelSwitchover(
   }, { form, world });
 }
 
-function understood<T>(leader: string, answer: Answer<T>): T {
+function resultOf<T>(leader: string, answer: Answer<T>): T {
   if (answer.kind === "answered") return answer.result;
   const { because } = answer;
-  throw new CommandError(`Cannot order or take back a switch over at ${leader}: ${because}`, {
-    next: "correct what is named, or update its agent if it is of an earlier version",
+  throw new CommandError(`Cannot change the switchover schedule on ${leader}: ${because}`, {
+    next: "fix the reported problem, or upgrade that agent if it runs an older version",
   });
 }

@@ -1,6 +1,7 @@
 /**
- * A former leader without a majority closes its server, mostly by killing it, and starts it only once a later
- * leader is known. Where there will be none it has to start before anybody can know what it holds.
+ * Starts stopped MySQL servers before a forced failover. A primary that loses its majority is
+ * fenced, usually by killing mysqld, and is restarted only once a new leader is known. If there
+ * will be no such leader, the server must be started so that its GTID set can be read.
  */
 import type { FailoverSurvey } from "../../agent/rpc/wire_cluster.ts";
 import { roundDeadlineMs } from "../calls/open.ts";
@@ -10,14 +11,14 @@ import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface Starting {
   readonly ask: () => Promise<FailoverSurvey>;
-  /** For all of them together. */
+  /** Total limit for all servers. */
   readonly limitMs: number;
   readonly world: Pick<World, "now" | "sleep" | "say">;
 }
 
 const pauseMs = 250;
 
-/** Starts the servers of those that answer, one after the other, and returns the survey after that. */
+/** Starts the servers of reachable members one at a time, and returns a new survey. */
 export async function startServers(
   cluster: Cluster,
   { ask, limitMs, world }: Starting,
@@ -29,7 +30,7 @@ export async function startServers(
     const node = stoppedIn(survey);
     if (node === null || started.has(node)) return survey;
     started.add(node);
-    world.say(`Starting the MySQL of ${node}, as nobody knows what it holds`);
+    world.say(`Starting MySQL on ${node} to read its GTID set`);
     await callAgent(cluster, node, {
       method: "mysql.start",
       params: {},
@@ -37,9 +38,9 @@ export async function startServers(
     });
     while (!await isAlive(cluster, node)) {
       if (world.now() >= endsAt) {
-        throw new CommandError(`Nothing was changed: the MySQL of ${node} does not answer yet`, {
-          next: `see what it does with xenon mysql start on ${node}, or stop its agent if its ` +
-            "data is permanently lost; then run this again",
+        throw new CommandError(`Nothing was changed: MySQL on ${node} has not started yet`, {
+          next: `run xenon mysql start on ${node} to see why, or stop its agent if its ` +
+            "data is permanently lost; then retry",
         });
       }
       await world.sleep(pauseMs);
@@ -47,7 +48,7 @@ export async function startServers(
   }
 }
 
-/** A node that answers, and whose server does not. */
+/** A member whose agent responds but whose MySQL server is down. */
 function stoppedIn({ refused }: FailoverSurvey): string | null {
   const [first] = refused?.reasons ?? [];
   const stopped = first?.name === "survivor_unready" && first.reason === "server_unavailable";

@@ -9,7 +9,7 @@ import { buildTree } from "../program.ts";
 const tree = buildTree(() => {});
 const [first = "", second = "", leader = ""] = guideNodes;
 
-/** The values for the last word; "|" stands for the blank before an empty last word. */
+/** The completions of the last word. "|" marks the space before an empty last word. */
 function valuesOf(line: string): readonly string[] | string {
   const completion = complete(tree, line.split(" ").map((word) => word === "|" ? "" : word));
   return completion.kind === "words"
@@ -17,7 +17,7 @@ function valuesOf(line: string): readonly string[] | string {
     : completion.kind;
 }
 
-Deno.test("complete() offers commands, at every depth and behind help", () => {
+Deno.test("complete() offers commands at every depth and after help", () => {
   assert.ok(valuesOf("|").includes("cluster"));
   assert.ok(valuesOf("|").includes("help"));
   assert.deepEqual(valuesOf("clus"), ["cluster"]);
@@ -27,14 +27,14 @@ Deno.test("complete() offers commands, at every depth and behind help", () => {
   assert.deepEqual(valuesOf("cluster status sta"), [], "a command's words are not offered twice");
 });
 
-Deno.test("complete() offers options with those of all commands above", () => {
+Deno.test("complete() offers a command's options and those of its parents", () => {
   assert.deepEqual(valuesOf("cluster status --wait"), ["--wait", "--wait-primary"]);
   assert.deepEqual(valuesOf("cluster status --conf"), ["--config"]);
   assert.deepEqual(valuesOf("cluster status --he"), ["--help"]);
   assert.deepEqual(valuesOf("cluster sta --keep"), []);
 });
 
-Deno.test("complete() offers the values of an option or an argument that has few", () => {
+Deno.test("complete() offers the choices of an option or argument", () => {
   const forms = ["table", "wide", "brief", "json", "yaml", "tsv"];
   assert.deepEqual(valuesOf("cluster status -o |"), forms);
   assert.deepEqual(valuesOf("cluster status --output y"), ["yaml"]);
@@ -76,14 +76,14 @@ async function linesOf(words: readonly string[], config = "[server]"): Promise<s
   return result.stdout;
 }
 
-Deno.test("completeWords() knows the nodes of the cluster, and not those that are named already", async () => {
+Deno.test("completeArguments() offers the members that are not yet in the list", async () => {
   const all = `${first}\t\n${second}\t\n${leader}\tprimary\n`;
   assert.equal(await linesOf(["cluster", "remove", ""]), all);
   const list = `${first},${second}\t\n${first},${leader}\tprimary\n`;
   assert.equal(await linesOf(["cluster", "remove", `${first},`]), list);
 });
 
-Deno.test("completeWords() is silent when there is no config or no agent", async () => {
+Deno.test("completeArguments() prints nothing without a config or an agent", async () => {
   assert.equal(await linesOf(["cluster", "remove", ""], ""), "");
   const hanging = createFakeCluster({ [first]: { kind: "hanging" } });
   const programs = { openCluster: () => Promise.resolve(hanging) } as unknown as Programs;
@@ -95,6 +95,6 @@ Deno.test("completeWords() is silent when there is no config or no agent", async
   assert.deepEqual([result.code, result.stdout, elapsedMs], [0, "", 1000]);
 });
 
-Deno.test("completeWords() asks the shell for its files", async () => {
+Deno.test("completeArguments() requests the shell's file completion", async () => {
   assert.equal(await linesOf(["--config", ""]), ":files\n");
 });

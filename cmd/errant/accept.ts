@@ -14,7 +14,7 @@ export interface Acceptance {
   readonly cluster: Cluster;
   readonly world: World;
   readonly replica: NodeStatus;
-  /** Null while there is none. */
+  /** Null while the cluster has no primary. */
   readonly primary: NodeStatus | null;
   readonly force: boolean;
 }
@@ -23,10 +23,10 @@ type Pair = Acceptance & { readonly primary: NodeStatus };
 
 /** A table whose checksum takes longer is never locked for a comparison. */
 const lockableMs = 700;
-/** So long the GTIDs may stay owned by commits that wait for an acknowledgement. */
+/** How long the GTIDs may stay owned by commits that wait for a semi-sync acknowledgement. */
 const stalledMs = 10_000;
 
-/** Exits with 0 only if the replica is eligible afterwards. It can be repeated. */
+/** Exits with 0 only if the replica is eligible afterwards. Safe to repeat. */
 export async function accept(request: Acceptance): Promise<Outcome> {
   const { cluster, replica: { id }, primary, force } = request;
   const report = await askReport(cluster, id);
@@ -73,7 +73,7 @@ async function commitAll(
     else if (world.now() - movedAt < stalledMs) await world.sleep(200);
     else {
       throw new CommandError(`Cannot ${what} on ${primary.id}: its commits are waiting`, {
-        next: "see xenon why, then repeat the command",
+        next: "run xenon why, then retry",
       });
     }
     if (world.now() - toldAt > stalledMs) {
@@ -85,7 +85,7 @@ async function commitAll(
   return all === "" ? [] : [`The primary ${primary.id} has ${all} as empty transactions`];
 }
 
-/** The line that reports the match. Throws if there is none. */
+/** Returns the line that reports matching checksums. Throws if they differ. */
 async function verify(pair: Pair, report: wire.Report, done: readonly string[]): Promise<string> {
   const { id } = pair.replica;
   const others = `rebuild it with xenon errant rebuild ${id}, or keep its data with --force`;
@@ -103,13 +103,13 @@ async function verify(pair: Pair, report: wire.Report, done: readonly string[]):
     const names = report.scope === "all" ? "" : `: ${tables.map(nameOf).join(", ")}`;
     return `Checksums match the primary's for ${plural(tables.length, "table")}${names}`;
   }
-  throw new CommandError(`${id} stays ineligible: an empty transaction repairs no data`, {
+  throw new CommandError(`${id} stays ineligible: empty transactions do not repair its data`, {
     details: [...done, ...differing],
     next: `repair these tables and repeat the command, ${others}`,
   });
 }
 
-/** Of both servers, because a table may exist on only one of them. */
+/** Lists the tables of both servers, because a table may exist on only one. */
 async function tablesOf(pair: Pair, report: wire.Report): Promise<readonly TableName[]> {
   const params = { names: report.tables, all: report.scope === "all" };
   const call = { method: "errant.tables", params, what: "list tables" } as const;
@@ -125,7 +125,7 @@ async function compare(pair: Pair, table: TableName): Promise<string | null> {
   const once = async (lock: boolean) => {
     const theirs = await checksum(pair, primary.id, { table, after: "", lock });
     const ours = await checksum(pair, replica.id, { table, after: theirs.executed, lock: false });
-    // Another release prints the same definition in other words.
+    // Different MySQL versions print the same definition differently.
     const comparable = primary.mysql.version === replica.mysql.version;
     const difference = theirs.checksum !== ours.checksum
       ? `checksum ${ours.checksum || "(no table)"} here, ${

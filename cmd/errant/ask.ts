@@ -1,4 +1,4 @@
-/** The `errant.*` calls of a command, with decoded answers. */
+/** Calls the `errant.*` RPC methods. */
 import type { Report } from "../../agent/errant/wire_errant.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
@@ -9,11 +9,11 @@ import { callAgent } from "../../agent/cluster/agents.ts";
 const deadlineMs = 35_000;
 
 export interface Call<M extends MethodName> extends MethodCall<M> {
-  /** Follows "Cannot". */
+  /** Completes "Cannot ..." in the error message. */
   readonly what: string;
 }
 
-/** Throws if the agent is unreachable, refuses, or is of a version without the method. */
+/** Throws if the agent is unreachable, rejects the call, or is too old to know the method. */
 export async function ask<M extends MethodName>(
   cluster: Cluster,
   node: string,
@@ -22,8 +22,7 @@ export async function ask<M extends MethodName>(
   const answer = await callAgent(cluster, node, { ...call, deadlineMs });
   if (answer.kind === "answered") return answer.result;
   throw new CommandError(`Cannot ${what} on ${node}: ${answer.because}`, {
-    next:
-      "check with xenon cluster status that it is healthy and runs this version, then repeat the command",
+    next: "check with xenon cluster status that it is healthy and runs this version, then retry",
   });
 }
 

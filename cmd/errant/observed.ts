@@ -1,11 +1,13 @@
-/** Errant transactions of servers that are in no cluster yet. Nothing is stored or changed. */
+/**
+ * Finds errant transactions on servers that are not in a cluster yet. Nothing is stored or changed.
+ */
 import { collectTopology } from "../../agent/adoption/topology.ts";
 import type { NodeReplication } from "../../agent/adoption/wire_replication.ts";
 import type { Cluster } from "../ports.ts";
 import { ask, askReport } from "./ask.ts";
 import type { NodeReport } from "./show.ts";
 
-/** What was found, and a note for each node about which that is incomplete. */
+/** The findings, with a note for each node that could not be fully examined. */
 export interface Collected {
   readonly reports: readonly NodeReport[];
   readonly notes: readonly string[];
@@ -31,13 +33,13 @@ export async function collectObserved(
     if (unknown) {
       notes.push(
         `${id} was not compared with its source, so only GTIDs of its own UUID are listed, and the ` +
-          "source may have them: name the source's agent with --with",
+          "source may have them: specify the source's agent with --with",
       );
     }
     reports.push({ node: id, report: await askReport(cluster, id, errant), member: false });
   }
   if (ids.length === 1 && notes.length === 0) {
-    notes.push("no replica was examined: name the agents of the replicas with --with");
+    notes.push("no replica was examined: specify the replicas' agents with --with");
   }
   return { reports, notes };
 }

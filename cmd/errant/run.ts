@@ -13,7 +13,6 @@ import { errantFacts, type NodeReport } from "./show.ts";
 import type { ErrantCommand } from "./command.ts";
 import { type Collected, collectObserved } from "./observed.ts";
 
-/** The runner of the group. */
 export async function runErrant(command: ErrantCommand, around: Surroundings): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(command.common, around);
@@ -28,7 +27,7 @@ export async function runErrant(command: ErrantCommand, around: Surroundings): P
     return printFacts({ ...facts, complete: notes.length === 0 }, { form: command.form, world });
   }
   if (seen.view.cluster === null) {
-    throw new CommandError(`Cannot ${command.kind}: an agent outside a cluster changes nothing`, {
+    throw new CommandError(`Cannot ${command.kind}: this node is not in a cluster`, {
       next: "run xenon cluster add first; a replica with errant transactions may join",
     });
   }
@@ -44,13 +43,13 @@ export async function runErrant(command: ErrantCommand, around: Surroundings): P
   return await submitJob(there, { kind: "rebuild", wish }, { around, deadlineMs });
 }
 
-/** The reports of one node or of all, and a note for each node that gave none. */
+/** The reports of one or all nodes, with a note for each node that returned none. */
 async function collect(cluster: Cluster, seen: Gathered, only: string | null): Promise<Collected> {
   const ids = only === null ? seen.nodes.map(({ id }) => id) : [statusOf(seen, only).id];
   const reports: NodeReport[] = [];
   const notes: string[] = [];
   for (const node of seen.nodes.filter(({ id }) => ids.includes(id))) {
-    if (node.kind === "missing") notes.push(`${node.id} does not answer: ${node.because}`);
+    if (node.kind === "missing") notes.push(`${node.id} is unreachable: ${node.because}`);
     else {
       await askReport(cluster, node.id).then(
         (report) => reports.push({ node: node.id, report, member: true }),
@@ -67,8 +66,8 @@ function statusOf({ nodes }: Gathered, id: string): NodeStatus {
   if (node !== undefined) {
     throw new CommandError(`Cannot reach ${id}: ${node.because}`, { next: "start its agent" });
   }
-  const next = `name one of ${nodes.map((one) => one.id).join(", ")}`;
-  throw new CommandError(`${id} is no member of this cluster`, { next });
+  const next = `specify one of ${nodes.map((one) => one.id).join(", ")}`;
+  throw new CommandError(`${id} is not a member of this cluster`, { next });
 }
 
 /** Only a replica with errant transactions is rebuilt, and only while the others have everything and can elect. */
@@ -78,23 +77,31 @@ async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: Node
     throw new CommandError(`Cannot rebuild ${id}: ${because}`, { next });
   };
   if ((await askReport(cluster, id)).classes.length === 0) {
-    refuse("it has no errant transactions", "see which replica has some with xenon errant list");
+    refuse("it has no errant transactions", "find the affected replica with xenon errant list");
   }
   const { view } = seen;
   if (view.role !== "LEADER" || view.mysql.option !== "READWRITE" || view.id === id) {
-    refuse("no other node is a writable primary, so it may hold the last writes", "see xenon why");
+    refuse(
+      "no other node is a writable primary, so it may have the latest writes",
+      "run xenon why",
+    );
   }
-  if (replica.mysql.state !== "ALIVE") refuse("its MySQL does not answer", "see xenon why");
+  if (replica.mysql.state !== "ALIVE") refuse("its MySQL server does not respond", "run xenon why");
   const others = seen.nodes.flatMap((node) =>
     node.kind === "answered" && node.id !== id ? [node.status] : []
   );
   const busy = others.find(({ backup }) => backup.state !== "NONE");
-  if (busy !== undefined) refuse(`a rebuild or backup uses ${busy.id}`, "wait for its end");
+  if (busy !== undefined) {
+    refuse(`a rebuild or backup is using ${busy.id}`, "wait until it has finished");
+  }
   const healthy = others.filter(({ id, role, mysql }) =>
     view.voters.includes(id) &&
     (role === "LEADER" || role === "WITNESS" || (role === "FOLLOWER" && mysql.receiverRunning))
   );
   if (view.quorum.k > 0 && view.voters.includes(id) && healthy.length < view.quorum.q) {
-    refuse("too few other voters are healthy to go on without it", "bring the others back first");
+    refuse(
+      "too few other voters are healthy to keep a quorum without it",
+      "restore the other voters first",
+    );
   }
 }

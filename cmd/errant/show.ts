@@ -9,7 +9,7 @@ import type { Facts } from "../output/facts.ts";
 export interface NodeReport {
   readonly node: string;
   readonly report: Report;
-  /** False for a server that is in no cluster yet. */
+  /** False for a server that is not in a cluster yet. */
   readonly member: boolean;
 }
 
@@ -76,9 +76,9 @@ function tablesOf({ tables }: Entry): string {
 
 function headline({ node, report, member }: NodeReport): string {
   if (report.diverged && !member) return `${node} has diverged from its source`;
-  if (report.diverged) return `${node} has diverged: it is no switchover target and no donor`;
+  if (report.diverged) return `${node} has diverged: it cannot be a switchover target or a donor`;
   if (report.unverified !== "") {
-    return `${node} has an emptied MEMORY table: it is no switchover target`;
+    return `${node} has an emptied MEMORY table: it cannot be a switchover target`;
   }
   return `${node} has only harmless errant transactions${member ? ": it may become primary" : ""}`;
 }
@@ -101,7 +101,7 @@ function remedies({ node, report, member }: NodeReport): readonly string[] {
     return ["Nothing is changed outside a cluster. Resolve them after xenon cluster add."];
   }
   const accept = `xenon errant accept ${node}`;
-  if (report.unverified === "") return [`To commit them as empty on the primary: ${accept}`];
+  if (report.unverified === "") return [`To inject empty transactions on the primary: ${accept}`];
   return [
     `To discard the changes:               xenon errant rebuild ${node}`,
     `After repairing the data, to verify:  ${accept}`,

@@ -1,4 +1,4 @@
-/** Runs `xenon history ...`: from any member, also where its own agent is dead. */
+/** Runs `xenon history`. Works on any member, even if the local agent is down. */
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
@@ -10,7 +10,6 @@ import { changesBrief, changeSections, changesTable } from "./show.ts";
 import { describeChange } from "../../agent/cluster/text.ts";
 import type { HistoryCommand } from "./command.ts";
 
-/** The runner of the group. */
 export async function runHistory(
   command: HistoryCommand,
   around: Surroundings,
@@ -19,12 +18,12 @@ export async function runHistory(
   const cluster = await openCluster(command.common, around);
   const deadlineMs = factsDeadlineMs(command.common);
   const seen = await gatherAnywhere(cluster, deadlineMs);
-  const remembered = await askHistory(cluster, seen, deadlineMs);
+  const history = await askHistory(cluster, seen, deadlineMs);
   const facts = command.kind === "list"
-    ? listFacts(remembered)
-    : showFacts(remembered, command.term, world.columns);
-  const notes = remembered.silent.map((id) =>
-    `${id} tells no history: it runs an earlier version, or is busy`
+    ? listFacts(history)
+    : showFacts(history, command.term, world.columns);
+  const notes = history.silent.map((id) =>
+    `${id} returned no history: it runs an older version or is busy`
   );
   const complete = seen.nodes.every(({ kind }) => kind === "answered");
   return printFacts({ ...facts, notes, complete }, { form: command.form, world });
@@ -45,9 +44,9 @@ function showFacts(
 ): Facts {
   const change = term === null ? changes[0] : changes.find((one) => one.term === term);
   if (change === undefined) {
-    const which = term === null ? "a change of leadership" : `a leader of term ${term}`;
-    throw new CommandError(`Cannot show ${which}, as no member remembers one`, {
-      next: "see the terms with xenon history",
+    const which = term === null ? "" : ` in term ${term}`;
+    throw new CommandError(`No member has recorded a change of primary${which}`, {
+      next: "list the recorded terms with xenon history",
     });
   }
   return {

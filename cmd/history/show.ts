@@ -1,4 +1,4 @@
-/** How changes of leadership are shown. */
+/** Formats the history of failovers and switchovers. */
 import type { Change } from "../../agent/history/changes.ts";
 import { count, parse, subtract } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
@@ -6,10 +6,9 @@ import { wrap } from "../output/blocks.ts";
 import type { Table } from "../output/table.ts";
 import { downtimeOf, oneLine, type Section, timeOf } from "../../agent/cluster/text.ts";
 
-/** The list. */
 export function changesTable(changes: readonly Change[]): Table {
   return {
-    header: ["Term", "Time", "Leader", "Before", "Writes_Away", "Cause"],
+    header: ["Term", "Time", "Leader", "Before", "Write_Downtime", "Cause"],
     rows: changes.map((change) => [
       String(change.term),
       timeOf(change.at),
@@ -21,17 +20,20 @@ export function changesTable(changes: readonly Change[]): Table {
   };
 }
 
-/** The same for a narrow terminal. */
+/** The list for a narrow terminal. */
 export function changesBrief(changes: readonly Change[], columns: number): string {
   return changes.flatMap((change) => {
     const away = downtimeOf(change);
     const first = `${change.term}  ${timeOf(change.at)}  ${change.leader}`;
-    const rest = [oneLine(change.cause.sentence), ...away === "" ? [] : [`writes away: ${away}`]];
+    const rest = [
+      oneLine(change.cause.sentence),
+      ...away === "" ? [] : [`write downtime: ${away}`],
+    ];
     return [first, ...wrap(rest.join("; "), columns, "    ")];
   }).map((line) => `${line}\n`).join("");
 }
 
-/** What stands behind it. */
+/** The details that `history show` prints. */
 export function changeSections(change: Change): readonly Section[] {
   const { steps, votes, givenUp, ended, leader } = change;
   const line = (sentence: string) => [{ node: "", sentence }];
@@ -42,27 +44,27 @@ export function changeSections(change: Change): readonly Section[] {
     },
     {
       title: "Votes",
-      lines: votes.map((vote) => ({ node: vote.node, sentence: voteWords(vote, votes) })),
+      lines: votes.map((vote) => ({ node: vote.node, sentence: describeVote(vote, votes) })),
     },
-    { title: "Given up by the leader before", lines: givenUp === "" ? [] : line(givenUp) },
+    { title: "Rewound on the previous primary", lines: givenUp === "" ? [] : line(givenUp) },
     {
-      title: `How the leadership of ${leader} ended`,
+      title: `End of the term of ${leader}`,
       lines: ended === null ? [] : line(`${timeOf(ended.at)}: ${oneLine(ended.sentence)}`),
     },
   ];
 }
 
-function voteWords(
+function describeVote(
   { granted, held }: Change["votes"][number],
   all: Change["votes"],
 ): string {
-  const word = granted === "yes" ? "yes" : "only together with all others";
-  if (held === null) return word;
+  const verdict = granted === "yes" ? "yes" : "conditional (needs all other voters)";
+  if (held === null) return verdict;
   const most = all.map((vote) => parse(vote.held ?? "")).map((set) =>
     count(subtract(set, parse(held)))
   );
   const lacking = most.reduce((left, right) => left > right ? left : right, 0n);
   return lacking === 0n
-    ? `${word}, holding ${held || "nothing"}`
-    : `${word}, holding ${plural(lacking, "transaction")} less than another voter: ${held}`;
+    ? `${verdict}; has ${held || "no transactions"}`
+    : `${verdict}; ${plural(lacking, "transaction")} behind another voter: ${held}`;
 }

@@ -1,4 +1,4 @@
-/** Jobs as people read them: a table of all, and one line of progress for the one that runs. */
+/** Formats the job table and the progress line of a running job. */
 import type { JobSummary } from "../../agent/rpc/wire_jobs.ts";
 import type { Table } from "../output/table.ts";
 
@@ -18,20 +18,22 @@ export function jobsTable(jobs: readonly JobSummary[]): Table {
   };
 }
 
-/** "S9 1.2 GB of 2.3 GB (52%), 180 MB/s, 6 s left"; null for a job that moves no bytes now. */
+/** For example "S9 1.2 GB of 2.3 GB (52%), 180 MB/s, 6 s left". Null if no data is being copied. */
 export function progressLine({ step, progress }: JobSummary): string | null {
   if (progress === null) return null;
   const { bytesDone, bytesTotal, bytesPerSecond, etaSeconds } = progress;
   const share = bytesTotal === null || bytesTotal === 0
     ? ""
-    : ` of ${shownBytes(bytesTotal)} (${Math.min(100, Math.floor(100 * bytesDone / bytesTotal))}%)`;
-  const rate = bytesPerSecond > 0 ? `, ${shownBytes(bytesPerSecond)}/s` : "";
+    : ` of ${formatBytes(bytesTotal)} (${
+      Math.min(100, Math.floor(100 * bytesDone / bytesTotal))
+    }%)`;
+  const rate = bytesPerSecond > 0 ? `, ${formatBytes(bytesPerSecond)}/s` : "";
   const estimating = bytesTotal === null ? "" : ", estimating the time left";
-  const left = etaSeconds === null ? estimating : `, ${shownSeconds(etaSeconds)} left`;
-  return `${step} ${shownBytes(bytesDone)}${share}${rate}${left}`.trim();
+  const left = etaSeconds === null ? estimating : `, ${formatSeconds(etaSeconds)} left`;
+  return `${step} ${formatBytes(bytesDone)}${share}${rate}${left}`.trim();
 }
 
-function shownBytes(bytes: number): string {
+function formatBytes(bytes: number): string {
   const units = ["B", "kB", "MB", "GB", "TB"];
   let value = bytes;
   let unit = 0;
@@ -42,7 +44,7 @@ function shownBytes(bytes: number): string {
   return `${value >= 100 || unit === 0 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
 }
 
-function shownSeconds(seconds: number): string {
+function formatSeconds(seconds: number): string {
   if (seconds < 60) return `${seconds} s`;
   const minutes = Math.floor(seconds / 60);
   if (minutes < 60) return `${minutes} min ${seconds % 60} s`;

@@ -1,4 +1,4 @@
-/** Runs `xenon jobs ...`, and follows the jobs that other commands begin. */
+/** Runs `xenon jobs`, and follows the jobs that other commands submit. */
 import type { JobPage, JobSummary } from "../../agent/rpc/wire_jobs.ts";
 import { CommandError, exitCodes, failure, type Outcome, success } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
@@ -10,13 +10,12 @@ import type { JobsCommand } from "./command.ts";
 import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
 import type { MethodName, Result } from "../../agent/rpc/methods.ts";
 
-/** Begun work is written down before the agent answers. */
+/** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;
-const askEveryMs = 250;
-/** An agent that is restarted answers again sooner. */
-const silentMsMax = 30_000;
+const pollMs = 250;
+/** Long enough to ride out a restart of the agent. */
+const unreachableMsMax = 30_000;
 
-/** The runner of the group. */
 export async function runJobs(command: JobsCommand, around: Surroundings): Promise<Outcome> {
   const cluster = await openCluster(command.common, around);
   const deadlineMs = factsDeadlineMs(command.common);
@@ -33,7 +32,7 @@ export async function runJobs(command: JobsCommand, around: Surroundings): Promi
   }
 }
 
-/** Cancels a job, or the running one for null; it ends some time later. */
+/** Requests cancellation of a job (null: the running one). The job ends asynchronously. */
 export async function cancelJob(
   cluster: Cluster,
   number: number | null,
@@ -44,10 +43,10 @@ export async function cancelJob(
     params: { number },
     deadlineMs,
   });
-  return success(`Job ${canceled} is being canceled: see xenon jobs follow ${canceled}\n`);
+  return success(`Canceling job ${canceled}. To watch it: xenon jobs follow ${canceled}\n`);
 }
 
-/** Begins a job on the agent of this host and follows it to its end. */
+/** Submits a job to the local agent and follows it until it ends. */
 export async function submitJob(
   cluster: Cluster,
   job: { readonly kind: string; readonly wish: Readonly<Record<string, unknown>> },
@@ -62,47 +61,49 @@ export async function submitJob(
 }
 
 export interface Following {
-  /** Null follows the newest. */
+  /** Null means the latest job. */
   readonly number: number | null;
   readonly around: Surroundings;
   readonly deadlineMs: number;
 }
 
-/** Prints a job's lines and progress as they come. Its end decides about the exit code. */
+/** Streams a job's output and progress. The exit code reflects the job's result. */
 export async function followJob(cluster: Cluster, following: Following): Promise<Outcome> {
   const { around, deadlineMs } = following;
   const { world, programs } = around;
   using screen = await programs.openScreen();
   let { number } = following;
   let from = 0;
-  let heardAt = world.now();
+  let lastResponseAt = world.now();
   for (;;) {
     const page = await readPage(cluster, { number, from, deadlineMs });
     if (page !== null) {
-      heardAt = world.now();
+      lastResponseAt = world.now();
       number = page.job.number;
-      if (page.from > from) screen.line(`(${page.from - from} older lines are gone)`);
+      if (page.from > from) {
+        screen.line(`(${page.from - from} earlier lines are no longer available)`);
+      }
       for (const line of linesToShow(page)) screen.line(line);
       from = page.from + page.lines.length;
       if (page.job.state !== "running") return outcomeOf(page.job);
       screen.progress(progressLine(page.job));
-    } else if (world.now() - heardAt > silentMsMax) {
-      const because = `no answer for ${silentMsMax / 1_000} s`;
+    } else if (world.now() - lastResponseAt > unreachableMsMax) {
+      const because = `no response for ${unreachableMsMax / 1_000} s`;
       throw unreachableAgent(cluster.local, { because });
     }
     if (screen.detached) return detachedFrom(number);
-    await screen.wait(askEveryMs);
+    await screen.wait(pollMs);
     if (screen.detached) return detachedFrom(number);
   }
 }
 
-/** A job that did not end well ends with its reason, which the outcome tells. */
+/** Drops the last line of a failed job, because the error message repeats it. */
 function linesToShow({ job, lines }: JobPage): readonly string[] {
-  const told = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.sentence;
-  return told ? lines.slice(0, -1) : lines;
+  const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.sentence;
+  return repeated ? lines.slice(0, -1) : lines;
 }
 
-/** Null while the agent does not answer, as in its restart; the job goes on in the next one. */
+/** Null while the agent is unreachable. After a restart, the agent resumes the job. */
 async function readPage(
   cluster: Cluster,
   at: { readonly number: number | null; readonly from: number; readonly deadlineMs: number },
@@ -125,10 +126,10 @@ function outcomeOf(job: JobSummary): Outcome {
 
 function detachedFrom(number: number | null): Outcome {
   const which = number === null ? "" : ` ${number}`;
-  return success(`Detached, the job goes on: xenon jobs follow${which} shows it again\n`);
+  return success(`Detached; the job is still running. To reattach: xenon jobs follow${which}\n`);
 }
 
-/** One question to the agent of this host about its jobs. */
+/** Calls a `jobs.*` method on the local agent. */
 export async function askJobs<M extends MethodName>(
   cluster: Cluster,
   call: AgentCall<M>,
@@ -139,11 +140,11 @@ export async function askJobs<M extends MethodName>(
   throw refused(cluster, answer);
 }
 
-/** What a job says against itself tells the next step; a wrong secret has one of its own. */
+/** An authentication failure needs a different remedy than a rejected job. */
 function refused(
   cluster: Cluster,
   { because, denied = false }: Answer & { readonly kind: "refused" },
 ): CommandError {
   if (denied) return refusedBy(cluster.local, because);
-  return new CommandError(because, { next: "see the jobs of this node with xenon jobs" });
+  return new CommandError(because, { next: "list this node's jobs with xenon jobs" });
 }

@@ -24,7 +24,7 @@ const running: JobSummary = {
   },
 };
 
-/** An agent whose job says these lines, a few more at every question, and then ends. */
+/** An agent whose job returns a few more of these lines on each call, and then ends. */
 function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
   let told = 0;
   const asked: Question[] = [];
@@ -35,7 +35,7 @@ function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
       if (question.method === "jobs.submit") {
         return Promise.resolve({ kind: "answered", result: { number: 7 } });
       }
-      // A restart of the agent: it is silent once.
+      // Simulates an agent restart: one call gets no response.
       if (asked.length === 3) return Promise.resolve({ kind: "silent", because: "refused" });
       const { from } = question.params as { from: number };
       told = Math.min(lines.length, told + 2);
@@ -69,7 +69,7 @@ Deno.test("submitJob() shows every line once, and the progress between them", as
   assert.deepEqual(asked[0]?.params, job);
 });
 
-Deno.test("followJob() of a job that failed exits with its reason, and says it once", async () => {
+Deno.test("followJob() prints a failed job's reason once", async () => {
   const sentence = "Cannot copy b: it is gone";
   const { cluster } = agentWith([...lines, sentence], { state: "failed", sentence });
   const { screen, around } = stage();
@@ -79,26 +79,26 @@ Deno.test("followJob() of a job that failed exits with its reason, and says it o
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
 });
 
-Deno.test("followJob() detaches at Ctrl-C and says how to see the job again", async () => {
+Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () => {
   const { cluster } = agentWith(lines, { state: "done" });
   const { around } = stage(1);
   const outcome = await followJob(cluster, { number: null, around, deadlineMs: 1_000 });
   assert.match(outcome.stdout, /the job goes on: xenon jobs follow 7 shows it again/);
 });
 
-Deno.test("progressLine() leaves out what nobody knows", () => {
+Deno.test("progressLine() omits unknown values", () => {
   const progress = { bytesDone: 1_500, bytesTotal: null, bytesPerSecond: 0, etaSeconds: null };
   assert.equal(progressLine({ ...running, progress }), "S9 1.5 kB");
   assert.equal(progressLine({ ...running, progress: null }), null);
 });
 
-Deno.test("progressLine() says that the end is being estimated while only the amount is known", () => {
+Deno.test("progressLine() shows that the remaining time is still being estimated", () => {
   const progress = { bytesDone: 1_500, bytesTotal: 3_000, bytesPerSecond: 9, etaSeconds: null };
   const line = progressLine({ ...running, progress });
   assert.equal(line, "S9 1.5 kB of 3.0 kB (50%), 9 B/s, estimating the time left");
 });
 
-Deno.test("a wrong secret has a next step of its own, whatever the agent calls it", async () => {
+Deno.test("a wrong secret gets its own remedy, whatever the agent's message", async () => {
   const saying = (answer: Answer): Cluster => {
     return { local: "a:1", call: () => Promise.resolve(answer) };
   };

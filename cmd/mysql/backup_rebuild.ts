@@ -1,4 +1,4 @@
-/** `mysql backup`, `cancelbackup`, `restore` and `rebuildme`: asks the agent of this host and follows it. */
+/** Runs `mysql backup`, `cancelbackup`, `restore` and `rebuildme` as jobs of the local agent. */
 import { CommandError, type Outcome } from "../exit.ts";
 import { askJobs, cancelJob, submitJob } from "../jobs/run.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
@@ -6,7 +6,7 @@ import type { Cluster, Programs, Surroundings } from "../ports.ts";
 import type { BackupCommand, RebuildCommand } from "./backup_rebuild_command.ts";
 import { askLocal } from "../calls/gather.ts";
 
-/** The agent does the work; a lost terminal ends nothing. */
+/** The job runs in the agent, so it survives a lost terminal. */
 export async function mysqlBackup(
   cluster: Cluster,
   command: BackupCommand,
@@ -29,14 +29,14 @@ export async function mysqlBackup(
       const running = jobs.find(({ state }) => state === "running");
       if (running?.kind === "backup") return await cancelJob(cluster, running.number, deadlineMs);
       const why = running === undefined ? "" : `: job ${running.number} is a ${running.kind}`;
-      throw new CommandError(`Cannot cancel a backup as none runs on this host${why}`, {
-        next: "see all jobs of this host with xenon jobs",
+      throw new CommandError(`No backup is running on this host${why}`, {
+        next: "list this node's jobs with xenon jobs",
       });
     }
   }
 }
 
-/** The folder as the agent needs it, which runs elsewhere than the operator's shell. */
+/** The agent needs an absolute path, because it has a different working directory. */
 function absolutePath(path: string, workingFolder: string): string {
   const parts: string[] = [];
   for (const part of (path.startsWith("/") ? path : `${workingFolder}/${path}`).split("/")) {
@@ -46,7 +46,7 @@ function absolutePath(path: string, workingFolder: string): string {
   return `/${parts.join("/")}`;
 }
 
-/** The agent does the work; a lost terminal ends nothing. */
+/** The job runs in the agent, so it survives a lost terminal. */
 export async function mysqlRebuild(
   command: RebuildCommand,
   around: Surroundings,
@@ -59,7 +59,7 @@ export async function mysqlRebuild(
   return await submitJob(cluster, { kind: "rebuild", wish }, { around, deadlineMs });
 }
 
-/** Somebody at a terminal may be on the wrong host. A script meant what it says. */
+/** Guards against running the command on the wrong host. Scripts are not asked. */
 async function confirmHealthy(
   cluster: Cluster,
   programs: Programs,
@@ -71,10 +71,10 @@ async function confirmHealthy(
   const replicates = mysql.state === "ALIVE" && mysql.receiverRunning && mysql.applierRunning;
   if (role !== "FOLLOWER" || !replicates || troubles.length > 0) return;
   const question =
-    `${id} is healthy and follows ${leader}: replace its data all the same? (yes/no)`;
+    `${id} is healthy and replicates from ${leader}. Replace its data anyway? (yes/no)`;
   const answer = await ask(question).catch(() => "no");
   if (/^y(es)?$/i.test(answer)) return;
-  throw new CommandError(`Nothing was changed: ${id} keeps its data`, {
-    next: "see which node needs a new copy with xenon cluster status, or say --yes",
+  throw new CommandError(`Nothing was changed: the rebuild of ${id} was not confirmed`, {
+    next: "check which node needs a rebuild with xenon cluster status, or confirm with --yes",
   });
 }

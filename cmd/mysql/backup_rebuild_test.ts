@@ -9,7 +9,7 @@ import { run } from "../run.ts";
 
 const [follower = ""] = guideNodes;
 
-/** Runs a command on a follower; `answer` is what somebody at a terminal says. */
+/** Runs a command on a replica. `answer` is the reply to the confirmation prompt. */
 async function xenon(line: string, answer?: string, changes: Partial<NodeStatus> = {}) {
   const status = statusOf(follower, changes);
   const cluster = createFakeCluster({
@@ -31,7 +31,7 @@ async function xenon(line: string, answer?: string, changes: Partial<NodeStatus>
   return { ...result, questions, wish: submitted[0]?.params["wish"] };
 }
 
-Deno.test("rebuildme asks somebody at a terminal before a healthy copy goes", async () => {
+Deno.test("rebuildme asks for confirmation before replacing a healthy replica", async () => {
   for (const answer of ["no", "", "rebuild"]) {
     const kept = await xenon("mysql rebuildme", answer);
     assert.equal(kept.code, exitCodes.failed);
@@ -45,7 +45,7 @@ Deno.test("rebuildme asks somebody at a terminal before a healthy copy goes", as
   assert.ok((await xenon("mysql rebuildme", "yes")).wish);
 });
 
-Deno.test("rebuildme asks no script, nobody who said so, and not about a copy that is ill", async () => {
+Deno.test("rebuildme does not ask in a script, with --yes, or on an unhealthy replica", async () => {
   for (const option of ["", " --yes", " --force", " --dry-run"]) {
     const answer = option === "" ? undefined : "no";
     const { questions, wish } = await xenon(`mysql rebuildme${option}`, answer);
@@ -54,7 +54,7 @@ Deno.test("rebuildme asks no script, nobody who said so, and not about a copy th
   assert.deepEqual((await xenon("mysql rebuildme", "no", { role: "INVALID" })).questions, []);
 });
 
-Deno.test("a folder of backups is named from where the command is typed", async () => {
+Deno.test("a backup directory is resolved against the command's working directory", async () => {
   const folderOf = async (line: string, key: string) =>
     ((await xenon(line)).wish as Readonly<Record<string, unknown>>)[key];
   assert.equal(await folderOf("mysql backup --to=backup", "to"), "/home/op/backup");

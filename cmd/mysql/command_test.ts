@@ -30,7 +30,7 @@ Deno.test("xenon mysql parses its commands and options", () => {
   });
 });
 
-Deno.test("a password is a word, a file, standard input or asked for", () => {
+Deno.test("a password comes from an argument, a file, standard input or a prompt", () => {
   const create = { kind: "create", ...app, requireX509: false, grants: normal } as const;
   const change = (
     password: SecretSource,
@@ -56,7 +56,7 @@ Deno.test("a password is a word, a file, standard input or asked for", () => {
   });
 });
 
-Deno.test("createuserwithgrants has the original's options and defaults", () => {
+Deno.test("createuserwithgrants has radondb/xenon's options and defaults", () => {
   const account = (grants: object, more = {}) => ({
     ...common,
     kind: "changeUser",
@@ -80,7 +80,7 @@ Deno.test("createuserwithgrants has the original's options and defaults", () => 
   });
 });
 
-Deno.test("wrong words are refused without showing what may be a password", () => {
+Deno.test("invalid arguments are rejected without echoing a possible password", () => {
   expectRefusals({
     "mysql createuser app": /missing required argument 'host'/,
     "mysql createuser app % secret": /^(?!.*secret).*Expected YES or NO/,
@@ -94,7 +94,7 @@ Deno.test("wrong words are refused without showing what may be a password", () =
   });
 });
 
-Deno.test("rebuildme takes the donor, the method and two switches", () => {
+Deno.test("rebuildme parses the donor, the method and its flags", () => {
   const rebuildme = {
     group: "mysql",
     kind: "rebuildme",
@@ -122,7 +122,7 @@ Deno.test("rebuildme takes the donor, the method and two switches", () => {
   });
 });
 
-Deno.test("the words of backups are understood", () => {
+Deno.test("the backup commands parse their options", () => {
   const group = "mysql";
   const backup = { group, kind: "backup", from: null, method: "auto", common: nothing } as const;
   expectCommands({

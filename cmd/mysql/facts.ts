@@ -1,4 +1,4 @@
-/** What `mysql status` and `mysql takenback` show of the server of this host. */
+/** Output of `mysql status` and `mysql rewound`. */
 import type { Facts } from "../output/facts.ts";
 import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
@@ -6,7 +6,7 @@ import type { Cluster } from "../ports.ts";
 import { readersWarning } from "../../agent/rewind/records.ts";
 import { askAgent } from "../calls/ask.ts";
 
-/** `mysql status`: replication and server of this host, with the original's keys and the node's sentence. */
+/** The local server's state, with radondb/xenon's keys plus the node's status message. */
 export async function mysqlStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const status = await askLocal(cluster, deadlineMs);
   const exact = mysqlStatusJson(status);
@@ -15,11 +15,11 @@ export async function mysqlStatus(cluster: Cluster, deadlineMs: number): Promise
   return { table: { header: ["Fact", "Value"], rows }, value, exact };
 }
 
-const next = "run the same version of xenon everywhere";
+const next = "run the same xenon version on all hosts";
 
-/** The newest first. */
+/** Newest first. */
 export async function showRewound(cluster: Cluster, deadlineMs: number): Promise<Facts> {
-  const what = "tell what was taken back";
+  const what = "list the rewound transactions";
   const { taken } = await askAgent(cluster, {
     method: "node.takenBack",
     params: {},

@@ -13,7 +13,7 @@ async function jsonOf(id: string, changes: Parameters<typeof statusOf>[1]): Prom
   return (await mysqlStatus(cluster, deadlineMs)).exact;
 }
 
-Deno.test("mysqlStatus() of a leader says that both threads run and nothing is behind", async () => {
+Deno.test("mysqlStatus() reports a primary as replicating without lag", async () => {
   assert.deepEqual(await jsonOf(leader, {}), {
     slave_io_running: true,
     slave_sql_running: true,
@@ -42,14 +42,14 @@ Deno.test("mysqlStatus() of a dead server shows no thread as running", async () 
   });
 });
 
-Deno.test("mysqlStatus() adds the node's sentence, and never to the original's JSON", async () => {
+Deno.test("mysqlStatus() adds the status message, except to the compatible JSON", async () => {
   const status = statusOf(follower, { sentence: "binary logs are kept: b does not answer" });
   const cluster = createFakeCluster({ [follower]: { kind: "up", status } });
   const { value, exact } = await mysqlStatus(cluster, deadlineMs);
   assert.deepEqual(value, { ...exact as object, sentence: status.sentence });
 });
 
-Deno.test("mysqlStatus() tells the threads of a follower apart", async () => {
+Deno.test("mysqlStatus() reports a replica's two threads separately", async () => {
   const { mysql } = statusOf(follower);
   const changes = { mysql: { ...mysql, receiverRunning: false, secondsBehind: "12" } };
   const json = await jsonOf(follower, changes) as Record<string, unknown>;
@@ -64,7 +64,7 @@ function clusterThat(answer: Answer): Cluster {
 
 const one = { at: "2026-11-23 15:58:33", gtids: "u:7-8", transactions: 2, file: "/m/binlog.1" };
 
-Deno.test("mysql takenback lists what was given up and how to read it", async () => {
+Deno.test("mysql rewound lists the rewound transactions and how to read them", async () => {
   const result = { taken: [one] };
   const facts = await showRewound(clusterThat({ kind: "answered", result }), 100);
   const shown = printFacts(facts, { form: "table", world: createFakeWorld() }).stdout;
@@ -73,7 +73,7 @@ Deno.test("mysql takenback lists what was given up and how to read it", async ()
   assert.deepEqual(facts.value, result);
 });
 
-Deno.test("mysql takenback says why there is no list", async () => {
+Deno.test("mysql rewound reports why the list is unavailable", async () => {
   const refused = clusterThat({ kind: "refused", because: "unknown method" });
   await assert.rejects(
     showRewound(refused, 100),

@@ -15,6 +15,6 @@ export async function holdOrRelease(cluster: Cluster, command: HoldCommand): Pro
     params,
     deadlineMs: changeDeadlineMs(command.common),
     what: `${command.kind} replication`,
-    next: "run it on the host of a replica; xenon cluster status lists them",
+    next: "run it on a replica; xenon cluster status lists them",
   });
 }

@@ -11,7 +11,6 @@ import type { Surroundings } from "../ports.ts";
 import { setSwitch } from "../calls/ask.ts";
 import type { MysqlCommand } from "./command.ts";
 
-/** The runner of the group. */
 export async function runMysql(command: MysqlCommand, around: Surroundings): Promise<Outcome> {
   if (command.kind === "rebuildme") return await mysqlRebuild(command, around);
   const { world } = around;

@@ -6,7 +6,7 @@ import type { Answer, Cluster, Question } from "../ports.ts";
 
 const local = "192.168.0.109:8801";
 
-/** An agent whose answers are given one after the other; the last one is repeated. */
+/** An agent that returns these responses in order and then repeats the last. */
 function agent(...answers: readonly (Answer | unknown)[]) {
   const calls: Question[] = [];
   const cluster: Cluster = {
@@ -29,7 +29,7 @@ function page(state: string, ...sentences: readonly string[]) {
 
 const start = { what: "start", params: {}, deadlineMs: 10_000 } as const;
 
-Deno.test("each step is said once as it happens, and the last one is the result", async () => {
+Deno.test("each step is printed once, and the last one is the result", async () => {
   const said: string[] = [];
   const world = createFakeWorld({ say: (line) => said.push(line) });
   const { cluster, calls } = agent(
@@ -61,7 +61,7 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
   });
 });
 
-Deno.test("work that takes longer than the operator waits goes on without the command", async () => {
+Deno.test("a start that exceeds the timeout continues in the agent", async () => {
   const { cluster, calls } = agent(page("running", "Stopping mysqld 7"));
   const wish = { what: "shutdown", params: { force: true }, deadlineMs: 1_000 } as const;
   const waiting = workOnServer(cluster, createFakeWorld(), wish);
@@ -70,7 +70,7 @@ Deno.test("work that takes longer than the operator waits goes on without the co
   assert.deepEqual(calls[1]?.params, {});
 });
 
-Deno.test("an agent that restarted meanwhile, is silent, refuses or talks nonsense is told apart", async () => {
+Deno.test("a restarted agent, no response, a rejection and a malformed response are distinguished", async () => {
   const world = createFakeWorld();
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ ...page("running"), number: 2 }, /Lost sight of the start/],

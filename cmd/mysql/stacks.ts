@@ -1,13 +1,13 @@
-/** What takes the stacks of a process: the programs in the order of how little they disturb it. */
+/** The programs that can capture stack traces, least intrusive first. */
 
 export interface StackProgram {
   readonly name: string;
-  /** Debian package that brings it; null where none does. */
+  /** The Debian package that provides it, if any. */
   readonly package: string | null;
   readonly command: (pid: number) => readonly string[];
 }
 
-/** The original's program first, then what usually is there. */
+/** quickstack, which radondb/xenon uses, comes first. */
 export const stackPrograms: readonly StackProgram[] = [
   {
     name: "quickstack",
@@ -26,7 +26,7 @@ export const stackPrograms: readonly StackProgram[] = [
   },
 ];
 
-/** The stacks, and who took them. */
+/** Stack traces and the program that captured them. */
 export interface Stacks {
   readonly program: string;
   readonly pid: number;

@@ -1,19 +1,20 @@
-/** `mysql createuser` and its kin: accounts, changed at the leader whichever node is asked. */
+/** Runs the account commands. The local agent forwards them to the primary. */
 import { askAgent, requestChange } from "../calls/ask.ts";
 import type { Outcome } from "../exit.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster, World } from "../ports.ts";
 import type { UserChange } from "./users_command.ts";
 
-const next = "see the accounts with xenon mysql getuser, and the leader with xenon cluster status";
+const next =
+  "list the accounts with xenon mysql getuser, or check the primary with xenon cluster status";
 
-/** Makes, changes or drops an account. Its password is sealed on its way and never printed. */
+/** Creates, changes or drops an account. The password is encrypted in transit and never printed. */
 export async function changeUser(
   cluster: Cluster,
   world: World,
-  wish: { readonly change: UserChange; readonly deadlineMs: number },
+  request: { readonly change: UserChange; readonly deadlineMs: number },
 ): Promise<Outcome> {
-  const { change, deadlineMs } = wish;
+  const { change, deadlineMs } = request;
   const params = "password" in change
     ? { ...change.account, password: await world.readSecret(change.password, "--password-file") }
     : change.account;
@@ -26,13 +27,13 @@ export async function changeUser(
   });
 }
 
-/** `mysql getuser`: every account of the leader, with the original's keys. */
+/** `mysql getuser`: the primary's accounts, with radondb/xenon's keys. */
 export async function getUsers(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const question = { method: "user.list", params: {}, deadlineMs } as const;
   const { accounts } = await askAgent(cluster, {
     ...question,
     what: "list the accounts",
-    next: "see the cluster and its leader with xenon cluster status",
+    next: "check the primary with xenon cluster status",
   });
 
   const value = accounts.map(({ user, host, superior }) => ({

@@ -21,7 +21,7 @@ function agent(answer: Answer) {
 
 const account = { kind: "password", user: "app", host: "%" } as const;
 
-Deno.test("a password is read when the command runs, and travels confidentially", async () => {
+Deno.test("a password is read when the command runs, and sent encrypted", async () => {
   const { cluster, calls } = agent({ kind: "answered", result: { sentences: ["It is done"] } });
   const change = { account, password: { kind: "prompt" } } as const;
   const world = createFakeWorld({ readSecret: () => Promise.resolve("typed word") });
@@ -41,7 +41,7 @@ Deno.test("a refusal is shown with the next step and without the password", asyn
   });
 });
 
-Deno.test("a refusal that says itself what cannot be done says it once", async () => {
+Deno.test("a rejection that already starts with Cannot is not prefixed again", async () => {
   const because = "Cannot change the account as it does not exist";
   const { cluster } = agent({ kind: "refused", because });
   const change = { account, password: { kind: "given", text: "secret word" } } as const;
@@ -51,7 +51,7 @@ Deno.test("a refusal that says itself what cannot be done says it once", async (
   );
 });
 
-Deno.test("getuser prints exactly the original's keys", async () => {
+Deno.test("getuser prints exactly radondb/xenon's keys", async () => {
   const accounts = [
     { user: "app", host: "%", superior: false },
     { user: "root", host: "localhost", superior: true },
@@ -69,7 +69,7 @@ Deno.test("getuser prints exactly the original's keys", async () => {
   );
 });
 
-Deno.test("an answer that holds no accounts is refused", async () => {
+Deno.test("a response without accounts is rejected", async () => {
   for (const result of [null, { accounts: [{ user: "x" }] }, { accounts: "x" }]) {
     const { cluster } = agent({ kind: "answered", result });
     await assert.rejects(getUsers(cluster, deadlineMs), /Cannot read the result of user\.list/);

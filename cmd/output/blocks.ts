@@ -1,9 +1,12 @@
-/** A table for a narrow terminal: a block a row, with as many named cells on a line as fit. */
+/** Renders a table for a narrow terminal: one block per row, with labeled cells wrapped to fit. */
 import { displayWidth, type Table, type Tint } from "./table.ts";
 
 const indent = "  ";
 
-/** Empty cells are left out. A row's first cell is its heading; two columns are a name and its value. */
+/**
+ * The first cell is the row's heading and empty cells are omitted. Two columns are shown as name
+ * and value.
+ */
 export function renderBlocks(
   { header, rows }: Table,
   columns: number,
@@ -49,7 +52,7 @@ function pack(cells: readonly Named[], columns: number, tint: Tint): readonly st
   return lines;
 }
 
-/** Lines that all begin with the indent. */
+/** Word-wraps text and indents every line. */
 export function wrap(text: string, columns: number, indent = ""): readonly string[] {
   const lines: string[] = [];
   for (const word of text.split(/\s+/).filter((one) => one !== "")) {

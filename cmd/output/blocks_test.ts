@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { renderBlocks } from "./blocks.ts";
 import { displayWidth } from "./table.ts";
 
-Deno.test("renderBlocks() shows a job whose sentence no table holds in 40 columns", () => {
+Deno.test("renderBlocks() fits a job with a long message into 40 columns", () => {
   const table = {
     header: ["Job", "Kind", "State", "Step", "Began", "Ended", "Sentence"],
     rows: [

@@ -1,6 +1,6 @@
-/** Colours for a terminal: what is wrong stands out, and so does the leader. */
+/** Terminal colors that highlight problems and the leader. */
 
-/** Escape sequences of ECMA-48: a colour, and back to the usual one. */
+/** ECMA-48 escape sequences: set a color, then reset it. */
 const colours = { bad: 31, good: 32, warning: 33 } as const;
 const usualColour = 39;
 
@@ -10,7 +10,7 @@ const words: readonly (readonly [pattern: RegExp, tone: keyof typeof colours])[]
   [/(?:^|@)(?:CANDIDATE|LEARNER|IDLE)$|^OFF$/, "warning"],
 ];
 
-/** Colours a line of a cell by what it says. */
+/** Colors one line of a cell according to its content. */
 export function tint(line: string): string {
   const tone = words.find(([pattern]) => pattern.test(line))?.[1];
   return tone === undefined ? line : `\u001b[${colours[tone]}m${line}\u001b[${usualColour}m`;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { tint } from "./color.ts";
 
-Deno.test("tint() makes what is wrong red, the leader green, and leaves the rest alone", () => {
+Deno.test("tint() colors problems red and the leader green", () => {
   const red = ["UNKNOW", "[DEAD]", "[ViewID:1 EpochID:1]@INVALID", "NOTRUNNING", "[true/false]"];
   for (const line of red) assert.equal(tint(line), `\u001b[31m${line}\u001b[39m`);
   assert.equal(

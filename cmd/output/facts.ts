@@ -1,4 +1,4 @@
-/** Facts in every form that an operator can ask for: tables for people, values for programs. */
+/** Renders a command's result in the format selected with `-o`. */
 import { renderBlocks } from "./blocks.ts";
 import { exitCodes, type Outcome, success } from "../exit.ts";
 import type { FactsForm } from "../options.ts";
@@ -9,23 +9,23 @@ import { renderYaml } from "./yaml.ts";
 
 export interface Facts {
   readonly table: Table;
-  /** The table with more columns, where there are more. */
+  /** The table for `-o wide`, if it has more columns. */
   readonly wide?: Table;
-  /** What stands in place of the table where lines read better. */
+  /** Plain text that replaces the table. */
   readonly text?: string;
-  /** Sentences for standard error: what a reader must know about the facts. */
+  /** Caveats, printed to standard error. */
   readonly notes?: readonly string[];
-  /** What must be known before anything else, above the table, with its end. */
+  /** Printed above the table. Ends with a newline. */
   readonly above?: string;
-  /** Lines below the table, each with its end. */
+  /** Printed below the table. Ends with a newline. */
   readonly below?: string;
-  /** All of that for so many columns, where it reads better than the cells one by one. */
+  /** A custom view for narrow terminals, used instead of the generic blocks. */
   readonly brief?: (columns: number) => string;
   /** What `-o json` and `-o yaml` print. */
   readonly value: unknown;
-  /** The original's JSON, where it has other keys than `value`. */
+  /** radondb/xenon's JSON, if its keys differ from `value`. */
   readonly exact?: unknown;
-  /** False when some of the nodes that were asked did not answer. */
+  /** False if some nodes did not respond. */
   readonly complete?: boolean;
 }
 
@@ -34,10 +34,9 @@ export interface OutputStyle {
   readonly world: Pick<World, "colour" | "columns">;
 }
 
-/** How wide a terminal is that nobody can ask. */
+/** Assumed width if the terminal's is unknown. */
 const usualColumns = 80;
 
-/** The outcome of a command that prints facts. */
 export function printFacts(facts: Facts, look: OutputStyle): Outcome {
   const code = facts.complete === false ? exitCodes.partial : exitCodes.ok;
   const stderr = (facts.notes ?? []).map((note) => `xenon: ${note}\n`).join("");

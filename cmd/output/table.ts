@@ -1,27 +1,30 @@
 /**
- * The table layout operators know: a rule around the header and after every row, centred headers,
- * multi-line cells whose line ends are shown by a visible newline sign.
+ * Renders tables in radondb/xenon's layout: a rule around the header and after every row, centered
+ * headers, and a visible newline sign in multi-line cells.
  */
 
-/** Only the whole-cell figure and headers are capped; one longer line still widens its column. */
+/**
+ * Caps the width computed from headers and whole cells. A longer single line still widens its
+ * column.
+ */
 const wholeCellWidthMax = 30;
 const tabWidth = 4;
 /** U+2424, the visible newline sign. */
 const newlineSign = "\u2424";
-/** Minus signs, digits and at most one dot: such a line is a number and stands on the right. */
+/** Lines that look like numbers are right-aligned. */
 const numberLine = /^-*\d*\.?\d*$/;
 /** Characters that a terminal draws two columns wide (East Asian wide and fullwidth). */
 const wideCharacters =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}\u{20000}-\u{3fffd}]/gu;
 
-/** Columns and cells, before anybody has decided how they look. */
+/** Table content, independent of its format. */
 export interface Table {
   readonly header: readonly string[];
-  /** Each row as long as the header. */
+  /** Each row has as many cells as the header. */
   readonly rows: readonly (readonly string[])[];
 }
 
-/** Colours one line of a cell; the width is the same before and after. */
+/** Colors one line of a cell without changing its display width. */
 export type Tint = (line: string) => string;
 
 interface Cell {
@@ -29,7 +32,7 @@ interface Cell {
   readonly width: number;
 }
 
-/** Draws header and rows, and closes with `(n rows)`. */
+/** Draws the table, followed by `(n rows)`. */
 export function renderTable({ header, rows }: Table, tint: Tint = (line) => line): string {
   const cells = rows.map((row) => header.map((_, column) => layOut(row[column] ?? "")));
   const widths = header.map((title, column) =>
@@ -45,7 +48,7 @@ export function renderTable({ header, rows }: Table, tint: Tint = (line) => line
   return `${lines.join("\n")}\n(${rows.length} rows)\n`;
 }
 
-/** One line for the header and one a row, cells between tabs; escapes as `mysql --batch` has them. */
+/** Tab-separated values with a header line, escaped like `mysql --batch`. */
 export function renderTsv({ header, rows }: Table): string {
   return [header, ...rows].map((row) => `${row.map(escapeCell).join("\t")}\n`).join("");
 }
@@ -60,7 +63,7 @@ function escapeCell(cell: string): string {
   return cell.trim().replace(/[\\\t\n\r]/g, (character) => escapes[character] ?? character);
 }
 
-/** How many columns of a terminal the text takes; a newline counts as one. */
+/** Width in terminal columns. A newline counts as one. */
 export function displayWidth(text: string): number {
   return [...text].length + (text.match(wideCharacters)?.length ?? 0);
 }

@@ -67,13 +67,13 @@ Deno.test("renderTable() puts numbers on the right and everything else on the le
   }
 });
 
-Deno.test("renderTable() decides the side of a number line by line", () => {
+Deno.test("renderTable() aligns numbers line by line", () => {
   const lines = renderTable({ header: ["Header"], rows: [["12\nab"]] }).split("\n");
   assert.equal(lines[3], "| 12\u2424    |");
   assert.equal(lines[4], "| ab     |");
 });
 
-Deno.test("renderTable() fills short cells and missing cells with blanks", () => {
+Deno.test("renderTable() pads short and missing cells", () => {
   const lines = renderTable({ header: ["A", "B", "C"], rows: [["1\n2", "x"]] }).split("\n");
   assert.equal(lines[3], "| 1\u2424   | x |   |");
   assert.equal(lines[4], "|    2 |   |   |");
@@ -100,7 +100,7 @@ Deno.test("displayWidth() counts East Asian characters twice", () => {
   );
 });
 
-Deno.test("renderTsv() is one line a row whatever stands in a cell", () => {
+Deno.test("renderTsv() writes one line per row, whatever the cells contain", () => {
   const rows = [["a\tb", "state:[NONE]\nLastError:"], ["c\\d", " x "]];
   assert.equal(
     renderTsv({ header: ["A", "B"], rows }),

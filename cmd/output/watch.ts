@@ -1,8 +1,8 @@
-/** `--watch`: shows the same again and again, until somebody has seen enough. */
+/** `--watch`: repeats a command's output until the user quits. */
 import { explain, type Outcome, success } from "../exit.ts";
 import type { Surroundings } from "../ports.ts";
 
-/** A failure is shown as well, and the next round may find all well. */
+/** Errors are displayed too and do not end the loop. */
 export async function watch(
   read: () => Promise<Outcome>,
   everyMs: number,

@@ -1,16 +1,15 @@
 /**
- * JSON-like values as YAML for people to read: two blanks a level, texts quoted whenever YAML could
- * read them as anything else. (The decision against a library: of YAML's large syntax only this much
- * is ever written, and the quoted form is JSON's.)
+ * Writes JSON values as YAML, indented by two spaces. Strings that YAML could misread are quoted as
+ * in JSON. This small subset does not justify a library.
  */
 import { isRecord } from "../../agent/rpc/json.ts";
 
-/** Words that mean the same in every YAML reader, old ones included, and are no number. */
+/** Strings that every YAML version reads as a string without quotes. */
 const plainText = /^[A-Za-z_/][A-Za-z0-9_./-]*(?: [A-Za-z0-9_./()-]+)*$/;
-/** YAML 1.1 reads these as booleans or as nothing, in any case. */
+/** YAML 1.1 reads these as booleans or null, in any letter case. */
 const reserved = /^(?:true|false|yes|no|on|off|y|n|null|nan|inf)$/i;
 
-/** The text of one document, with a line end behind it. */
+/** One YAML document, ending with a newline. */
 export function renderYaml(value: unknown): string {
   return `${linesOf(value).join("\n")}\n`;
 }
@@ -32,7 +31,7 @@ function linesOf(value: unknown): readonly string[] {
   });
 }
 
-/** True for what takes lines of its own below its key. */
+/** True for values that are written on separate lines below their key. */
 function isDeep(value: unknown): boolean {
   if (Array.isArray(value)) return value.length > 0;
   return isRecord(value) && Object.values(value).some((item) => item !== undefined);
@@ -44,7 +43,10 @@ function scalar(value: unknown): string {
   return isRecord(value) ? "{}" : JSON.stringify(value ?? null);
 }
 
-/** JSON's escapes are YAML's; both ends of line that JSON leaves bare are escaped too. */
+/**
+ * JSON escapes are valid in YAML. The Unicode line separators, which JSON leaves as they are, are
+ * escaped too.
+ */
 function text(value: string): string {
   if (plainText.test(value) && !reserved.test(value)) return value;
   return JSON.stringify(value).replace(

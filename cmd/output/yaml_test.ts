@@ -19,7 +19,7 @@ Deno.test("renderYaml() lays lists and records out below their keys", () => {
   );
 });
 
-Deno.test("renderYaml() writes empty lists, empty records, nothing and nested lists", () => {
+Deno.test("renderYaml() writes empty lists, empty records, null and nested lists", () => {
   const value = { list: [], record: {}, nothing: null, absent: undefined, nested: [[1, 2], []] };
   assert.equal(
     renderYaml(value),
@@ -39,7 +39,7 @@ Deno.test("renderYaml() quotes whatever YAML would read as something else", () =
   }
 });
 
-Deno.test("renderYaml() of any text is one line that gives the text back", () => {
+Deno.test("renderYaml() writes any string on one line, losslessly", () => {
   fc.assert(fc.property(fc.string({ unit: "binary" }), (word) => {
     const [line = "", ...rest] = renderYaml(word).split("\n");
     assert.deepEqual(rest, [""]);

@@ -23,7 +23,7 @@ Deno.test("raft trytoleader confirms, refuses with the reason, and never hangs",
   );
 });
 
-Deno.test("raft disable and enable ask the local agent and tell why not", async () => {
+Deno.test("raft disable and enable call the local agent and report a rejection", async () => {
   for (const word of ["disable", "enable"] as const) {
     const up = createFakeCluster({ [local]: { kind: "up", status: statusOf(local) } });
     const done = await changeRole(up, word, { deadlineMs });

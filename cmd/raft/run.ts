@@ -1,4 +1,4 @@
-/** Runs `xenon raft ...`, and what `status` and `nodes` show. */
+/** Runs `xenon raft`. */
 import { runChange } from "../cluster/change.ts";
 import type { Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
@@ -9,9 +9,8 @@ import { setSwitch } from "../calls/ask.ts";
 import type { RaftCommand } from "./command.ts";
 import { askLocal } from "../calls/gather.ts";
 
-const shown = { status: raftStatus, nodes: raftNodes } as const;
+const views = { status: raftStatus, nodes: raftNodes } as const;
 
-/** The runner of the group. */
 export async function runRaft(command: RaftCommand, around: Surroundings): Promise<Outcome> {
   const cluster = await openCluster(command.common, around);
   const deadlineMs = changeDeadlineMs(command.common);
@@ -28,7 +27,7 @@ export async function runRaft(command: RaftCommand, around: Surroundings): Promi
       return await setSwitch(cluster, { name, on, deadlineMs });
     }
     default: {
-      const facts = await shown[command.kind](cluster, factsDeadlineMs(command.common));
+      const facts = await views[command.kind](cluster, factsDeadlineMs(command.common));
       return printFacts(facts, { form: command.form, world: around.world });
     }
   }

@@ -20,7 +20,7 @@ Deno.test("raftStatus() prints state, leader and nodes of the local agent alone"
   assert.equal(cluster.calls.length, 1);
 });
 
-Deno.test("raftNodes() prints one row a member", async () => {
+Deno.test("raftNodes() prints one row per member", async () => {
   const cluster = createFakeCluster({ [local]: { kind: "up", status: statusOf(local) } });
   const { stdout } = printFacts(await raftNodes(cluster, deadlineMs), table);
   assert.match(stdout, /^\+-+\+\n\| {7}Nodes {8}\|\n/);

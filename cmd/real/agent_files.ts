@@ -1,7 +1,4 @@
-/**
- * What the files of this host's agent tell, whether it runs or not. Most commands read them, so here is nothing
- * that loads parts of Node: no hashes of `node:crypto`, and no ordinary timer.
- */
+/** Reads the member list and history from the local agent's files, whether or not it is running. */
 import * as v from "valibot";
 import { openEnvelope } from "../../agent/state/envelope.ts";
 import { partsIn } from "../../agent/history/history.ts";
@@ -11,13 +8,13 @@ import { membershipSchema } from "../../agent/rpc/wire_membership.ts";
 import { canVote } from "../../raft/quorum.ts";
 import type { KnownMembers } from "../ports.ts";
 
-/** A disk that takes longer does not answer at all, and other hosts can be asked. */
+/** After this time the disk counts as hung, and the command continues without the files. */
 const diskMsMax = 10_000;
 
-/** The part of the agent's state that is asked for. */
+/** The subset of the agent's state that commands need. */
 const stateSchema = v.object({ durable: v.object({ membership: membershipSchema }) });
 
-/** An agent that runs may replace the file meanwhile, which leaves a whole one in any case. */
+/** Safe while the agent runs, because it replaces the file atomically. */
 export async function readMembers(metaFolder: string): Promise<KnownMembers | null> {
   const opened = openEnvelope(await readOr(`${metaFolder}/state.json`));
   if (opened.kind !== "unchecked") return null;
@@ -34,7 +31,7 @@ export async function readHistory(metaFolder: string): Promise<readonly Part[]> 
   return partsIn(await readOr(`${metaFolder}/history.json`));
 }
 
-/** Null for a file that is absent or kept from this account. */
+/** Null if the file is missing or not readable by this user. */
 function readOr(path: string): Promise<string | null> {
   return Deno.readTextFile(path, { signal: AbortSignal.timeout(diskMsMax) }).catch(() => null);
 }

@@ -19,14 +19,14 @@ async function readFrom(text: string) {
   }
 }
 
-Deno.test("the state file of an agent names the members, and who of them has a vote", async () => {
+Deno.test("the members and voters are read from the agent's state file", async () => {
   assert.deepEqual(await readFrom(state), {
     members: ["a:1", "b:1", "c:1"],
     voters: ["a:1", "b:1"],
   });
 });
 
-Deno.test("a state file whose checksum does not fit names nobody", async () => {
+Deno.test("a state file with a wrong checksum yields no members", async () => {
   assert.equal(await readFrom(state.replace("b:1", "x:1")), null);
   assert.equal(await readFrom("{"), null);
   assert.equal(await readMembers("/nonexistent"), null);

@@ -1,4 +1,4 @@
-/** The state of this host's agent while that does not run: for `xenon cluster leave` and `readdress`. */
+/** Edits the state of a stopped agent, for `xenon cluster leave` and `readdress`. */
 import { applyAddresses } from "../../agent/members/readdress.ts";
 import { read, writeDurably } from "../../agent/host/files.ts";
 import { lockDirectory } from "../../agent/state/lock.ts";
@@ -9,7 +9,7 @@ import { CommandError } from "../exit.ts";
 import type { FoundConfig, IdleState } from "../ports.ts";
 import { readConfig } from "./cluster.ts";
 
-/** Keeps the agent from starting until it is disposed of; an agent that runs is an error. */
+/** Locks the state directory until disposed of. Fails if the agent is running. */
 export async function openIdleState(found: FoundConfig): Promise<IdleState> {
   const { metaFolder } = readConfig(found).raft;
   const lock = await lockDirectory(metaFolder).catch((cause: unknown) => {
@@ -17,7 +17,7 @@ export async function openIdleState(found: FoundConfig): Promise<IdleState> {
       `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
       {
         next:
-          "stop it, which makes its server read-only (systemctl stop xenon), then run this again",
+          "stop the agent with systemctl stop xenon, which makes its server read-only, then retry",
         cause,
       },
     );
@@ -42,7 +42,7 @@ export async function openIdleState(found: FoundConfig): Promise<IdleState> {
         const { uid, gid } = await Deno.stat(path);
         await store.remember(memory);
         await store.saveDurable(durable);
-        // The agent may run as another user than this command.
+        // The agent may run as a different user.
         if (Deno.uid() === 0) await Deno.chown(path, uid, gid);
       },
       [Symbol.dispose]: () => lock[Symbol.dispose](),

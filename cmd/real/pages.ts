@@ -1,21 +1,21 @@
-/** The terminal of a command that shows the same page again and again. */
+/** Full-screen terminal output for `top` and `--watch`. */
 import type { Outcome } from "../exit.ts";
 import type { Pages } from "../ports.ts";
 import { Leaving, writeOut } from "./terminal.ts";
 
-/** Another screen than the one with the shell, without a cursor, and lines that are cut and not wrapped. */
+/** Switches to the alternate screen, hides the cursor and disables line wrapping. */
 const enter = "\x1b[?1049h\x1b[?25l\x1b[?7l";
 const leave = "\x1b[?7h\x1b[?25h\x1b[?1049l";
 const top = "\x1b[H";
 const clearLine = "\x1b[K";
 const clearBelow = "\x1b[J";
 
-/** Ctrl-C comes as a key too, while keys are read one by one. Where they are not, q needs an Enter. */
+/** In raw mode Ctrl-C arrives as a key. Without raw mode, q must be followed by Enter. */
 const leavingKeys = new Set(["q", "Q", "\x03"].map((key) => key.charCodeAt(0)));
 
 /**
- * Draws in place where the terminal can do that, and else prints each page below the one before. Whatever ends
- * it, the terminal is left as it was.
+ * Redraws in place if the terminal supports it, and otherwise appends each page. The terminal is
+ * restored on every exit path.
  */
 export function openPages(): Pages {
   const terminal = Deno.stdout.isTerminal();
@@ -40,17 +40,20 @@ export function openPages(): Pages {
 
 function print({ stdout, stderr }: Outcome, terminal: boolean): boolean {
   writeOut(stderr, Deno.stderr);
-  // Programs that read this get nothing but the facts.
+  // When piped, print only the content.
   return writeOut(terminal ? `${stdout}\n` : stdout);
 }
 
-/** Line by line over the page before, so that nothing flickers. */
+/** Overwrites the previous page line by line to avoid flicker. */
 function draw({ stdout, stderr }: Outcome): boolean {
   const { rows } = Deno.consoleSize();
   const lines = (stdout + stderr).trimEnd().split("\n");
   const hidden = rows > 0 ? lines.length - rows : 0;
   const shown = hidden > 0
-    ? [...lines.slice(0, rows - 1), `... ${hidden + 1} more lines: make the terminal higher`]
+    ? [
+      ...lines.slice(0, rows - 1),
+      `... ${hidden + 1} more lines; enlarge the terminal to see them`,
+    ]
     : lines;
   return writeOut(top + shown.map((line) => line + clearLine).join("\n") + clearBelow);
 }

@@ -1,10 +1,10 @@
-/** Files that commands leave for an agent: nobody else can read them, and they are there whole or not. */
+/** Atomically writes files that only their owner can read, such as configs and secrets. */
 import { CommandError } from "../exit.ts";
 
 const privateMode = 0o600;
 const folderMode = 0o755;
 
-/** Writes a new file, or replaces what is there when told so. Its folder is made where it is missing. */
+/** Creates the directory if needed. Overwrites only if `replace` is set. */
 export async function writePrivate(
   path: string,
   text: string,
@@ -16,10 +16,10 @@ export async function writePrivate(
     const temporary = `${folder}.xenon-${crypto.randomUUID()}`;
     try {
       await writeSynced(temporary, text);
-      // A link fails where something is there already, a rename replaces it; both are atomic.
+      // Both are atomic: link fails if the file exists, rename replaces it.
       await (replace ? Deno.rename(temporary, path) : Deno.link(temporary, path));
     } finally {
-      await Deno.remove(temporary).catch(() => "A rename has taken it away");
+      await Deno.remove(temporary).catch(() => "Already renamed");
     }
     using opened = await Deno.open(folder);
     await opened.sync();
@@ -37,9 +37,9 @@ async function writeSynced(path: string, text: string): Promise<void> {
 
 function failureOf(path: string, cause: unknown): CommandError {
   if (cause instanceof Deno.errors.AlreadyExists) {
-    const next = "look at it first, then overwrite it with --force";
-    return new CommandError(`Cannot write "${path}" as it exists already`, { next });
+    const next = "review the file, then overwrite it with --force";
+    return new CommandError(`Cannot write "${path}": the file already exists`, { next });
   }
-  const next = "run as a user who may write there, or name another file";
+  const next = "run as a user with write access, or specify another file";
   return new CommandError(`Cannot write "${path}"`, { next, cause });
 }

@@ -14,7 +14,7 @@ function namesIn(folder: string): readonly string[] {
   return [...Deno.readDirSync(folder)].map(({ name }) => name);
 }
 
-Deno.test("writePrivate() makes a file that nobody else can read, with its folder", async () => {
+Deno.test("writePrivate() creates a private file and its directory", async () => {
   await inFolder(async (folder) => {
     const path = `${folder}/etc/xenon.toml`;
     await writePrivate(path, "text", { replace: false });
@@ -24,7 +24,7 @@ Deno.test("writePrivate() makes a file that nobody else can read, with its folde
   });
 });
 
-Deno.test("writePrivate() never overwrites unless it is told so, and leaves nothing behind", async () => {
+Deno.test("writePrivate() overwrites only with replace, and leaves no temporary file", async () => {
   await inFolder(async (folder) => {
     const path = `${folder}/xenon.toml`;
     await Deno.writeTextFile(path, "old", { mode: 0o644 });
@@ -37,7 +37,7 @@ Deno.test("writePrivate() never overwrites unless it is told so, and leaves noth
   });
 });
 
-Deno.test("writePrivate() says what it could not write", async () => {
+Deno.test("writePrivate() names the file that it could not write", async () => {
   await assert.rejects(
     writePrivate("/proc/nothing/xenon.toml", "text", { replace: false }),
     /Cannot write "\/proc\/nothing\/xenon\.toml"/,

@@ -1,9 +1,9 @@
-/** The terminal of a command that shows something as it happens. */
+/** Streaming terminal output with a progress line. */
 import type { Screen } from "../ports.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { Leaving, writeOut } from "./terminal.ts";
 
-/** Without a terminal a line of progress is printed only so often. */
+/** Interval between progress lines if the output is not a terminal. */
 const plainEveryMs = 10_000;
 const clearLine = "\r\x1b[K";
 

@@ -1,11 +1,11 @@
-/** Reads a password where it leaves no trace: a file, standard input, or a prompt without echo. */
+/** Reads a password from a file, standard input or a prompt without echo. */
 import { readSecretFile } from "../../agent/credentials/secrets.ts";
 import { CommandError } from "../exit.ts";
 import type { SecretSource } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { writeOut } from "./terminal.ts";
 
-/** Longer than any password that a server takes. */
+/** Longer than any password that MySQL accepts. */
 const bytesMax = 4_096;
 const triesMax = 3;
 const endOfLine = 13;
@@ -14,7 +14,7 @@ const interrupt = 3;
 const endOfText = 4;
 const backspaces: readonly number[] = [8, 127];
 
-/** The password itself. `fileOption` is what the command calls the option for a file with it. */
+/** `fileOption` is the command's option for a password file, used in error messages. */
 export async function readSecret(source: SecretSource, fileOption: string): Promise<string> {
   switch (source.kind) {
     case "given":
@@ -33,7 +33,9 @@ async function fromFile(path: string, fileOption: string): Promise<string> {
     return (await readSecretFile(path, fileOption)).reveal();
   } catch (error) {
     const message = messageOf(error);
-    throw new CommandError(message, { next: "correct the file, or leave it out and be asked" });
+    throw new CommandError(message, {
+      next: "correct the file, or omit the option to be prompted",
+    });
   }
 }
 
@@ -52,25 +54,25 @@ async function firstLine(): Promise<string> {
 
 async function asked(fileOption: string): Promise<string> {
   if (!Deno.stdin.isTerminal()) {
-    throw new CommandError("Cannot ask for the password as standard input is no terminal", {
-      next: `give it by ${fileOption} FILE, or "-" to read it from standard input`,
+    throw new CommandError("Cannot prompt for the password: standard input is not a terminal", {
+      next: `use ${fileOption} FILE, or "-" to read it from standard input`,
     });
   }
   for (let tries = 1; tries <= triesMax; tries++) {
     const first = await hidden("Password: ", fileOption);
-    if (first === await hidden("The same again: ", fileOption)) return first;
-    if (tries < triesMax) writeOut("They are not the same\n", Deno.stderr);
+    if (first === await hidden("Repeat the password: ", fileOption)) return first;
+    if (tries < triesMax) writeOut("The passwords do not match\n", Deno.stderr);
   }
-  throw new CommandError("The two passwords are not the same", {
-    next: `type the same twice, or give it by ${fileOption} FILE`,
+  throw new CommandError("The passwords do not match", {
+    next: `try again, or use ${fileOption} FILE`,
   });
 }
 
-/** In raw mode the terminal shows nothing, and its keys arrive as they are. */
+/** Reads a line in raw mode, which disables echo and line editing. */
 async function hidden(question: string, fileOption: string): Promise<string> {
   const bytes: number[] = [];
   const buffer = new Uint8Array(bytesMax);
-  // Before the question, so that not even a quick answer is shown.
+  // Before the prompt, so that input typed early is not echoed either.
   Deno.stdin.setRaw(true);
   try {
     await Deno.stderr.write(new TextEncoder().encode(question));
@@ -87,7 +89,7 @@ async function hidden(question: string, fileOption: string): Promise<string> {
       }
     }
     throw new CommandError("The password is too long", {
-      next: `choose one of less than ${bytesMax} bytes, and press Enter behind it`,
+      next: `use fewer than ${bytesMax} bytes`,
     });
   } finally {
     Deno.stdin.setRaw(false);
@@ -95,13 +97,13 @@ async function hidden(question: string, fileOption: string): Promise<string> {
   }
 }
 
-/** A character of UTF-8 is its first byte and those behind it that begin with the bits 10. */
+/** UTF-8 continuation bytes begin with the bits 10. */
 function dropCharacter(bytes: number[]): void {
   while (bytes.length > 0 && ((bytes.pop() ?? 0) & 0xc0) === 0x80);
 }
 
 function canceled(fileOption: string): CommandError {
   return new CommandError("Nothing was changed: no password was given", {
-    next: `type it and press Enter, or give it by ${fileOption} FILE`,
+    next: `type it and press Enter, or use ${fileOption} FILE`,
   });
 }

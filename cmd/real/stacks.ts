@@ -1,4 +1,4 @@
-/** Takes the stacks of the server of this host with whatever program is installed. */
+/** Captures the stack traces of the local mysqld with whichever tool is installed. */
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig } from "../ports.ts";
@@ -6,24 +6,23 @@ import { type StackProgram, stackPrograms, type Stacks } from "../mysql/stacks.t
 import { readConfig } from "./cluster.ts";
 import { openServer, readServerPlace } from "../../agent/process/server.ts";
 
-/** The server may stand still as long as its stacks are taken. */
+/** The server may be frozen for this long. */
 const limitMs = 10_000;
 const termMs = 500;
 const outputBytesMax = 16 * 1024 * 1024;
 
-/** The stacks of the server that the config of this host names. */
 export async function takeServerStacks(found: FoundConfig): Promise<Stacks> {
   const config = readConfig(found);
   const process = await openServer(config, await readServerPlace(config), null).identify();
   if (process === null) {
-    throw new CommandError("Cannot take stacks as the MySQL server of this host does not run", {
-      next: "see why with xenon mysql status, then its error log",
+    throw new CommandError("Cannot capture stack traces: the local MySQL server is not running", {
+      next: "check xenon mysql status and the MySQL error log",
     });
   }
   return await takeStacks(process.pid, stackPrograms);
 }
 
-/** Asks one program after the other until one can; all of them share one limit. */
+/** Tries each program in turn, within one shared time limit. */
 export async function takeStacks(
   pid: number,
   programs: readonly StackProgram[],
@@ -39,7 +38,7 @@ export async function takeStacks(
       ownSession: true,
     });
     const text = result.stdoutTail;
-    // A debugger that may not look at the process ends well all the same.
+    // A debugger without permission to attach still exits with 0.
     if (succeeded(result) && /#0|^Thread /m.test(text)) return { program: name, pid, text };
     if (result.ended.how !== "notStarted") failures.push(describeResult(result));
     if (result.ended.how === "timeout") break;
@@ -56,13 +55,13 @@ function failureOf(
 ): CommandError {
   if (failures.length > 0) {
     const because = failures.join("; ");
-    return new CommandError(`Cannot take the stacks of process ${pid}: ${because}`, {
-      next: "run it as root or as the account of the server",
+    return new CommandError(`Cannot capture the stack traces of process ${pid}: ${because}`, {
+      next: "run it as root or as the user that runs mysqld",
     });
   }
   const names = programs.map(({ name }) => name).join(", ");
   const packages = programs.flatMap((one) => one.package === null ? [] : [one.package]);
-  return new CommandError(`Cannot take stacks as none of ${names} is installed`, {
+  return new CommandError(`Cannot capture stack traces: none of ${names} is installed`, {
     next: `install one of the packages ${packages.join(", ")}`,
   });
 }

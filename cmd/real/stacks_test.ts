@@ -12,18 +12,18 @@ const absent: StackProgram = {
   command: () => ["/nonexistent/absent"],
 };
 
-Deno.test("takeStacks() takes the first program that is there and can, and says which", async () => {
+Deno.test("takeStacks() uses and names the first program that works", async () => {
   const mute = program("mute", "echo no permission >&2");
   const able = program("able", 'echo "Thread 1 of $1"; echo "#0 main"');
   const stacks = await takeStacks(42, [absent, mute, able]);
   assert.deepEqual(stacks, { program: "able", pid: 42, text: "Thread 1 of 42\n#0 main\n" });
 });
 
-Deno.test("takeStacks() names what to install when nothing is there", async () => {
+Deno.test("takeStacks() names the packages to install if no program is found", async () => {
   await assert.rejects(takeStacks(42, [absent]), /none of absent is installed/);
 });
 
-Deno.test("takeStacks() shows why a program could not", async () => {
+Deno.test("takeStacks() reports why a program failed", async () => {
   const denied = program("denied", "echo ptrace: Operation not permitted >&2; exit 1");
   await assert.rejects(
     takeStacks(42, [absent, denied]),

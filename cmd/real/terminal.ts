@@ -1,6 +1,6 @@
-/** What every command needs that shows something while it runs: output to its end, and the way out. */
+/** Helpers for long-running terminal output: complete writes and quit signals. */
 
-/** False when the reader closed its pipe, as it has seen enough. */
+/** Returns false if the reader has closed the pipe. */
 export function writeOut(text: string, stream: typeof Deno.stdout = Deno.stdout): boolean {
   const bytes = new TextEncoder().encode(text);
   try {
@@ -12,7 +12,7 @@ export function writeOut(text: string, stream: typeof Deno.stdout = Deno.stdout)
   }
 }
 
-/** Somebody wants to leave. Until it is disposed of, these signals end nothing else. */
+/** Signals that the user wants to quit. Until disposed of, these signals do not end the process. */
 export class Leaving implements Disposable {
   readonly #left = Promise.withResolvers<null>();
   readonly #signals: readonly Deno.Signal[];
@@ -32,7 +32,7 @@ export class Leaving implements Disposable {
     this.#left.resolve(null);
   };
 
-  /** What the work gives, or null as soon as somebody leaves. */
+  /** The result of `work`, or null as soon as the user quits. */
   until<Result>(work: Promise<Result>): Promise<Result | null> {
     return this.#over ? this.#left.promise : Promise.race([work, this.#left.promise]);
   }

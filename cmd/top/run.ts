@@ -1,4 +1,4 @@
-/** Runs `xenon top`: on any member, also where its own agent is dead. */
+/** Runs `xenon top`. Works on any member, even if the local agent is down. */
 import type { Change } from "../../agent/history/changes.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
@@ -9,12 +9,11 @@ import type { Surroundings } from "../ports.ts";
 import { TopView } from "./view.ts";
 import type { TopCommand } from "./command.ts";
 
-const everyMs = 1_000;
-/** The history is longer than a status, and changes seldom. */
-const historyEveryMs = 5_000;
-const usualColumns = 80;
+const refreshMs = 1_000;
+/** The history is larger than the status and rarely changes. */
+const historyRefreshMs = 5_000;
+const defaultColumns = 80;
 
-/** The runner of the command. */
 export async function runTop({ common }: TopCommand, around: Surroundings): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(common, around);
@@ -22,15 +21,15 @@ export async function runTop({ common }: TopCommand, around: Surroundings): Prom
   const view = new TopView();
   let last: Change | null = null;
   let askedAt = -Infinity;
-  const look = async () => {
+  const refresh = async () => {
     const seen = await gatherAnywhere(cluster, deadlineMs);
     const changed = seen.view?.role === "LEADER" && seen.view.term !== last?.term;
-    if (changed || world.now() - askedAt >= historyEveryMs) {
+    if (changed || world.now() - askedAt >= historyRefreshMs) {
       askedAt = world.now();
       last = (await askHistory(cluster, seen, deadlineMs)).changes[0] ?? null;
     }
     const date = new Date(world.date());
-    return success(view.page(seen, { last, date, columns: world.columns ?? usualColumns }));
+    return success(view.page(seen, { last, date, columns: world.columns ?? defaultColumns }));
   };
-  return await watch(look, everyMs, around);
+  return await watch(refresh, refreshMs, around);
 }

@@ -12,7 +12,7 @@ import { runTop } from "./run.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
-Deno.test("top shows who leads, and what a node says anew", async () => {
+Deno.test("top shows the primary and changed status messages", async () => {
   const nodes: Record<string, FakeNode> = Object.fromEntries(
     guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }]),
   );

@@ -1,4 +1,4 @@
-/** The page of `xenon top`: the verdict, a line a node, the last change, and what the nodes said meanwhile. */
+/** The screen of `xenon top`: verdict, one line per node, the last change of primary, and events. */
 import type { Change } from "../../agent/history/changes.ts";
 import type { Gathered, Unanswered } from "../../agent/cluster/gather.ts";
 import { nodeLines } from "../cluster/brief.ts";
@@ -6,58 +6,58 @@ import { describeChange, oneLine, sentenceOf } from "../../agent/cluster/text.ts
 import { assessCluster } from "../../agent/cluster/verdict.ts";
 import { wrap } from "../output/blocks.ts";
 
-/** With three nodes everything fits 24 rows. */
-const newsMax = 8;
+/** With three nodes, the screen then fits 24 rows. */
+const eventsMax = 8;
 
 export interface Moment {
-  /** The last change of leadership. */
+  /** The latest failover or switchover. */
   readonly last: Change | null;
   readonly date: Date;
   readonly columns: number;
 }
 
-/** Remembers what it has shown, as news is what differs from that. */
+/** Remembers each node's status message, and lists changes as events. */
 export class TopView {
-  /** What each node said last. */
-  readonly #said = new Map<string, string>();
-  /** The newest first. */
-  #news: readonly string[] = [];
+  /** The last status message of each node. */
+  readonly #messages = new Map<string, string>();
+  /** Newest first. */
+  #events: readonly string[] = [];
 
   page(seen: Gathered | Unanswered, { last, date, columns }: Moment): string {
-    this.#hear(seen, date);
+    this.#recordEvents(seen, date);
     const away = seen.view?.away ?? null;
     const estimate = away === null ? [] : wrap(
-      `If ${seen.view?.id} died now, writes would be away for ${oneLine(away.sentence)}`,
+      `Expected write downtime if ${seen.view?.id} fails now: ${oneLine(away.sentence)}`,
       columns,
     );
     const change = last === null ? [] : ["", ...wrap(describeChange(last), columns)];
-    const news = this.#news.map((line) => [...line].slice(0, columns).join(""));
+    const events = this.#events.map((line) => [...line].slice(0, columns).join(""));
     return [
-      `${timeOf(date)}  q ends`,
+      `${timeOf(date)}  press q to quit`,
       "",
       ...wrap(assessCluster(seen).sentence, columns),
       ...estimate,
       "",
       ...nodeLines(seen, columns),
       ...change,
-      ...news.length === 0 ? [] : ["", ...news],
+      ...events.length === 0 ? [] : ["", ...events],
     ].map((line) => `${line}\n`).join("");
   }
 
-  /** The first page has no news: everything on it is new. */
-  #hear({ nodes }: Gathered | Unanswered, date: Date): void {
+  /** The first refresh only records the messages. */
+  #recordEvents({ nodes }: Gathered | Unanswered, date: Date): void {
     const time = timeOf(date);
-    const news = nodes.flatMap((node) => {
+    const events = nodes.flatMap((node) => {
       const sentence = sentenceOf(node);
-      const before = this.#said.get(node.id);
-      this.#said.set(node.id, sentence);
+      const before = this.#messages.get(node.id);
+      this.#messages.set(node.id, sentence);
       return before === undefined || before === sentence ? [] : [`${time} ${node.id}: ${sentence}`];
     });
-    this.#news = [...news, ...this.#news].slice(0, newsMax);
+    this.#events = [...events, ...this.#events].slice(0, eventsMax);
   }
 }
 
-/** "15:58:03Z": all nodes are told of by one clock. */
+/** "15:58:03Z". Events of all nodes are timed by the local clock. */
 function timeOf(date: Date): string {
   return `${date.toISOString().slice(11, 19)}Z`;
 }

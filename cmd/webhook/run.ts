@@ -1,4 +1,4 @@
-/** Runs `xenon webhook test`: the agents post, as they will when it matters, and tell what came of it. */
+/** Runs `xenon webhook test`: each agent posts a test event and reports the result. */
 import { nodesOf, refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
@@ -9,14 +9,13 @@ import type { WebhookCommand } from "./command.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 import type { WebhookTestResults } from "../../agent/rpc/wire_node.ts";
 
-interface Told {
+interface NodeResult {
   readonly id: string;
   readonly tried: WebhookTestResults;
-  /** Why the agent did not try; null where it did. */
+  /** Why the agent sent nothing, or null. */
   readonly failed: CommandError | null;
 }
 
-/** The runner of the group. */
 export async function runWebhook(
   { nodes, common, form }: WebhookCommand,
   around: Surroundings,
@@ -24,34 +23,39 @@ export async function runWebhook(
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, nodes, factsDeadlineMs(common));
   const deadlineMs = changeDeadlineMs(common);
-  const told = await Promise.all(ids.map((id) => ask(cluster, id, deadlineMs)));
-  return withFailure(printFacts(factsOf(told), { form, world: around.world }), failureOf(told));
+  const results = await Promise.all(ids.map((id) => ask(cluster, id, deadlineMs)));
+  return withFailure(
+    printFacts(factsOf(results), { form, world: around.world }),
+    failureOf(results),
+  );
 }
 
-async function ask(cluster: Cluster, id: string, deadlineMs: number): Promise<Told> {
+async function ask(cluster: Cluster, id: string, deadlineMs: number): Promise<NodeResult> {
   const answer = await callAgent(cluster, id, {
     method: "node.tryWebhooks",
     params: {},
     deadlineMs,
   });
-  const none = (failed: CommandError): Told => ({ id, tried: [], failed });
+  const none = (failed: CommandError): NodeResult => ({ id, tried: [], failed });
   if (answer.kind === "silent") return none(unreachableAgent(id, answer));
   if (answer.kind === "refused") {
     if (answer.denied) return none(refusedBy(id, answer.because));
-    const next = "update its agent if it is of an earlier version";
-    return none(new CommandError(`Cannot test webhooks of "${id}": ${answer.because}`, { next }));
+    const next = "upgrade that agent if it runs an older version";
+    return none(
+      new CommandError(`Cannot test the webhooks of "${id}": ${answer.because}`, { next }),
+    );
   }
   const { tried } = answer.result;
   if (tried.length > 0) return { id, tried, failed: null };
   return none(
-    new CommandError(`Cannot test webhooks of "${id}", as its configuration has none`, {
-      next: "name a URL in [webhooks] urls, then run xenon config reload",
+    new CommandError(`No webhooks are configured on "${id}"`, {
+      next: "add a URL to [webhooks] urls, then run xenon config reload",
     }),
   );
 }
 
-function factsOf(told: readonly Told[]): Facts {
-  const rows = told.flatMap(({ id, tried }) => tried.map((one) => ({ id, ...one })));
+function factsOf(results: readonly NodeResult[]): Facts {
+  const rows = results.flatMap(({ id, tried }) => tried.map((one) => ({ id, ...one })));
   return {
     text: rows.map(({ id, url, because }) =>
       `${id} ${because === null ? "posted to" : "could not post to"} ${url}${
@@ -68,20 +72,26 @@ function factsOf(told: readonly Told[]): Facts {
       ]),
     },
     value: {
-      nodes: told.map(({ id, tried, failed }) => ({ id, tried, error: failed?.message ?? null })),
+      nodes: results.map(({ id, tried, failed }) => ({
+        id,
+        tried,
+        error: failed?.message ?? null,
+      })),
     },
   };
 }
 
-function failureOf(told: readonly Told[]): CommandError | null {
-  const silent = told.flatMap(({ failed }) => failed ?? []);
-  const [first] = silent;
-  if (first !== undefined && told.length === 1) return first;
-  const refused = told.flatMap(({ tried }) => tried).filter(({ because }) => because !== null);
-  const count = silent.length + refused.length;
+function failureOf(results: readonly NodeResult[]): CommandError | null {
+  const nodeErrors = results.flatMap(({ failed }) => failed ?? []);
+  const [first] = nodeErrors;
+  if (first !== undefined && results.length === 1) return first;
+  const postErrors = results.flatMap(({ tried }) => tried).filter(({ because }) =>
+    because !== null
+  );
+  const count = nodeErrors.length + postErrors.length;
   if (count === 0) return null;
-  return new CommandError(`Cannot post everywhere: ${count === 1 ? "one" : count} failed`, {
-    next: "correct what is named above, and test again",
-    details: silent.map(({ message, next }) => `${message}; next: ${next}`),
+  return new CommandError(`Webhook test failed with ${count} ${count === 1 ? "error" : "errors"}`, {
+    next: "fix the errors above and repeat the test",
+    details: nodeErrors.map(({ message, next }) => `${message}; next: ${next}`),
   });
 }

@@ -12,7 +12,7 @@ import { run } from "../run.ts";
 
 type Tried = readonly { readonly url: string; readonly because: string | null }[];
 
-/** Agents that tried this; a text is a refusal. */
+/** Agents that return these results. A string is a rejection. */
 async function xenon(line: string, answers: readonly (Tried | string)[]) {
   const nodes = answers.map((answer, index): [string, FakeNode] => [
     guideNodes[index] ?? "",
@@ -33,7 +33,7 @@ async function xenon(line: string, answers: readonly (Tried | string)[]) {
 const good = { url: "https://one.example", because: null };
 const [first = "", second = "", third = ""] = guideNodes;
 
-Deno.test("webhook test tells what each URL answered", async () => {
+Deno.test("webhook test reports the result for each URL", async () => {
   const posted = await xenon("webhook test", [[good]]);
   assert.deepEqual([posted.code, posted.stdout], [0, `${first} posted to https://one.example\n`]);
   const bad = { url: "http://two.example", because: "it answers 500" };
@@ -45,7 +45,7 @@ Deno.test("webhook test tells what each URL answered", async () => {
   assert.match(stderr, /^xenon: Cannot post everywhere: 2 failed; next: /m);
 });
 
-Deno.test("webhook test names the setting where there are no URLs", async () => {
+Deno.test("webhook test names the setting if no URL is configured", async () => {
   const { code, stderr } = await xenon("webhook test", [[]]);
   assert.equal(code, exitCodes.failed);
   assert.match(
