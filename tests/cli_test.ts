@@ -76,7 +76,7 @@ Deno.test("xenon raft trytoleader shows the agent's own reason for a refusal", a
   await withAgents(async ({ config }) => {
     const { code, stderr } = await xenon(["raft", "trytoleader", "--config", config]);
     assert.equal(code, 1);
-    assert.match(stderr, /Cannot make "127\.0\.0\.1:\d+" the leader: .*not today/);
+    assert.match(stderr, /Cannot make "127\.0\.0\.1:\d+" the primary: .*not today/);
   });
 });
 

@@ -15,7 +15,7 @@ await Deno.writeTextFile(Deno.args[0], JSON.stringify(said));
 Deno.test("a password is asked for twice without an echo, backspace takes a whole character", async () => {
   const { said, screen } = await atTerminal(["gehei\u00fc\x7fm\r", "geheim\r"]);
   assert.equal(said, "geheim");
-  assert.equal(screen, "Password: \r\nThe same again: \r\n");
+  assert.equal(screen, "Password: \r\nRepeat the password: \r\n");
 });
 
 Deno.test("two different answers are asked for again, up to three times", async () => {
@@ -23,7 +23,7 @@ Deno.test("two different answers are asked for again, up to three times", async 
   const never = ["one\r", "two\r"];
   assert.match(
     (await atTerminal([...never, ...never, ...never])).said,
-    /not the same; next: .* --password-file/,
+    /do not match; next: .* --password-file/,
   );
 });
 

@@ -16,7 +16,7 @@ function lineOf(status: NodeStatus, source: NodeAnswer): string {
 Deno.test("a replica is shown as caught up only with recent data and a reachable primary", () => {
   const status = statusOf(replica);
   const up = { kind: "answered", id: primary, status: statusOf(primary) } as const;
-  assert.match(lineOf(status, up), /in step$/);
+  assert.match(lineOf(status, up), /caught up$/);
   assert.match(
     lineOf(status, { kind: "missing", id: primary, because: "no answer" }),
     /lag unknown$/,

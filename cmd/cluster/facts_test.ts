@@ -34,7 +34,7 @@ Deno.test("clusterStatus() exits with 0 if every member responded", async () => 
     result.stdout,
     new RegExp(
       "\\(3 rows\\)\\nn=3 q=2 k=1: 3/3 voters healthy; tolerates 1 failure\\n" +
-        `if ${leader} died now, writes would be away for about 1.4 s\\n` +
+        `Expected write downtime if ${leader} fails now: about 1.4 s\\n` +
         `${first}: following ${leader}\\n${second}: following ${leader}\\n` +
         `${leader}: leading term 182: 3 of 3 voters answered\\n$`,
     ),
@@ -56,7 +56,7 @@ Deno.test("clusterStatus() waits one deadline for any number of dead hosts", asy
   assert.match(result.stdout, new RegExp(`\\| ${leader} \\| UNKNOW {26}\\| UNKNOW  \\|`));
   assert.match(
     result.stdout,
-    /\nn=3 q=2 k=1 as 192\.168\.0\.109:8801 sees it: 3\/3 voters healthy/,
+    /\nn=3 q=2 k=1 according to 192\.168\.0\.109:8801: 3\/3 voters healthy/,
   );
   assert.match(result.stdout, /192\.168\.0\.154:8801: no status: no answer within 1\.5 s/);
 });

@@ -128,11 +128,14 @@ const without = [{ method: "cluster.failover", params: { without: [other, gone] 
 Deno.test("cluster failover shows the possible data loss and the command that accepts it", async () => {
   const { code, stderr, asked } = await failover("");
   assert.deepEqual([code, asked], [1, []]);
-  assert.match(stderr, new RegExp(`${gone}: led last, in term 182, heard last 14 min 0 s ago`));
-  assert.match(stderr, new RegExp(`${left}: holds 84030605-66aa-11e6-9465-52540e7fd51c:1-160`));
   assert.match(
     stderr,
-    new RegExp(`gone for good: xenon cluster failover --to ${left} --allow-data-loss\n$`),
+    new RegExp(`${gone}: was the last primary \\(term 182, last contact 14 min 0 s ago`),
+  );
+  assert.match(stderr, new RegExp(`${left}: has 84030605-66aa-11e6-9465-52540e7fd51c:1-160`));
+  assert.match(
+    stderr,
+    new RegExp(`to accept the risk: xenon cluster failover --to ${left} --allow-data-loss\n$`),
   );
 });
 
@@ -142,14 +145,16 @@ Deno.test("cluster failover --allow-data-loss requires the cluster ID as confirm
     assert.deepEqual([code, asked], [0, without]);
     assert.match(
       stdout,
-      new RegExp(`^${left} leads now without ${other} and ${gone}: n=1, q=1, k=0`),
+      new RegExp(
+        `^Forced failover complete: ${left} is the primary without ${other} and ${gone} \\(n=1, q=1, k=0`,
+      ),
     );
-    assert.ok(said.some((line) => /switch these hosts off first/.test(line)), said.join("\n"));
+    assert.ok(said.some((line) => /power these hosts off first/.test(line)), said.join("\n"));
   }
   for (const typed of ["yes", "", "5d4b", "5d4b9f7f"]) {
     const { code, stderr, asked } = await failover("--allow-data-loss", { typed });
     assert.deepEqual([code, asked], [1, []], typed);
-    assert.match(stderr, /does not name cluster 5d4b9f7e-.*; next: its name is 5d4b9f7e/);
+    assert.match(stderr, /does not match the cluster ID 5d4b9f7e-.*; next: confirm with 5d4b9f7e/);
   }
 });
 
@@ -158,7 +163,7 @@ Deno.test("cluster failover waits while the node retries the election", async ()
     slow: true,
   });
   assert.equal(code, 0);
-  assert.match(stdout, new RegExp(`^${left} leads now without`));
+  assert.match(stdout, new RegExp(`^Forced failover complete: ${left} is the primary without`));
   assert.deepEqual(said, ["Waiting for the next election: not elected: no majority answered"]);
 });
 
@@ -169,22 +174,25 @@ Deno.test("without a terminal, cluster failover requires --cluster", async () =>
   assert.deepEqual([value.to, value.done, value.lossless], [left, true, false]);
   assert.deepEqual(value.without, [other, gone]);
   const silent = await failover("--allow-data-loss");
-  assert.match(silent.stderr, /this is no terminal.*then add --cluster 5d4b9f7e/);
+  assert.match(silent.stderr, /without a terminal.*then add --cluster 5d4b9f7e/);
   assert.deepEqual([silent.code, silent.asked], [1, []]);
 });
 
 Deno.test("cluster failover --dry-run changes nothing", async () => {
   const { code, stdout, asked } = await failover("--allow-data-loss --dry-run");
   assert.deepEqual([code, asked], [0, []]);
-  assert.match(stdout, new RegExp(`^${left} would lead without .* Nothing was changed\n`));
-  assert.match(stdout, /What may be lost\n/);
+  assert.match(
+    stdout,
+    new RegExp(`^Dry run: ${left} would become the primary without .* Nothing was changed\n`),
+  );
+  assert.match(stdout, /Possible data loss\n/);
 });
 
 Deno.test("cluster failover holds a normal election if one can be won", async () => {
   const survey = { electable: [left], silent: [] };
   const { code, stdout, asked } = await failover("", { survey });
   assert.deepEqual([code, asked], [0, [{ method: "raft.tryToLeader", params: {} }]]);
-  assert.equal(stdout, `${left} leads now, and nothing was lost\n`);
+  assert.equal(stdout, `Failover complete: ${left} is the primary. No data was lost.\n`);
   const needless = await failover("--allow-data-loss", { survey, typed: "5d4b9f7e" });
   assert.deepEqual([needless.code, needless.asked], [1, []]);
   assert.match(needless.stderr, new RegExp(`next: xenon cluster failover --to ${left}\n$`));
@@ -194,13 +202,13 @@ Deno.test("cluster failover reports the final primary after electing a node with
   const survey = { electable: [left], silent: [] };
   const soon = await failover("", { survey, handsOn: "soon" });
   assert.equal(soon.stderr, "");
-  assert.equal(soon.stdout, `${gone} leads now, and nothing was lost\n`);
-  assert.deepEqual(soon.said, [`Waiting for a leader that takes writes: ${closedSentence}`]);
+  assert.equal(soon.stdout, `Failover complete: ${gone} is the primary. No data was lost.\n`);
+  assert.deepEqual(soon.said, [`Waiting for a writable primary: ${closedSentence}`]);
   const never = await failover("", { survey, handsOn: "never" });
   assert.equal(never.code, 1);
   assert.match(
     never.stderr,
-    /I never take writes, as my \[raft\] priority is 0; next: bring a node/,
+    /I never take writes, as my \[raft\] priority is 0; next: bring back a node/,
   );
 });
 
@@ -209,11 +217,11 @@ Deno.test("cluster failover first starts a fenced former primary's server", asyn
     stopped: true,
   });
   assert.deepEqual([code, asked], [0, without]);
-  assert.match(said[0] ?? "", new RegExp(`^Starting the MySQL of ${left}`));
+  assert.match(said[0] ?? "", new RegExp(`^Starting MySQL on ${left}`));
   const planned = await failover("--allow-data-loss --dry-run", { stopped: true });
   assert.match(
     planned.stderr,
-    /nobody knows what it holds; next: run xenon mysql start on it, or stop its agent/,
+    /nobody knows what it holds; next: run xenon mysql start on that node, or stop its agent/,
   );
 });
 
@@ -223,18 +231,21 @@ Deno.test("each rejection of cluster failover names the next command", async () 
     reasons: [{ name: "survivor_ahead", node: other }],
   };
   const cases: readonly (readonly [Place, RegExp])[] = [
-    [{ leads: true }, /leads; next: hand over without a loss: xenon cluster switchover --to/],
+    [
+      { leads: true },
+      /is the primary; next: switch over without data loss: xenon cluster switchover --to/,
+    ],
     [
       { outdated: true },
-      /Cannot ask .*: no method cluster.survey; next: .* as new as this command/,
+      /Cannot get a failover plan .*: no method cluster.survey; next: .* this version of xenon/,
     ],
     [
       { survey: { refused: ahead } },
-      new RegExp(`holds a2.*next: let that one lead: xenon cluster failover --to ${other}`),
+      new RegExp(`holds a2.*next: promote that node instead: xenon cluster failover --to ${other}`),
     ],
     [
       { survey: { electable: [other] } },
-      new RegExp(`${other} can be elected.*next: xenon cluster failover --to ${other}\n`),
+      new RegExp(`can elect ${other} without.*next: xenon cluster failover --to ${other}\n`),
     ],
   ];
   for (const [place, pattern] of cases) {

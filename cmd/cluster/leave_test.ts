@@ -11,9 +11,9 @@ const info = { id: other, member: "m", founding: false, witness: false, held: ""
 
 interface Place {
   readonly members: readonly string[];
-  /** The reply to the confirmation prompt; null without a terminal. */
+  /** The other member's response. */
   readonly answer?: Answer;
-  /** What somebody at the terminal types; null where there is none. */
+  /** The reply to the confirmation prompt; null without a terminal. */
   readonly typed?: string | null;
 }
 
@@ -48,8 +48,8 @@ async function leave(
 
 Deno.test("the only member leaves its cluster and is shown the next step", async () => {
   const { told, done } = await leave({ members: [self] }, {});
-  assert.match(told, /^10\.0\.0\.1:8801 left cluster c, which has no other member/);
-  assert.match(told, /server is untouched.*cluster add 10\.0\.0\.1:8801/);
+  assert.match(told, /^10\.0\.0\.1:8801 left cluster c \(no other members\)/);
+  assert.match(told, /MySQL was not changed.*cluster add 10\.0\.0\.1:8801/);
   assert.equal(done, "forgotten,free");
 });
 
@@ -60,7 +60,7 @@ Deno.test("a node that other members still list cannot leave", async () => {
   };
   for (const force of [false, true]) {
     const { told, done } = await leave({ members: [self, other], answer }, { force });
-    assert.match(told, /^refused: .*10\.0\.0\.2:8801 still counts on this node/);
+    assert.match(told, /^refused: .*still a member according to 10\.0\.0\.2:8801/);
     assert.equal(done, "free");
   }
 });
@@ -74,7 +74,10 @@ Deno.test("a node can leave if the others have left or removed it", async () => 
 
 Deno.test("unreachable members block leaving, unless --force is given", async () => {
   const place = { members: [self, other] };
-  assert.match((await leave(place, {})).told, /^refused: Cannot tell whether cluster c needs/);
+  assert.match(
+    (await leave(place, {})).told,
+    /^refused: Cannot verify that cluster c no longer needs/,
+  );
   assert.equal((await leave(place, { force: true })).done, "forgotten,free");
 });
 
@@ -82,7 +85,7 @@ Deno.test("leaving requires confirmation", async () => {
   const members = [self];
   assert.equal(
     (await leave({ members }, { yes: false })).told,
-    "refused: Cannot ask as this is no terminal",
+    "refused: Cannot ask for confirmation without a terminal",
   );
   assert.equal((await leave({ members, typed: "no" }, { yes: false })).done, "free");
   assert.equal((await leave({ members, typed: "yes" }, { yes: false })).done, "forgotten,free");

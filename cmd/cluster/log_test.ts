@@ -46,8 +46,8 @@ Deno.test("clusterLog() merges the lines of all nodes by time and names the node
   );
   assert.equal(result.complete, true);
   assert.deepEqual(result.notes, [
-    "Times are those of each host's own clock: lines of different hosts may have happened in " +
-    "another order",
+    "Timestamps come from each host's clock, so the order across hosts " +
+    "may be inexact",
   ]);
   const asked = cluster.calls.filter(({ method }) => method === "node.log");
   assert.deepEqual(asked[0]?.params, { since: at(0), until: at(60_000) });
@@ -63,7 +63,7 @@ Deno.test("clusterLog() reports clock offsets, dropped lines and unreachable nod
   assert.equal(result.complete, false);
   assert.deepEqual(result.notes?.slice(0, 3), [
     `${first}: its clock is 2.3 s ahead of the clock of this host`,
-    `${second}: lines before ${at(5)} are not kept, read its log file or journal`,
+    `${second}: lines before ${at(5)} are no longer in memory; see its log file or journal`,
     `${leader}: no lines: no answer within 1.5 s`,
   ]);
 });

@@ -133,15 +133,15 @@ Deno.test("cluster switchover says who leads after a hand-over that was given up
   assert.match(stderr, new RegExp(`given up. Now: ${leader} is the primary and writable`));
 });
 
-Deno.test("cluster switchover --at gives the order to the leader, and says whose clock counts", async () => {
+Deno.test("cluster switchover --at schedules it on the leader, by the leader's clock", async () => {
   const { code, stdout, asked } = await switchover(`--at 2026-07-31T17:58:00Z --to ${second}`);
   assert.deepEqual([code, asked], [0, [leader]]);
   assert.equal(
     stdout,
-    `${leader} hands over to ${second} at 2026-07-31 17:58:00Z, in 2 h
-The clock of ${leader} counts
-Now it could not: ${second} has 30000 transactions to apply
-A change of leadership before that ends the order, and so does xenon cluster switchover --cancel
+    `Switchover from ${leader} to ${second} scheduled for 2026-07-31 17:58:00Z, in 2 h
+The schedule uses the clock of ${leader}
+Warning: ${second} is not eligible now: ${second} has 30000 transactions to apply
+To cancel: xenon cluster switchover --cancel. An earlier change of primary also cancels it
 `,
   );
   const past = await switchover("--at 2026-07-31T10:58:00Z");
@@ -150,5 +150,5 @@ A change of leadership before that ends the order, and so does xenon cluster swi
     past.stderr,
     /at 2026-07-31 10:58:00Z, as that is over; next: .* it is 2026-07-31 15:58/,
   );
-  assert.equal((await switchover("--cancel")).stdout, "No switch over was ordered\n");
+  assert.equal((await switchover("--cancel")).stdout, "No switchover is scheduled\n");
 });

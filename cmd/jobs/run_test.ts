@@ -83,7 +83,7 @@ Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () =
   const { cluster } = agentWith(lines, { state: "done" });
   const { around } = stage(1);
   const outcome = await followJob(cluster, { number: null, around, deadlineMs: 1_000 });
-  assert.match(outcome.stdout, /the job goes on: xenon jobs follow 7 shows it again/);
+  assert.match(outcome.stdout, /still running\. To reattach: xenon jobs follow 7/);
 });
 
 Deno.test("progressLine() omits unknown values", () => {

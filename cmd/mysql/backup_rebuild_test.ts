@@ -35,7 +35,10 @@ Deno.test("rebuildme asks for confirmation before replacing a healthy replica", 
   for (const answer of ["no", "", "rebuild"]) {
     const kept = await xenon("mysql rebuildme", answer);
     assert.equal(kept.code, exitCodes.failed);
-    assert.match(kept.stderr, /Nothing was changed: 192\.168\.0\.109:8801 keeps its data; next/);
+    assert.match(
+      kept.stderr,
+      /Nothing was changed: the rebuild of 192\.168\.0\.109:8801 was not confirmed; next/,
+    );
     assert.match(
       kept.questions.join(),
       /is healthy and follows 192.*: replace its data all the same/,

@@ -77,7 +77,7 @@ Deno.test("mysql rewound reports why the list is unavailable", async () => {
   const refused = clusterThat({ kind: "refused", because: "unknown method" });
   await assert.rejects(
     showRewound(refused, 100),
-    /Cannot tell what was taken back: unknown method/,
+    /Cannot list the rewound transactions: unknown method/,
   );
   const strange = clusterThat({ kind: "answered", result: [] });
   await assert.rejects(showRewound(strange, 100), /Cannot read the result of node\.takenBack/);

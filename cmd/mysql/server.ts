@@ -71,9 +71,7 @@ export async function prepareStop(cluster: Cluster, pid: number): Promise<Outcom
     params: {},
     deadlineMs: callMs,
   });
-  if (ping.kind === "Nothing to do: the agent does not respond\n") {
-    return success("Nothing to do: the agent does not answer\n");
-  }
+  if (ping.kind === "silent") return success("Nothing to do: the agent does not respond\n");
   const question = { method: "mysql.prestop", params: { pid }, deadlineMs: prestopMs } as const;
   return await requestChange(cluster, { ...question, what: "prepare the stop of mysqld", next });
 }
@@ -97,6 +95,6 @@ function outcomeOf(what: string, { state, sentences }: Result<"mysql.work">): Ou
   if (state === "done") return success(`${last}\n`);
   // Lines quoted from the error log are printed above the message.
   const [because = "", ...lines] = last.split("\n");
-  const reason = because.replace(/(?: are)?:$/, " (see above)");
+  const reason = because.replace(/ are:$/, " are shown above");
   throw new CommandError(`Cannot ${what} mysqld: ${reason}`, { next, details: lines });
 }

@@ -55,7 +55,10 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
   );
   await assert.rejects(workOnServer(cluster, createFakeWorld(), start), (error) => {
     assert.ok(error instanceof CommandError);
-    assert.equal(error.message, "Cannot start mysqld: mysqld ended; the last lines stand above");
+    assert.equal(
+      error.message,
+      "Cannot start mysqld: mysqld ended; the last lines are shown above",
+    );
     assert.deepEqual(error.details, ["[ERROR] a", "[ERROR] b"]);
     return true;
   });
@@ -65,7 +68,7 @@ Deno.test("a start that exceeds the timeout continues in the agent", async () =>
   const { cluster, calls } = agent(page("running", "Stopping mysqld 7"));
   const wish = { what: "shutdown", params: { force: true }, deadlineMs: 1_000 } as const;
   const waiting = workOnServer(cluster, createFakeWorld(), wish);
-  await assert.rejects(waiting, /The shutdown of mysqld still runs, and goes on without/);
+  await assert.rejects(waiting, /Timed out waiting for the shutdown of mysqld, which continues/);
   assert.deepEqual(calls[0]?.params, { force: true });
   assert.deepEqual(calls[1]?.params, {});
 });
@@ -73,7 +76,7 @@ Deno.test("a start that exceeds the timeout continues in the agent", async () =>
 Deno.test("a restarted agent, no response, a rejection and a malformed response are distinguished", async () => {
   const world = createFakeWorld();
   const cases: readonly (readonly [unknown, RegExp])[] = [
-    [{ ...page("running"), number: 2 }, /Lost sight of the start/],
+    [{ ...page("running"), number: 2 }, /The result of the start is unknown/],
     [{ kind: "silent", because: "connection refused" }, /Cannot reach the agent/],
     [{ kind: "refused", because: "a witness has no" }, /Cannot start mysqld: a witness has no/],
     [{ state: "maybe" }, /Cannot read the result of mysql\.work/],

@@ -14,7 +14,7 @@ Deno.test("raft trytoleader confirms, refuses with the reason, and never hangs",
   const refusing = createFakeCluster({ [local]: { kind: "refusing", because } });
   await assert.rejects(
     changeRole(refusing, "trytoleader", { deadlineMs }),
-    /Cannot make "192\.168\.0\.109:8801" the leader: its applier is 90 s behind/,
+    /Cannot make "192\.168\.0\.109:8801" the primary: its applier is 90 s behind/,
   );
   const hanging = createFakeCluster({ [local]: { kind: "hanging" } });
   await assert.rejects(

@@ -28,7 +28,7 @@ Deno.test("writePrivate() overwrites only with replace, and leaves no temporary 
   await inFolder(async (folder) => {
     const path = `${folder}/xenon.toml`;
     await Deno.writeTextFile(path, "old", { mode: 0o644 });
-    await assert.rejects(writePrivate(path, "new", { replace: false }), /exists already/);
+    await assert.rejects(writePrivate(path, "new", { replace: false }), /already exists/);
     assert.equal(await Deno.readTextFile(path), "old");
     assert.deepEqual(namesIn(folder), ["xenon.toml"]);
     await writePrivate(path, "new", { replace: true });

@@ -39,18 +39,18 @@ Deno.test("top shows the primary and changed status messages", async () => {
   const [before = "", after = "", last = ""] = pages.shown;
   assert.equal(
     before,
-    `15:58:00Z  q ends
+    `15:58:00Z  press q to quit
 
 ${leader} is the primary and writable. 3/3 voters healthy; tolerates 1
 failure.
 If ${leader} died now, writes would be away for about 1.4 s
 
-  LEADER    ${leader}  takes writes
-  FOLLOWER  ${first}  in step
-  FOLLOWER  ${second}  in step
+  LEADER    ${leader}  writable
+  FOLLOWER  ${first}  caught up
+  FOLLOWER  ${second}  caught up
 `,
   );
-  assert.match(after, /^15:58:01Z[^]*\n! SILENT +192.168.0.155:8801 /);
+  assert.match(after, /^15:58:01Z[^]*\n! UNKNOWN +192.168.0.155:8801 /);
   assert.match(
     after,
     /\n\n15:58:01Z 192.168.0.154:8801: Standing for term 183, asking\n15:58:01Z 192/,

@@ -41,7 +41,10 @@ Deno.test("webhook test reports the result for each URL", async () => {
   assert.equal(code, exitCodes.failed);
   assert.match(stdout, new RegExp(`^${first} could not post to http://two.example: it ans`, "m"));
   assert.match(stdout, new RegExp(`^${second} posted to https://one.example$`, "m"));
-  assert.match(stderr, new RegExp(`^Cannot test webhooks of "${third}": old; next: update`, "m"));
+  assert.match(
+    stderr,
+    new RegExp(`^Cannot test the webhooks of "${third}": old; next: upgrade`, "m"),
+  );
   assert.match(stderr, /^xenon: Cannot post everywhere: 2 failed; next: /m);
 });
 
@@ -50,6 +53,6 @@ Deno.test("webhook test names the setting if no URL is configured", async () => 
   assert.equal(code, exitCodes.failed);
   assert.match(
     stderr,
-    /has none; next: name a URL in \[webhooks\] urls, then run xenon config rel/,
+    /No webhooks are configured .*; next: add a URL to \[webhooks\] urls, then run xenon config rel/,
   );
 });

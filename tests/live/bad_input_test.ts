@@ -182,7 +182,7 @@ async function leavesItsCluster(node: WardNode): Promise<void> {
   const data = await executed(node);
   await node.endAgent();
   const left = await leave();
-  assert.match(left.stdoutTail, /left cluster .*which has no other member/, describeResult(left));
+  assert.match(left.stdoutTail, /left cluster .*no other members/, describeResult(left));
   await node.startAgent();
   const status = await node.until((status) => status?.mysql.state === "ALIVE");
   assert.deepEqual([status?.cluster, status?.mysql.executed], [null, data]);

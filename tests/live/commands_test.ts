@@ -98,7 +98,7 @@ async function showsCluster(lab: Lab, leader: LabNode): Promise<void> {
 async function showsLog(lab: Lab, leader: LabNode): Promise<void> {
   const log = await run(lab, leader, "cluster log --start-datetime 1h");
   assert.equal(log.code, 0);
-  assert.match(log.stderr, /^xenon: Times are those of each host's own clock/);
+  assert.match(log.stderr, /^xenon: Timestamps come from each host's clock/);
   for (const { id } of lab.nodes) {
     assert.match(log.stdout, new RegExp(`^${id} \\d{4}-.*\\[INFO\\]`, "m"));
   }
@@ -123,8 +123,9 @@ async function showsHost(lab: Lab, leader: LabNode): Promise<void> {
   const [follower = leader] = lab.nodes.filter((node) => node !== leader);
   const stacks = await run(lab, follower, "perf quickstack");
   // Which program is there is the machine's business; gdb may take too long on a busy one.
-  if (stacks.code === 0) assert.match(stacks.stderr, /^xenon: stacks of process \d+ taken by \w/);
-  else if (!await hasStackProgram()) assert.match(stacks.stderr, /as none of .* is installed/);
+  if (stacks.code === 0) {
+    assert.match(stacks.stderr, /^xenon: stack traces of process \d+ captured by \w/);
+  } else if (!await hasStackProgram()) assert.match(stacks.stderr, /: none of .* is installed/);
   else assert.match(stacks.stderr, /^xenon: Cannot take .* still running after \d+ ms.*; next: /);
 }
 

@@ -40,7 +40,7 @@ async function enableAndAdopt(mysqld?: string): Promise<void> {
 
   await assertObservingOutput(existing);
   const blocked = await existing.xenon(last, "cluster", "add", primary.id, "--enable-gtid");
-  assert.match(blocked.stderrTail, /server_id 1\) uses no GTIDs/);
+  assert.match(blocked.stderrTail, /server_id 1\) does not use GTIDs/);
   assert.match((await add("--dry-run")).stdoutTail, /enforce_gtid_consistency = WARN/);
   assert.deepEqual(await modes(), Array(3).fill("OFF OFF"));
 

@@ -61,7 +61,7 @@ async function observed(topology: ExistingTopology): Promise<void> {
   assert.deepEqual(alone.ended, { how: "exit", code: 3 });
   assert.match(alone.stderrTail, /was not compared with its source/);
   const accepted = await topology.xenon(replica, "errant", "accept");
-  assert.match(accepted.stderrTail, /outside a cluster changes nothing/);
+  assert.match(accepted.stderrTail, /this node is not in a cluster/);
   assert.equal((await replicationOf(primary)).gtidExecuted, before.gtidExecuted);
 }
 

@@ -43,7 +43,7 @@ async function lose({ lab, led, burned, last }: Cast): Promise<void> {
 
   const refused = await lab.xenon(last, ["cluster", "failover", "--to", last.id]);
   assert.ok(!succeeded(refused), describeResult(refused));
-  assert.match(refused.stderrTail, new RegExp(`${led.id}: led last, in term 1\\b`));
+  assert.match(refused.stderrTail, new RegExp(`${led.id}: was the last primary \\(term 1\\b`));
   assert.match(refused.stderrTail, /next: .*--allow-data-loss$/m);
   const why = await lab.xenon(last, ["why"]);
   assert.match(why.stdoutTail, new RegExp(`gone for good.*xenon cluster failover --to ${last.id}`));
@@ -54,10 +54,13 @@ async function goOn({ lab, burned, led, last }: Cast): Promise<void> {
   assert.ok(cluster !== null);
   const words = ["cluster", "failover", "--to", last.id, "--allow-data-loss"];
   const unnamed = await lab.xenon(last, words);
-  assert.match(unnamed.stderrTail, /this is no terminal/);
+  assert.match(unnamed.stderrTail, /without a terminal/);
   const done = await lab.xenon(last, [...words, "--cluster", cluster.slice(0, 8)]);
   assert.ok(succeeded(done), describeResult(done));
-  assert.match(done.stdoutTail, new RegExp(`^${last.id} leads now without .*n=1, q=1, k=0`));
+  assert.match(
+    done.stdoutTail,
+    new RegExp(`^Forced failover complete: ${last.id} is the primary without .*n=1, q=1, k=0`),
+  );
   await execute(last, `INSERT INTO ${tableName} VALUES (${lostNumber + 1})`);
   const status = await last.status();
   assert.deepEqual(status?.members, [last.id]);

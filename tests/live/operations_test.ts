@@ -56,7 +56,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
     const grants = ["--database", "shop", "--privs", "select, Insert,", "--passwd", four];
     await succeed(first, ["mysql", "createuserwithgrants", "--user", "clerk", ...grants]);
     const refused = await xenon(first, ["mysql", "createuser", "x", "%", "NO"]);
-    assert.match(failureOf(refused), /standard input is no terminal/);
+    assert.match(failureOf(refused), /standard input is not a terminal/);
   });
 
   await test.step("getuser prints the original's JSON", async () => {
