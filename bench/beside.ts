@@ -1,10 +1,10 @@
 /**
- * Measures the same faults under the same load on a cluster of xenon and on a tuned Group Replication, one after
- * the other in one run: how long nobody could write. Both share the machine's disk, whose syncs cost what they cost.
+ * Compares the write downtime of xenon and of a tuned Group Replication, with the same faults and
+ * load, one after the other in one run. Both use the machine's disk, with its real fsync cost.
  *
  *     deno run -A bench/beside.ts [--fault NAME]... [--runs 3] [--writers 8] [--mixed] [--freeze-ms 10000]
  *
- * `--mixed` adds rows of a megabyte and long transactions.
+ * `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
 import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
@@ -36,7 +36,7 @@ interface Found {
   readonly lost: number;
 }
 
-/** How a fault of `fault_list.ts` is made on a group. */
+/** How to inject a fault of `fault_list.ts` into a replication group. */
 const onGroup: Readonly<Record<string, (lab: GroupLab, load: Load) => Promise<void>>> = {
   "mysqld-kill": async (lab) => {
     const process = await (await lab.primary()).server.identify();
@@ -50,7 +50,7 @@ const onGroup: Readonly<Record<string, (lab: GroupLab, load: Load) => Promise<vo
     try {
       await pause(freezeMs);
     } finally {
-      // As an agent does. Thawed, it would still call itself the primary and be asked for the rows.
+      // Kill it, as an agent would. After SIGCONT it would still claim to be the primary.
       Deno.kill(process.pid, "SIGKILL");
     }
     await pause(settleMs);
@@ -73,7 +73,9 @@ async function main(words: readonly string[]): Promise<void> {
   });
   const unknown = values.fault.find((name) => !(name in onGroup));
   if (unknown !== undefined) {
-    throw new RangeError(`Cannot make "${unknown}" here: ${Object.keys(onGroup).join(", ")}`);
+    throw new RangeError(
+      `Unsupported fault "${unknown}": expected one of ${Object.keys(onGroup).join(", ")}`,
+    );
   }
   const load: Load = {
     writers: Number(values.writers),
@@ -155,11 +157,11 @@ async function outageOf(
   return longestGap(ledger.acknowledged, { fromAt, untilAt }).ms;
 }
 
-/** Waits for a write that was sent from now on. */
+/** Waits until a write that was sent after this call is acknowledged. */
 async function written(ledger: Ledger): Promise<void> {
   const fromAt = performance.now();
   while ((ledger.acknowledged.at(-1)?.sentAt ?? -Infinity) < fromAt) {
-    if (performance.now() - fromAt > patienceMs) throw new Error("Nobody takes writes any more");
+    if (performance.now() - fromAt > patienceMs) throw new Error("No server accepts writes");
     await pause(calmMs / 100);
   }
 }

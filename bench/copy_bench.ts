@@ -1,6 +1,6 @@
 /**
- * What the benches of rebuilds share: the data that is copied, what is measured while something copies
- * it, and the table of all that.
+ * Shared by the rebuild benchmarks: the test data, the measurements during a copy, and the results
+ * table.
  */
 import { type Ledger, longestGap, median } from "../lab/ledger.ts";
 import { count, parse } from "../mysql/gtid.ts";
@@ -14,19 +14,19 @@ const rowsAtOnce = 16;
 
 /** How long one copy took. */
 export interface Timed {
-  /** Until the new server replicates and has caught up; all of it where it is not given. */
+  /** Time until the new replica has caught up. Default: the total time. */
   readonly seconds?: number | undefined;
-  /** Only the copying, where that is known by itself. */
+  /** Time for the data transfer alone, if known. */
   readonly copySeconds: number | null;
 }
 
 interface Measured extends Timed {
   readonly what: string;
   readonly seconds: number;
-  /** Until the command or the hands were done with everything. */
+  /** Time until the command or the manual procedure has finished completely. */
   readonly allSeconds: number;
   readonly writesPerSecond: number;
-  /** Transactions that the donor, which is a replica, applied. */
+  /** Transactions that the donor, a replica, applied. */
   readonly donorPerSecond: number;
   readonly longestGapMs: number;
 }
@@ -35,11 +35,11 @@ export interface CopyBenchOptions {
   readonly ledger: Ledger;
   /** The GTID set that the donor has executed. */
   readonly donorExecuted: () => Promise<string>;
-  /** Told of each row as soon as it is measured. */
+  /** Receives each result row as soon as it is measured. */
   readonly tell: (sentence: string) => void;
 }
 
-/** Rows that no compression of a disk or a network makes smaller. */
+/** Incompressible rows, so that disk or network compression cannot skew the results. */
 export async function fill(leader: Connection, gigabytes: number): Promise<void> {
   const query = (sql: string) => leader.query(sql, { deadlineMs: statementMs });
   await query("CREATE DATABASE bench");
@@ -51,7 +51,7 @@ export async function fill(leader: Connection, gigabytes: number): Promise<void>
   }
 }
 
-/** Measures one way to copy after the other. */
+/** Measures copy methods one after the other. */
 export class CopyBench {
   readonly #options: CopyBenchOptions;
   readonly #results: Measured[] = [];
@@ -60,9 +60,9 @@ export class CopyBench {
     this.#options = options;
   }
 
-  /** What the writers reach while nothing is copied. */
+  /** The write rate without a copy in progress. */
   calm(): Promise<void> {
-    return this.measure("nothing else runs", async () => {
+    return this.measure("baseline", async () => {
       await pause(calmMs);
       return { copySeconds: null };
     });
@@ -90,16 +90,16 @@ export class CopyBench {
     tell(rowOf(measured));
   }
 
-  /** A table of everything, and the comparison. */
+  /** The results table and the ratio between the methods. */
   report(): readonly string[] {
     const seconds = (what: string) =>
       median(this.#results.filter((one) => one.what === what).map((one) => one.seconds));
     const times = (seconds("rebuildme") / seconds("by hand")).toFixed(2);
     return [
-      "| what | in step after s | all s | copy alone s | writes/s | the donor applies/s | longest silence |",
+      "| method | caught up, s | total, s | transfer, s | writes/s | donor applies/s | longest write stall |",
       "| --- | ---: | ---: | ---: | ---: | ---: | ---: |",
       ...this.#results.map(rowOf),
-      `rebuildme takes ${times} times as long as by hand until the new server is in step, by medians`,
+      `rebuildme takes ${times} times as long as the manual procedure to catch up (medians)`,
     ];
   }
 }
@@ -114,13 +114,13 @@ function rowOf(measured: Measured): string {
   return `| ${what} | ${times} | ${rates} | ${silence} |`;
 }
 
-/** Seconds of step S9, as the output of the command says them. */
+/** Duration of the copy step (S9) in seconds, from the command's output. */
 export function copiedIn(output: string): number | null {
   const copied = /^Copied .* in ([\d.]+) s/m.exec(output)?.[1];
   return copied === undefined ? null : Number(copied);
 }
 
-/** Until the new server was in step with the leader; what came after is the end of the old data. */
+/** Time until the rebuilt replica had caught up. Removing the old data comes after that. */
 export function inStepAfter(lines: readonly TimedLine[]): number | undefined {
   const until = lines.find(({ sentence }) => sentence.startsWith("Caught up"));
   return until?.seconds;
@@ -132,7 +132,7 @@ export interface TimedLine {
   readonly seconds: number;
 }
 
-/** What the newest job said, out of its agent's log. */
+/** The latest job's messages, from its agent's log. */
 export function timeline(logPath: string): readonly TimedLine[] {
   const lines = Deno.readTextFileSync(logPath).split("\n").filter((line) => /"job":/.test(line))
     .map((line) => JSON.parse(line) as { time: string; sentence: string; job: number });
@@ -144,7 +144,7 @@ export function timeline(logPath: string): readonly TimedLine[] {
   }));
 }
 
-/** Each line with the time since the last. */
+/** Prefixes each line with the time since the previous one. */
 export function shownTimeline(lines: readonly TimedLine[]): readonly string[] {
   return lines.map(({ sentence, seconds }, index) => {
     const since = seconds - (lines[index - 1]?.seconds ?? 0);

@@ -1,4 +1,4 @@
-/** The faults that are measured, and how each is made and taken back. */
+/** The benchmarked faults, and how to inject and heal each. */
 import { readConfig } from "../cmd/real/cluster.ts";
 import { openCluster } from "../cmd/real/cluster.ts";
 import type { Lab } from "../lab/lab.ts";
@@ -14,9 +14,9 @@ export interface Scene {
 export interface Fault {
   readonly name: string;
   readonly title: string;
-  /** Makes the fault. The clock starts when it is called. */
+  /** Injects the fault. Timing starts at this call. */
   readonly make: (scene: Scene) => Promise<void>;
-  /** Takes it back; the run goes on until this is done. */
+  /** Heals the fault. The run lasts until this returns. */
   readonly heal: (scene: Scene) => Promise<void>;
 }
 
@@ -25,19 +25,19 @@ const settleMs = 3_000;
 const handOverMs = 30_000;
 const statementMs = 5_000;
 
-/** The monitor starts the server again; this is the time in which everything is watched. */
+/** How long to observe while the agent restarts the server. */
 const justWait = () => pause(settleMs);
 
 const faults: readonly Fault[] = [
   {
     name: "mysqld-kill",
-    title: "kill -9 of the leader's mysqld",
+    title: "kill -9 of the primary's mysqld",
     make: ({ leader }) => leader.signalServer("SIGKILL"),
     heal: justWait,
   },
   {
     name: "mysqld-kill-restart",
-    title: "kill -9 of the leader's mysqld, which is restarted at once",
+    title: "kill -9 of the primary's mysqld, which is restarted at once",
     make: async ({ leader }) => {
       const process = await leader.serverProcess();
       await leader.signalServer("SIGKILL");
@@ -47,13 +47,13 @@ const faults: readonly Fault[] = [
   },
   {
     name: "mysqld-term",
-    title: "SIGTERM of the leader's mysqld under load",
+    title: "SIGTERM of the primary's mysqld under load",
     make: ({ leader }) => leader.signalServer("SIGTERM"),
     heal: justWait,
   },
   {
     name: "mysqladmin-shutdown",
-    title: "SHUTDOWN, the statement of mysqladmin shutdown, under load",
+    title: "SHUTDOWN (as by mysqladmin shutdown) under load",
     make: async ({ leader }) => {
       await using connection = await leader.root(statementMs);
       await connection.query("SHUTDOWN", { deadlineMs: statementMs });
@@ -62,13 +62,13 @@ const faults: readonly Fault[] = [
   },
   {
     name: "agent-kill",
-    title: "kill -9 of the leader's agent alone, started again after 5 s",
+    title: "kill -9 of the primary's agent alone, started again after 5 s",
     make: ({ leader }) => Promise.resolve(leader.signalAgent("SIGKILL")),
     heal: startAgentLater,
   },
   {
     name: "node-kill",
-    title: "kill -9 of the leader's agent and mysqld together",
+    title: "kill -9 of the primary's agent and mysqld together",
     make: async ({ leader }) => {
       leader.signalAgent("SIGKILL");
       await leader.signalServer("SIGKILL");
@@ -77,7 +77,7 @@ const faults: readonly Fault[] = [
   },
   {
     name: "mysqld-freeze",
-    title: "SIGSTOP of the leader's mysqld",
+    title: "SIGSTOP of the primary's mysqld",
     make: ({ leader }) => leader.signalServer("SIGSTOP"),
     heal: async ({ leader, freezeMs }) => {
       await pause(freezeMs);
@@ -87,7 +87,7 @@ const faults: readonly Fault[] = [
   },
   {
     name: "agent-freeze",
-    title: "SIGSTOP of the leader's agent",
+    title: "SIGSTOP of the primary's agent",
     make: ({ leader }) => Promise.resolve(leader.signalAgent("SIGSTOP")),
     heal: async ({ leader, freezeMs }) => {
       await pause(freezeMs);
@@ -97,13 +97,13 @@ const faults: readonly Fault[] = [
   },
   {
     name: "trytoleader",
-    title: "a planned hand-over: raft trytoleader on a follower",
+    title: "switchover: raft trytoleader on a replica",
     make: ({ lab, leader }) => tryToLeader(candidatesOf(lab, leader)[0]),
     heal: justWait,
   },
   {
     name: "trytoleader-last",
-    title: "a planned hand-over to the last follower, while the third node is dead",
+    title: "switchover to the only replica, while the third node is down",
     make: async ({ lab, leader }) => {
       const [candidate, dead] = candidatesOf(lab, leader);
       dead?.signalAgent("SIGKILL");
@@ -121,25 +121,24 @@ const faults: readonly Fault[] = [
 
 export const faultNames: readonly string[] = faults.map(({ name }) => name);
 
-/** The fault of that name, or an error that lists them all. */
 export function faultNamed(name: string): Fault {
   const fault = faults.find((one) => one.name === name);
   if (fault !== undefined) return fault;
-  throw new RangeError(`Cannot make fault "${name}": known are ${faultNames.join(", ")}`);
+  throw new RangeError(`Unknown fault "${name}": expected one of ${faultNames.join(", ")}`);
 }
 
 function candidatesOf(lab: Lab, leader: LabNode): readonly LabNode[] {
   return lab.nodes.filter((node) => node !== leader);
 }
 
-/** The call that the command makes, without the start of one more process on a busy machine. */
+/** Calls the RPC method directly, to exclude the command's start time from the measurement. */
 async function tryToLeader(candidate: LabNode | undefined): Promise<void> {
   if (candidate === undefined) return;
   const found = { path: candidate.configPath, text: Deno.readTextFileSync(candidate.configPath) };
   const cluster = await openCluster(found);
   const question = { method: "raft.tryToLeader", params: {}, deadlineMs: handOverMs } as const;
   const answer = await cluster.call(readConfig(found).server.id, question);
-  if (answer.kind !== "answered") throw new Error(`Cannot hand over: ${answer.because}`);
+  if (answer.kind !== "answered") throw new Error(`Cannot switch over: ${answer.because}`);
 }
 
 async function startAgentLater({ leader }: Scene): Promise<void> {

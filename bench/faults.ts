@@ -1,12 +1,12 @@
 /**
- * Measures failovers on real servers of this machine, fault by fault: how long nobody could write,
- * whether an acknowledged write was lost, and whether two servers were ever open at once.
+ * Measures failovers on real local servers. For each fault it reports the write downtime, lost
+ * acknowledged writes, and whether two servers were ever writable at once.
  *
  *     deno run -A bench/faults.ts [--fault NAME] [--runs 5] [--freeze-ms 20000]
  *         [--timing default|guide] [--writers 1] [--program dist/xenon] [--json FILE] [--keep] [--unwatched] [--mixed]
  *
- * `--keep` keeps the agents' logs of runs that went wrong, `--unwatched` leaves out the watchers, which
- * cost a small machine some time themselves, and `--mixed` adds rows of a megabyte and long transactions.
+ * `--keep` keeps the agent logs of failed runs. `--unwatched` disables the watchers, which slow
+ * down a small machine. `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
 import { median } from "../lab/ledger.ts";
@@ -17,7 +17,7 @@ import type { Timing } from "../lab/node_config.ts";
 import { faultNamed, faultNames } from "./fault_list.ts";
 import { LabRunner, type RunnerOptions, type RunResult } from "./runner.ts";
 
-/** A silence this long is explained by all that was said in it. */
+/** For a longer downtime, the agents' log lines are printed too. */
 const slowMs = 500;
 
 interface BenchOptions {
@@ -92,13 +92,13 @@ function describeRun(result: RunResult): readonly string[] {
   if (result.failed !== null) return [`   FAILED: ${result.failed}`];
   const { outageMs, lost, before, after, rejoined, flagsMs, acknowledgedMs } = result;
   return [
-    `   outage ${Math.round(outageMs)} ms, lost ${lost}, acknowledged ${result.acknowledged}, ` +
-    `unknown ${result.unknown}, longest silence in the calm before ${Math.round(result.calmMs)} ms`,
+    `   downtime ${Math.round(outageMs)} ms, lost ${lost}, acknowledged ${result.acknowledged}, ` +
+    `unknown ${result.unknown}, longest stall before the fault ${Math.round(result.calmMs)} ms`,
     `   leader ${before} -> ${after}; ${rejoined}`,
     `   two writable by flag ${(flagsMs / 1000).toFixed(2)} s, ` +
     `two acknowledging ${(acknowledgedMs / 1000).toFixed(2)} s`,
     ...describePhases(result.phases).map((line) => `   ${line}`),
-    ...(outageMs < slowMs ? [] : ["   said during the silence:", ...result.during]),
+    ...(outageMs < slowMs ? [] : ["   logged during the downtime:", ...result.during]),
   ];
 }
 
@@ -122,7 +122,7 @@ function tableOf(results: readonly RunResult[]): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** Figures of a busy machine say little, so the load stands beside them. */
+/** Reported with the results, because timings depend on the machine's load. */
 function loadNow(): string {
   const load = Deno.loadavg().map((one) => one.toFixed(2)).join(" ");
   return `load average ${load} on ${navigator.hardwareConcurrency} cores`;

@@ -1,6 +1,6 @@
 /**
- * Three servers in a tuned Group Replication on this machine: what the same faults cost without xenon. The tuning
- * is for speed: a member that is silent is expelled as soon as the group notices it, after five seconds.
+ * A local three-member Group Replication, the baseline for xenon's failover times. It is tuned for
+ * speed: an unreachable member is expelled as soon as it is detected, after five seconds.
  */
 import { poll } from "../lab/lab.ts";
 import { Locator, type Target } from "../lab/locator.ts";
@@ -31,7 +31,7 @@ export interface GroupOptions {
   readonly cacheFolder: string;
 }
 
-/** A group with one primary, and a table to write to. */
+/** A single-primary group with a test table. */
 export class GroupLab implements AsyncDisposable {
   readonly account: Account = {
     user: "writer",
@@ -55,17 +55,17 @@ export class GroupLab implements AsyncDisposable {
     return this.#members;
   }
 
-  /** The one that takes writes; fails when there is none in time. */
+  /** The writable member. Throws on timeout. */
   async primary(): Promise<Sandbox> {
     const found = await poll(joinMs, async () => {
       const open = await Promise.all(this.#members.map(takesWrites));
       return this.#members.find((_, index) => open[index]) ?? null;
     });
-    if (found === undefined) throw new Error("Cannot find a primary of the group");
+    if (found === undefined) throw new Error("The group has no primary");
     return found;
   }
 
-  /** Hands over to another member, as an operator would. */
+  /** Switches over to another member. */
   async handOver(): Promise<void> {
     const primary = await this.primary();
     const next = this.#members.find((member) => member !== primary);
@@ -74,7 +74,7 @@ export class GroupLab implements AsyncDisposable {
     await ask(primary, `SELECT group_replication_set_as_primary('${uuid}') AS said`, joinMs);
   }
 
-  /** Starts those that are dead, and waits until all members are in the group. */
+  /** Restarts dead members and waits until all are ONLINE. */
   async heal(): Promise<void> {
     const primary = await this.primary();
     for (const member of this.#members) {
@@ -89,7 +89,7 @@ export class GroupLab implements AsyncDisposable {
       for (const member of this.#members) if (member !== primary) await rejoin(member);
       return null;
     });
-    if (whole !== true) throw new Error("The group is not whole again");
+    if (whole !== true) throw new Error("Not all members rejoined the group");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -142,7 +142,7 @@ export class GroupLab implements AsyncDisposable {
   }
 }
 
-/** Asks every member whether it takes writes, as a router in front of a group does. */
+/** Polls every member for writability, as a router would. */
 export class GroupLocator extends Locator {
   readonly #members: readonly Sandbox[];
   readonly #asking: Promise<void>[] = [];
@@ -167,7 +167,9 @@ export class GroupLocator extends Locator {
     await Promise.all(this.#asking);
   }
 
-  /** The member that opened last is the one to write to: a former primary may not know yet. */
+  /**
+   * Prefers the member that became writable last, because a former primary may still claim to be.
+   */
   async #watch(member: Sandbox): Promise<void> {
     const name = `127.0.0.1:${member.port}`;
     let [connection, wasOpen]: [Connection | null, boolean] = [null, false];
@@ -204,7 +206,7 @@ function groupLines(group: string, address: string, seeds: readonly string[]): r
   ];
 }
 
-/** A member that was expelled, or whose server was started anew, joins by a start. */
+/** An expelled or restarted member rejoins with START GROUP_REPLICATION. */
 async function rejoin(member: Sandbox): Promise<void> {
   const sql = "SELECT MEMBER_STATE AS said FROM performance_schema.replication_group_members " +
     "WHERE MEMBER_ID = @@GLOBAL.server_uuid";
@@ -218,7 +220,7 @@ async function takesWrites(member: Sandbox): Promise<boolean> {
     await using connection = await connectAsRoot(member, answerMs);
     return await isOpen(connection);
   } catch (error) {
-    // Dead or frozen: it takes none.
+    // A dead or frozen member is not writable.
     if (error instanceof DatabaseError) return false;
     throw error;
   }

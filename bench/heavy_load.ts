@@ -1,6 +1,6 @@
 /**
- * What real applications also write: now and then a row of a megabyte, and a transaction of many rows. Beside the
- * small rows of `Workload`, which are the ones that are counted.
+ * Extra load with occasional 1 MB rows and long transactions. It runs beside `Workload`, whose
+ * small rows are the ones that are verified.
  */
 import type { Locator } from "../lab/locator.ts";
 import type { Account } from "../lab/workload.ts";
@@ -8,17 +8,16 @@ import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import { pause } from "../lib/real_clock.ts";
 
-/** Where it writes. */
 export const papersName = "xenon_demo.papers";
 
-/** Its table, which whoever makes the others makes too. */
+/** The caller creates this table along with its others. */
 export const papersTable =
   `CREATE TABLE ${papersName} (number BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, body LONGBLOB)`;
 
 const connectMs = 200;
 const statementMs = 2_000;
 const everyMs = 250;
-/** Each so many large rows come with one long transaction. */
+/** Number of large rows per long transaction. */
 const longEvery = 12;
 const longRows = 500;
 const megabyte = 2 ** 20;
@@ -28,7 +27,7 @@ export interface HeavyLoadOptions {
   readonly account: Account;
 }
 
-/** One more writer that runs until it is stopped. */
+/** An additional writer that runs until stopped. */
 export class HeavyLoad implements AsyncDisposable {
   readonly #options: HeavyLoadOptions;
   #stopped = false;
@@ -57,7 +56,7 @@ export class HeavyLoad implements AsyncDisposable {
       try {
         if (target !== null) await this.#turn(target, turn % longEvery === 0);
       } catch (error) {
-        // A failover: the next turn finds the next leader.
+        // Probably a failover. The next iteration finds the new primary.
         if (!(error instanceof DatabaseError)) throw error;
       }
       await pause(everyMs);

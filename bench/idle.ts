@@ -1,6 +1,6 @@
 /**
- * Measures what agents need in a healthy cluster where nobody writes: processor, wake-ups, memory. Clusters of
- * three and of nine, of this program and, with `--commit`, of an earlier one, which is built for that.
+ * Measures the CPU use, wake-ups and memory of agents in an idle, healthy cluster of three and of
+ * nine voters. `--commit` also builds and measures an earlier commit.
  *
  *     deno run -A bench/idle.ts [--commit 4012f69] [--program dist/xenon] [--voters 3,9] [--seconds 60]
  */
@@ -15,7 +15,7 @@ import { type Meter, readMeter, type Use, useOf } from "./process_use.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const wholeMs = 120_000;
-/** What a young agent does once is over by then, such as its proofs of logins. */
+/** Time for one-off startup work, such as login checks, to finish. */
 const settledMs = 30_000;
 const sampleMs = 1_000;
 const roundsMax = 3;
@@ -50,7 +50,7 @@ interface Program {
   readonly path: string;
 }
 
-/** The executable of an earlier commit, made with the runtime of this one. */
+/** Builds the executable of an earlier commit with the current runtime. */
 function buildCommit(commit: string): Program & Disposable {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-commit-" });
   const sources = `${folder}/sources`;
@@ -99,12 +99,12 @@ async function measure(
     say: () => {},
   });
   await lab.open();
-  if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster is not whole");
+  if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster did not become healthy");
   await pause(settleMs);
   for (let round = 0; round < roundsMax; round++) {
     const leader = await lab.waitForLeader(wholeMs);
     const meters = await metersOf(lab, seconds);
-    // On a busy machine a leader may change: that was no rest.
+    // A busy machine can cause an election, which invalidates the round.
     if (leader === null || await lab.waitForLeader(wholeMs) !== leader) continue;
     const uses = (wanted: (node: LabNode) => boolean) =>
       [...meters].filter(([node]) => wanted(node)).map(([, seen]) => useOf(seen));
@@ -113,7 +113,7 @@ async function measure(
     print(place + describe("follower", uses((node) => node !== leader)));
     return;
   }
-  throw new Error(`The leader changed each time in ${roundsMax} rounds`);
+  throw new Error(`The leader changed in each of ${roundsMax} rounds`);
 }
 
 async function metersOf(lab: Lab, seconds: number): Promise<ReadonlyMap<LabNode, Meter[]>> {
@@ -130,7 +130,7 @@ function meterOf({ agentPid }: LabNode): Meter {
   return readMeter(agentPid);
 }
 
-/** Of several agents the one in the middle. */
+/** Reports the median of several agents. */
 function describe(role: string, uses: readonly Use[]): string {
   const middle = (part: (use: Use) => number) => median(uses.map(part));
   return [

@@ -1,9 +1,9 @@
 /**
- * What an operator types without us: CLONE INSTANCE on an empty server that runs already, the start
- * that the server leaves to its supervisor, and the statements that make it replicate. It counts from
- * CLONE until the new server replicates and has everything that the leader had when it was typed.
+ * The manual baseline for a rebuild: CLONE INSTANCE into a running empty server, restart it, and
+ * configure replication. Timed from CLONE until the new replica has everything that the primary had
+ * at that moment.
  *
- * The receiver's own data is gone with the first byte, so this is less than a rebuild does.
+ * CLONE discards the recipient's data immediately, so this does less than a rebuild.
  */
 import type { LabNode } from "../lab/lab_node.ts";
 import type { Connection } from "../mysql/client/client.ts";
@@ -27,13 +27,13 @@ const statementMs = 10_000;
 const goneMs = 60_000;
 
 export interface Hands {
-  /** Where the receiver's files go, for as long as it lasts. */
+  /** Directory for the recipient's temporary files. */
   readonly folder: string;
   readonly donor: LabNode;
   readonly leader: LabNode;
 }
 
-/** Copies the donor into a server of its own, which is there already and is thrown away afterwards. */
+/** Clones the donor into a temporary server, which is started before the timing begins. */
 export async function byHand(hands: Hands): Promise<Timed> {
   const [port = 0] = findFreePorts(1);
   const receiver = await createSandbox({
@@ -76,7 +76,7 @@ async function cloneInto(receiver: Sandbox, { donor, leader }: Hands): Promise<T
   return { seconds: (performance.now() - startedAt) / 1_000, copySeconds };
 }
 
-/** A closed server takes a plugin only while it admits its administrators. */
+/** INSTALL PLUGIN requires super_read_only to be off. */
 async function loadClone(connection: Connection): Promise<void> {
   const ask = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
   const [server] = await ask(
@@ -98,7 +98,7 @@ async function clone(receiver: Connection, donor: LabNode): Promise<void> {
   try {
     await receiver.query(sql, { deadlineMs: cloneMs });
   } catch (error) {
-    // Without a supervisor it ends itself (3707), and its connection with it.
+    // Without a supervisor, the server exits after the clone (error 3707) and drops the connection.
     if (!(error instanceof DatabaseError) || !(error.errno === 3707 || error.kind === "lost")) {
       throw error;
     }

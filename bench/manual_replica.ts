@@ -1,4 +1,4 @@
-/** How a copy becomes a replica by hand: the last statements that an operator types, and the wait. */
+/** Makes a copied server a replica with the statements that an operator would type. */
 import type { Connection } from "../mysql/client/client.ts";
 import { connectAsRoot, openForWrites, type Sandbox } from "../lab/sandbox.ts";
 
@@ -6,15 +6,15 @@ const statementMs = 10_000;
 const catchUpSeconds = 300;
 
 export interface Following {
-  /** `host:port` of the leader's MySQL. */
+  /** `host:port` of the primary. */
   readonly source: string;
-  /** What the copy must have at the end. */
+  /** The GTID set that the replica must reach. */
   readonly wanted: string;
-  /** The GTID set of the copy where the server does not know it. */
+  /** The copy's GTID set, if the server does not know it. */
   readonly purged: string | null;
 }
 
-/** Points a started copy at the leader as root, whose password it has, and waits until it caught up. */
+/** Starts replication from the primary as root, and waits until the replica has caught up. */
 export async function followByHand(copied: Sandbox, following: Following): Promise<void> {
   const { source, wanted, purged } = following;
   const [host = "", port = ""] = source.split(":");
@@ -32,10 +32,10 @@ export async function followByHand(copied: Sandbox, following: Following): Promi
   for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });
   const wait = `SELECT WAIT_FOR_EXECUTED_GTID_SET('${wanted}', ${catchUpSeconds}) AS late`;
   const [row] = await connection.query(wait, { deadlineMs: catchUpSeconds * 1_000 + statementMs });
-  if (Number(row?.["late"]) !== 0) throw new Error("The copy by hand does not catch up");
+  if (Number(row?.["late"]) !== 0) throw new Error("The manually copied replica did not catch up");
 }
 
-/** What a server has executed, over a connection that it closes. */
+/** Reads gtid_executed and closes the connection. */
 export async function executedOver(connecting: Promise<Connection>): Promise<string> {
   await using connection = await connecting;
   const sql = "SELECT @@GLOBAL.gtid_executed AS executed";

@@ -1,17 +1,17 @@
-/** What a process needs while nothing happens: processor, wake-ups and memory, read from /proc. */
+/** Reads a process's CPU time, wake-ups and memory from /proc. */
 
-/** What one process had needed by some moment; see proc_pid_stat(5) and proc_pid_status(5). */
+/** Cumulative counters at one point in time; see proc_pid_stat(5) and proc_pid_status(5). */
 export interface Meter {
-  /** Milliseconds of one clock. */
+  /** Monotonic milliseconds. */
   readonly at: number;
-  /** Of the process and of all that it started and saw end. */
+  /** Includes child processes that have exited. */
   readonly processorMs: number;
-  /** How often each thread slept and was woken, by thread. */
+  /** Voluntary context switches, by thread. */
   readonly wakeUps: ReadonlyMap<string, number>;
   readonly residentMb: number;
 }
 
-/** What it needed between two moments. */
+/** Resource use over an interval. */
 export interface Use {
   readonly processorPercent: number;
   readonly wakeUpsPerSecond: number;
@@ -36,9 +36,9 @@ export function readMeter(pid: number): Meter {
   };
 }
 
-/** User and system time of a process, and of those that it started and saw end. */
+/** User and system time of a process and its exited children. */
 export function processorIn(stat: string): { readonly ownMs: number; readonly endedMs: number } {
-  // The name before them may hold spaces.
+  // The process name before these fields may contain spaces.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ").map(Number);
   const [user = NaN, system = NaN, endedUser = NaN, endedSystem = NaN] = fields.slice(11, 15);
   return { ownMs: (user + system) * tickMs, endedMs: (endedUser + endedSystem) * tickMs };
@@ -48,11 +48,11 @@ export function residentMbIn(status: string): number {
   return numberIn(status, "VmRSS") / 1_024;
 }
 
-/** What was needed from the first to the last of them. A thread that lived between two of them is not seen. */
+/** Use between the first and last sample. Threads that live only between two samples are missed. */
 export function useOf(meters: readonly Meter[]): Use {
   const [first, last] = [meters[0], meters.at(-1)];
   if (first === undefined || last === undefined || last.at <= first.at) {
-    throw new RangeError("Cannot tell the use of a process from less than two moments");
+    throw new RangeError("At least two samples are required");
   }
   let wakeUps = 0;
   for (const [index, { wakeUps: now }] of meters.entries()) {
@@ -72,7 +72,7 @@ function readTextOrNull(path: string): string | null {
   try {
     return Deno.readTextFileSync(path);
   } catch {
-    // The thread ended since the folder was read.
+    // The thread exited after the directory was listed.
     return null;
   }
 }

@@ -14,11 +14,11 @@ Deno.test("useOf() counts the wake-ups of threads that come and go", () => {
   assert.deepEqual(use, { processorPercent: 2, wakeUpsPerSecond: 10.5, residentMb: 81 });
 });
 
-Deno.test("useOf() says nothing of one moment", () => {
+Deno.test("useOf() rejects a single sample", () => {
   assert.throws(() => useOf([meter(0, {})]), RangeError);
 });
 
-Deno.test("readMeter() reads this very process", () => {
+Deno.test("readMeter() reads the current process", () => {
   const { processorMs, wakeUps, residentMb } = readMeter(Deno.pid);
   assert.ok(processorMs > 0);
   assert.ok([...wakeUps.values()].some((count) => count > 0));

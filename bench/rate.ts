@@ -1,6 +1,6 @@
 /**
- * Measures what the agents cost: how fast clients write to a cluster of xenon, and to the very same servers with
- * their semi-sync while all agents are frozen, as if somebody had set them up by hand. Both in turn, in one run.
+ * Measures the agents' effect on write throughput. It alternates between a normal cluster and the
+ * same semi-sync servers with all agents frozen.
  *
  *     deno run -A bench/rate.ts [--writers 8] [--seconds 10] [--runs 5]
  */
@@ -16,15 +16,15 @@ import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
 
 const wholeMs = 60_000;
-/** New sessions and caches have settled by then. */
+/** Warm-up time for sessions and caches. */
 const warmMs = 1_000;
-/** For so long a new agent compiles its code and proves its logins. */
+/** Warm-up time for a new agent's compilation and login checks. */
 const youngSeconds = 30;
 
 interface Load {
   readonly writers: number;
   readonly seconds: number;
-  /** One for all runs: the table refuses a number that it has. */
+  /** Shared by all runs, because the table rejects duplicate integers. */
   readonly ledger: Ledger;
 }
 
@@ -61,9 +61,9 @@ async function main(words: readonly string[]): Promise<void> {
     for (const node of lab.nodes) node.signalAgent("SIGSTOP");
     const byHand = await rateOf(lab, leader, load);
     for (const node of lab.nodes) node.signalAgent("SIGCONT");
-    if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster is not whole");
+    if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster did not become healthy");
     const after = await rateOf(lab, leader, load);
-    // From both sides, as a disk gets slower or faster meanwhile.
+    // Measure before and after, to cancel out drift in disk speed.
     const withAgents = (before + after) / 2;
     before = after;
     ratios.push(withAgents / byHand);
@@ -75,11 +75,11 @@ async function main(words: readonly string[]): Promise<void> {
   print(`median of the ratios: ${median(ratios).toFixed(3)}`);
 }
 
-/** Gives the leader, whose server stays open from now on whatever becomes of the agents. */
+/** Returns the primary, which from now on stays writable even if the agents are frozen. */
 async function paused(lab: Lab): Promise<LabNode> {
   const whole = await lab.waitWhole(wholeMs);
   const leader = await lab.leader();
-  if (!whole || leader === null) throw new Error("The cluster is not whole");
+  if (!whole || leader === null) throw new Error("The cluster did not become healthy");
   const result = await lab.xenon(leader, ["cluster", "pause"]);
   if (!succeeded(result)) throw new Error(describeResult(result));
   return leader;

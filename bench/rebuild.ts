@@ -1,13 +1,12 @@
 /**
- * Rebuilds a node of a real cluster with some gigabytes, and copies the same donor by hand beside it, so
- * that both are measured on the same machine in one run; writers show what either does to the cluster.
+ * Compares a rebuild of several gigabytes with a manual CLONE of the same donor, in one run.
+ * Writers measure the effect of each on the cluster.
  *
  *   deno run -A bench/rebuild.ts --gigabytes 2 --runs 2
  *
- * Both count from the first thing that is done to a new server that replicates and has everything which
- * the leader had at that moment. See manual_rebuild.ts for what is typed there. A rebuild stops the old
- * server in this time, which by hand is thrown away running; that it removes the old data after the new
- * server was verified is in the column of all seconds only.
+ * Both are timed from the first action until the new replica has everything that the primary had at
+ * the start; manual_rebuild.ts has the manual steps. For the rebuild this includes stopping the old
+ * server. Removing the old data directory counts only towards the total time.
  */
 import { parseArgs } from "node:util";
 import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
@@ -60,9 +59,9 @@ try {
 }
 
 async function measureAll(gigabytes: number, runs: number): Promise<void> {
-  const leader = await need(await lab.waitForLeader(patienceMs), "nobody leads");
+  const leader = await need(await lab.waitForLeader(patienceMs), "the cluster has no primary");
   const [joiner, donor] = lab.nodes.filter((node) => node !== leader);
-  if (joiner === undefined || donor === undefined) throw new Error("Cannot find two followers");
+  if (joiner === undefined || donor === undefined) throw new Error("Two replicas are required");
   tell(`Filling ${gigabytes} GB`);
   await fillFrom(leader, gigabytes);
   await whole();
@@ -91,7 +90,9 @@ async function fillFrom(leader: LabNode, gigabytes: number): Promise<void> {
   await fill(connection, gigabytes);
 }
 
-/** The receiver by hand stands for the joiner: two of them would share one disk. */
+/**
+ * The manual recipient replaces the rebuilt node for this run, so that they do not share the disk.
+ */
 async function stopped(joiner: LabNode, work: () => Promise<void>): Promise<void> {
   await command(joiner, ["mysql", "shutdown"]);
   await work();
@@ -99,7 +100,7 @@ async function stopped(joiner: LabNode, work: () => Promise<void>): Promise<void
   await whole();
 }
 
-/** The whole command, from its first word to "completed OK!", and its step S9. */
+/** Times the whole command, up to "completed OK!", and its copy step (S9). */
 async function rebuild(joiner: LabNode, donor: LabNode): Promise<Timed> {
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, `--method=${values.method}`];
   const result = await command(joiner, [...words, "--force"]);
@@ -115,7 +116,7 @@ async function command(node: LabNode, words: readonly string[]): Promise<Process
 }
 
 async function whole(): Promise<void> {
-  if (!await lab.waitWhole(patienceMs)) throw new Error("The cluster does not become whole");
+  if (!await lab.waitWhole(patienceMs)) throw new Error("The cluster did not become healthy");
 }
 
 function need<T>(value: T | null, why: string): Promise<T> {

@@ -1,4 +1,6 @@
-/** Runs one fault on a healthy cluster with writers, watches it, and heals what it left behind. */
+/**
+ * Injects one fault into a healthy cluster under write load, measures it, and heals the cluster.
+ */
 import { Lab } from "../lab/lab.ts";
 import { poll } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
@@ -19,13 +21,13 @@ export interface RunnerOptions {
   readonly freezeMs: number;
   readonly timing: Timing;
   readonly writers: number;
-  /** Large rows and long transactions beside the small ones. */
+  /** Adds large rows and long transactions. */
   readonly mixed?: boolean;
-  /** Path of the one executable; the sources are run where none is given. */
+  /** Path of the executable. Default: run from source. */
   readonly program: string | undefined;
-  /** Copies the agents' logs of a run that went wrong beside the working folder. */
+  /** Saves the agent logs of a failed run. */
   readonly keepLogsOfTrouble: boolean;
-  /** Whether every server is watched directly for flags and acknowledgements. */
+  /** Polls every server directly for its read-only flags and acknowledged writes. */
   readonly watched: boolean;
   readonly say: (sentence: string) => void;
 }
@@ -33,33 +35,33 @@ export interface RunnerOptions {
 export interface RunResult {
   readonly fault: string;
   readonly outageMs: number;
-  /** The longest silence in the second before the fault: what this machine does by itself. */
+  /** The longest write stall in the second before the fault: the machine's baseline noise. */
   readonly calmMs: number;
   readonly lost: number;
   readonly acknowledged: number;
   readonly unknown: number;
   readonly before: string;
   readonly after: string;
-  /** How the former leader came back. */
+  /** How the old primary rejoined. */
   readonly rejoined: string;
   readonly flagsMs: number;
   readonly acknowledgedMs: number;
   readonly phases: readonly Phase[];
-  /** What the agents said during the longest silence. */
+  /** The agents' log lines during the write downtime. */
   readonly during: readonly string[];
-  /** Why the run could not be brought to its end; null for a whole run. */
+  /** Why the run was aborted, or null. */
   readonly failed: string | null;
 }
 
 const calmMs = 1_500;
-/** What was said shortly before a silence may be its reason. */
+/** Log lines from shortly before the downtime may explain it. */
 const aroundMs = 300;
 const duringMax = 30;
 const healMs = 60_000;
 const leaderMs = 60_000;
 const root = new URL("../", import.meta.url).pathname;
 
-/** Keeps one cluster from run to run as long as it heals; else it makes a new one. */
+/** Reuses one cluster across runs, and replaces it if it does not heal. */
 export class LabRunner implements AsyncDisposable {
   readonly #options: RunnerOptions;
   #lab: Lab | null = null;
@@ -91,7 +93,7 @@ export class LabRunner implements AsyncDisposable {
 
   async #run(fault: Fault, lab: Lab): Promise<RunResult> {
     const leader = await lab.waitForLeader(leaderMs);
-    if (leader === null) throw new Error("Cannot begin as nobody leads");
+    if (leader === null) throw new Error("Cannot start the run: the cluster has no primary");
     await lab.warm();
     const seen = await this.#watch(fault, { lab, leader });
     const whole = await lab.waitWhole(healMs);
@@ -113,7 +115,7 @@ export class LabRunner implements AsyncDisposable {
     };
   }
 
-  /** The part with writers: calm, fault, healing. */
+  /** The part under write load: steady state, fault, recovery. */
   async #watch(
     fault: Fault,
     { lab, leader }: { readonly lab: Lab; readonly leader: LabNode },
@@ -134,7 +136,7 @@ export class LabRunner implements AsyncDisposable {
     const scene = { lab, leader, freezeMs };
     await fault.make(scene);
     await fault.heal(scene);
-    // An outage that lasts longer than the fault is waited for, within reason.
+    // The downtime may outlast the fault, so wait a limited time for it to end.
     await firstWriteAfter(ledger, performance.now());
     const untilAt = performance.now();
     await workload.stop();
@@ -149,7 +151,7 @@ export class LabRunner implements AsyncDisposable {
       name: "first write",
       afterMs: gap.untilAt - faultAt,
       node: "writers",
-      sentence: `silent from +${Math.round(gap.fromAt - faultAt)} ms`,
+      sentence: `writes stalled from +${Math.round(gap.fromAt - faultAt)} ms`,
     };
     return {
       fault: fault.name,
@@ -183,10 +185,10 @@ export class LabRunner implements AsyncDisposable {
     await using connection = await leader?.root(calmMs);
     await connection?.query(papersTable, { deadlineMs: calmMs });
     if (await this.#lab.waitWhole(healMs)) return this.#lab;
-    throw new Error("Cannot begin as the new cluster is not whole");
+    throw new Error("Cannot start the run: the new cluster did not become healthy");
   }
 
-  /** This cluster is not used again. */
+  /** Discards the cluster. */
   async #giveUp(name: string): Promise<void> {
     const lab = this.#lab;
     if (lab === null) return;
@@ -227,9 +229,9 @@ function placeOf({ mysql }: LabNode): Place {
 
 async function describeReturn(former: LabNode, whole: boolean): Promise<string> {
   const status = await former.status();
-  if (status === null) return "the former leader does not answer";
-  const complete = whole ? "3 of 3 healthy" : "NOT whole";
-  return `former leader is ${status.role} (${status.sentence}), ${complete}`;
+  if (status === null) return "the old primary does not respond";
+  const complete = whole ? "3 of 3 healthy" : "NOT healthy";
+  return `the old primary is ${status.role} (${status.sentence}), ${complete}`;
 }
 
 async function firstWriteAfter(ledger: Ledger, fromAt: number): Promise<number> {

@@ -1,7 +1,7 @@
 /**
- * Measures what settings of the followers cost and bring under load: how fast clients write, and how far behind
- * the followers are when they stop, which is what a failover would wait for. Three servers share one disk and
- * replicate with semi-sync by hand; no agent runs.
+ * Compares replica settings under load: write throughput, and the replication lag when the writers
+ * stop, which a failover would have to wait for. Three semi-sync servers share one disk; no agent
+ * runs.
  *
  *     deno run -A bench/settings.ts [--writers 8] [--seconds 20] [--runs 3] [--case NAME]...
  */
@@ -26,7 +26,7 @@ const statementMs = 60_000;
 const connectMs = 5_000;
 const startMs = 60_000;
 const lookEveryMs = 20;
-/** Between two rows of one writer. */
+/** Pause between a writer's rows. */
 const everyMs = 5;
 
 interface Case {
@@ -49,10 +49,13 @@ const cases: Readonly<Record<string, Case>> = {
 
 interface Found {
   readonly rate: number;
-  /** Transactions that the follower which is further behind had not received, or not applied. */
+  /** Transactions that the slower replica had not received, and not applied. */
   readonly unreceived: number;
   readonly unapplied: number;
-  /** From the last write until the first follower had applied all, and until all had received all. */
+  /**
+   * Time from the last write until one replica had applied everything, and until all had received
+   * it.
+   */
   readonly firstAppliedMs: number;
   readonly allReceivedMs: number;
 }
@@ -82,7 +85,7 @@ async function main(words: readonly string[]): Promise<void> {
   for (let run = 0; run < Number(values.runs); run++) {
     for (const [name, list] of found) {
       const chosen = cases[name];
-      if (chosen === undefined) throw new Error(`No case is called ${JSON.stringify(name)}`);
+      if (chosen === undefined) throw new Error(`Unknown case ${JSON.stringify(name)}`);
       const one = await measure(lab, chosen, load);
       list.push(one);
       print(`${name}: ${JSON.stringify(one)}`);
@@ -177,7 +180,7 @@ async function measure(
   };
 }
 
-/** How many of the wanted transactions a follower has not received, and not applied. */
+/** Counts the given transactions that a replica has not received, and not applied. */
 async function behindOf(
   follower: Connection,
   wanted: GtidSet,
@@ -193,7 +196,7 @@ async function behindOf(
   };
 }
 
-/** One writer, as many clients are: a row, a short pause. Returns how many rows it was told of. */
+/** Inserts rows with a short pause between them. Returns the number of acknowledged rows. */
 async function write(source: Sandbox, endsAt: number): Promise<number> {
   await using connection = await connectAsRoot(source, connectMs);
   let rows = 0;
@@ -217,7 +220,7 @@ function tableOf(found: ReadonlyMap<string, readonly Found[]>): string {
     return `| ${[name, ...keys.map(of)].join(" | ")} |`;
   });
   return [
-    "| followers | writes/s | not received | not applied | all received, ms | first applied, ms |",
+    "| replica settings | writes/s | not received | not applied | all received, ms | first applied, ms |",
     "| --- | --- | --- | --- | --- | --- |",
     ...lines,
   ].join("\n");

@@ -1,6 +1,7 @@
 /**
- * Watches every server directly, whoever leads: is it open by its flags, and does it acknowledge a
- * write? Two at a time must never acknowledge; two open by flag is reported in seconds.
+ * Detects split brain by polling every server directly: is it writable by its flags, and does it
+ * acknowledge a write? Two servers must never acknowledge at once. Time with two writable servers
+ * is only reported.
  */
 import { Connection, type Endpoint } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
@@ -11,13 +12,13 @@ import type { Account } from "../lab/workload.ts";
 const everyMs = 20;
 const connectMs = 200;
 const answerMs = 500;
-/** Two looks this far apart say nothing about the time between them. */
+/** Samples further apart than this are not merged into one interval. */
 const gapMaxMs = 200;
 
-/** Where the watchers write, each server for itself. */
+/** The table for the probe writes. */
 export const probesName = "xenon_demo.probes";
 
-/** Where a server is now: a new copy of it may have another socket. */
+/** Looked up each time, because a rebuilt server may have a different socket. */
 export type Place = () => Pick<Endpoint, "socketPath" | "host" | "port">;
 
 interface Series {
@@ -25,7 +26,6 @@ interface Series {
   readonly acknowledged: number[];
 }
 
-/** Asks every server, again and again, whether it is open and whether it acknowledges. */
 export class Watchers implements AsyncDisposable {
   readonly #account: Account;
   readonly #series: readonly Series[];
@@ -53,7 +53,7 @@ export class Watchers implements AsyncDisposable {
     });
   }
 
-  /** Milliseconds in which at least two servers were open by both flags. */
+  /** Milliseconds during which at least two servers had both read-only flags off. */
   twoOpenMs(): number {
     return overlapMs(this.#series.map(({ open }) => runsOf(open, gapMaxMs)));
   }
@@ -68,7 +68,7 @@ export class Watchers implements AsyncDisposable {
     await Promise.all(this.#loops);
   }
 
-  /** Does `work` every 20 ms on a connection of its own, and connects again when it broke. */
+  /** Runs `work` every 20 ms on a dedicated connection, and reconnects after errors. */
   async #repeat(place: Place, work: (connection: Connection) => Promise<void>): Promise<void> {
     let connection: Connection | null = null;
     while (!this.#stopped) {
@@ -79,7 +79,7 @@ export class Watchers implements AsyncDisposable {
         }
         await work(connection);
       } catch (error) {
-        // Closed, dead or frozen: then it neither shows flags nor acknowledges.
+        // The server is read-only, dead or frozen.
         if (!(error instanceof DatabaseError)) throw error;
       }
       const waitMs = everyMs - (performance.now() - startedAt);

@@ -123,7 +123,7 @@ Deno.test("ping prints nothing on success and fails within a second without an a
   const refused = await run(["ping"], { world, programs: programsOf(nobody).programs });
   assert.match(
     refused.stderr,
-    /connection refused\); next: start it with systemctl start xenon, or/,
+    /connection refused; next: start it with systemctl start xenon, or/,
   );
 });
 

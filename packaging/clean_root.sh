@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes a folder with a bare system of Debian, and prints its path: what the package is tried in.
+# Creates a minimal Debian root file system for testing the package, and prints its path.
 #
 #     packaging/clean_root.sh bookworm
 set -eu
@@ -9,7 +9,7 @@ root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)/.cache/roots/$release
 if [ ! -d "$root" ]; then
   mkdir -p "$(dirname -- "$root")"
   rm -rf "$root.new"
-  # From the archive that this machine uses itself.
+  # Use the same archive as this machine.
   # shellcheck disable=SC2016 # apt-get fills the placeholder, not the shell.
   archive=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | grep -E '/debian/?$' | head -n 1)
   mmdebstrap --variant=apt --include=systemd-sysv,dbus,iproute2,passwd,procps,logrotate \

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds the Debian package, dist/xenon_VERSION_ARCHITECTURE.deb: program and runtime unpacked, unit, man pages,
-# completions. The same sources, runtime and commit time give the same bytes.
+# Builds the Debian package, dist/xenon_VERSION_ARCHITECTURE.deb, with the program, runtime, systemd unit, man
+# pages and completions. The build is reproducible for the same sources, runtime and commit time.
 #
 #     packaging/deb.sh
 set -eu
@@ -29,7 +29,7 @@ main() {
   echo "build: $package, $(($(wc -c <"$package") / 1000000)) MB" >&2
 }
 
-# What only Debian asks for.
+# The files that only the Debian package has.
 debian_files() {
   documents=$1/usr/share/doc/xenon
   install -D -m 644 packaging/debian/lintian-overrides "$1/usr/share/lintian/overrides/xenon"

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Finds a MySQL server for the tests and the demo, or brings one, and prints the path of its mysqld.
+# Finds or downloads a MySQL server for the tests and the demo, and prints the path of its mysqld.
 #
-# A server that is already here is preferred: $XENON_MYSQLD, then PATH, then /usr/sbin. Otherwise the
-# packages of Debian's unstable release are unpacked (never installed) into the folder .cache/mysql of
+# An installed server is preferred: $XENON_MYSQLD, then PATH, then /usr/sbin. Otherwise the
+# packages of Debian unstable are unpacked (never installed) into .cache/mysql in
 # this repository, or into $XENON_MYSQL_CACHE. They come from the archive that this machine already
 # uses, are verified with its own Debian keyring, and run through their own loader, so neither root
 # nor a matching libc is needed. Progress goes to stderr; the last line of stdout is the path.
@@ -17,8 +17,8 @@ lock_wait_seconds=1800
 main() {
   if [ -n "${XENON_MYSQLD:-}" ]; then
     usable "$XENON_MYSQLD" ||
-      fail "Cannot use XENON_MYSQLD as a MySQL server of version 8.0 or later is needed:" \
-        "current value is \"$XENON_MYSQLD\", which says \"$(version_of "$XENON_MYSQLD")\""
+      fail "XENON_MYSQLD must be the mysqld of MySQL 8.0 or later:" \
+        "current value is \"$XENON_MYSQLD\", which reports \"$(version_of "$XENON_MYSQLD")\""
     print_and_exit "$XENON_MYSQLD"
   fi
   installed=$(command -v mysqld || true)
@@ -66,30 +66,30 @@ usable() {
 check_tools() {
   for tool in apt-get apt-config dpkg dpkg-deb flock; do
     command -v "$tool" >/dev/null 2>&1 ||
-      fail "Cannot bring MySQL without $tool: install a MySQL server 8.0 or later" \
+      fail "Cannot download MySQL without $tool: install a MySQL server 8.0 or later" \
         "and set XENON_MYSQLD to its mysqld, or run this on a Debian machine"
   done
-  # apt verifies what it brings with one of them.
+  # apt needs one of these to verify signatures.
   command -v gpgv >/dev/null 2>&1 || command -v sqv >/dev/null 2>&1 ||
     fail "Cannot verify MySQL without gpgv: install the package gpgv"
   architecture=$(dpkg --print-architecture)
   case $architecture in
   amd64 | arm64 | ppc64el | riscv64 | s390x) ;;
-  *) fail "Cannot bring MySQL for this CPU as Debian has no build for it: install MySQL 8.0 or" \
-    "later and set XENON_MYSQLD: current value is \"$architecture\"" ;;
+  *) fail "Cannot download MySQL for this CPU, for which Debian has no build: install MySQL 8.0 or" \
+    "later and set XENON_MYSQLD (architecture: $architecture)" ;;
   esac
   keyring=
   for candidate in /usr/share/keyrings/debian-archive-keyring.pgp \
     /usr/share/keyrings/debian-archive-keyring.gpg; do
     [ -r "$candidate" ] && keyring=$candidate
   done
-  [ -n "$keyring" ] || fail "Cannot verify Debian's archive as its keyring is missing:" \
+  [ -n "$keyring" ] || fail "Cannot verify Debian's archive because its keyring is missing:" \
     "install the package debian-archive-keyring, or set XENON_MYSQLD"
 }
 
-# Two runs at once would unpack into one folder. The kernel drops the lock when the holder dies.
+# Keeps concurrent runs from unpacking into the same directory. The lock is released if its holder dies.
 take_lock() {
-  exec 9>"$cache/lock" || fail "Cannot write to \"$cache\": choose another folder" \
+  exec 9>"$cache/lock" || fail "Cannot write to \"$cache\": choose another directory" \
     "with XENON_MYSQL_CACHE"
   if ! flock -n 9; then
     say "waiting for another run that is fetching MySQL"
@@ -98,15 +98,15 @@ take_lock() {
   fi
 }
 
-# Fills download/archives with the packages and everything they depend on. It is kept after an
-# interruption, so the next run goes on with what it already has.
+# Downloads the packages and their dependencies into download/archives. The directory survives an
+# interruption, so the next run resumes.
 download() {
   work=$cache/download
   mkdir -p "$work/lists/partial" "$work/archives/partial" "$work/parts"
   : >"$work/status"
   write_apt_config
   archives=$(archive_addresses)
-  [ -n "$archives" ] || fail "Cannot bring MySQL as this machine's apt sources name no Debian" \
+  [ -n "$archives" ] || fail "Cannot download MySQL because this machine's apt sources name no Debian" \
     "archive: add one, or install MySQL 8.0 or later and set XENON_MYSQLD"
   for archive in $archives; do
     printf 'deb [signed-by=%s] %s sid main\n' "$keyring" "$archive" >"$work/sources.list"
@@ -122,8 +122,8 @@ download() {
     "then run this again, or install MySQL 8.0 or later and set XENON_MYSQLD (log: $work/apt.log)"
 }
 
-# The machine's own proxies and time limits are kept, its hooks are not. The stored release file of
-# an archive snapshot may be past its date, which is why only its signature is checked.
+# Keeps the machine's apt proxies and timeouts, but not its hooks. The Release file of an archive
+# snapshot may have expired, so only its signature is checked.
 write_apt_config() (
   # A proxy's address may hold a password.
   umask 077
@@ -154,8 +154,8 @@ CONFIG
 
 run_apt() { APT_CONFIG="$work/apt.conf" apt-get -qq "$@" >>"$work/apt.log" 2>&1 </dev/null; }
 
-# The addresses that apt itself understands from every kind of source file, best guess first. Before the
-# first "apt-get update" it has no indexes to tell of, and still says what it would fetch.
+# The archive URLs from all of apt's source files, best guess first. This also works before the first
+# "apt-get update", when apt has no indexes yet.
 archive_addresses() {
   # shellcheck disable=SC2016 # apt-get fills the placeholder, not the shell.
   {
@@ -178,7 +178,7 @@ unpack() {
   prune
 }
 
-# Only what a server and its clients need at run time stays: the rest is perl, manuals, and tools.
+# Keeps only what the server and clients need at run time. The rest is perl, manuals and tools.
 prune() {
   for program in "$prefix"/usr/bin/*; do
     case " $clients " in
@@ -196,7 +196,7 @@ prune() {
     -prune -exec rm -rf {} +
 }
 
-# Both steps are one rename each; bin is the last, so bin/mysqld exists only when all is there.
+# Each step is one rename. bin comes last, so bin/mysqld exists only if the installation is complete.
 publish() {
   rm -rf "$cache/bin" "$cache/bin.new" "$cache/prefix"
   mkdir -p "$cache/bin.new"
@@ -210,13 +210,13 @@ publish() {
   chmod 755 "$cache"/bin.new/*
   mv "$prefix" "$cache/prefix"
   mv "$cache/bin.new" "$cache/bin"
-  usable "$cache/bin/mysqld" || fail "Cannot run the unpacked server, which says" \
+  usable "$cache/bin/mysqld" || fail "Cannot run the unpacked server, which reports" \
     "\"$(version_of "$cache/bin/mysqld")\": remove \"$cache\" and run this again"
   rm -rf "$cache/download"
   say "ready: $(version_of "$cache/bin/mysqld")"
 }
 
-# Every folder with shared libraries, as a list for the loader that begins at $prefix.
+# The loader's library path: every directory under $prefix that has shared libraries.
 library_folders() {
   (cd "$prefix" && find . -name '*.so.*' -printf '%h\n' | sort -u | sed 's|^\./||') |
     sed 's|^|$prefix/|' | paste -s -d :
@@ -233,8 +233,8 @@ export LC_ALL=C
 HEAD
 }
 
-# mysqld wants --defaults-file before everything else, and a later option wins: so the fixed ones go
-# between the two, where a caller can still override them.
+# mysqld requires --defaults-file first, and later options win. The fixed options therefore go right
+# after it, where the caller's options can still override them.
 write_server_wrapper() {
   wrapper_head
   cat <<WRAPPER

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Brings the MySQL server of an older series for the tests, and prints the path of its mysqld:
+# Downloads an older MySQL series for the tests, and prints the path of its mysqld:
 #
 #     packaging/fetch_series.sh 8.0
 #
-# $XENON_MYSQLD_8_0 (_8_4, _5_7) names one that is already here. Otherwise micromamba unpacks the newest of
-# that series from conda-forge into .cache/mysql-8.0 of this repository. Nothing is installed elsewhere.
+# $XENON_MYSQLD_8_0 (_8_4, _5_7) selects an installed server. Otherwise micromamba unpacks the latest release
+# of the series from conda-forge into .cache/mysql-8.0 in this repository. Nothing is installed elsewhere.
 set -eu
 
 series=${1-}
@@ -17,21 +17,21 @@ main() {
   case $series in
   5.7) packages="mysql=5.7" ;;
   8.0 | 8.4) packages="mysql-server=$series mysql-client=$series" ;;
-  *) fail "Cannot bring this series: want 5.7, 8.0 or 8.4, current value is \"$series\"" ;;
+  *) fail "Unknown MySQL series \"$series\": expected 5.7, 8.0 or 8.4" ;;
   esac
   variable=XENON_MYSQLD_$(printf '%s' "$series" | tr . _)
   named=$(printenv "$variable" || true)
   if [ -n "$named" ]; then
-    is_series "$named" || fail "Cannot use $variable as MySQL $series is wanted:" \
-      "current value is \"$named\", which says \"$(version_of "$named")\""
+    is_series "$named" || fail "$variable must be the mysqld of MySQL $series:" \
+      "current value is \"$named\", which reports \"$(version_of "$named")\""
     print_and_exit "$named"
   fi
   if is_series "$program"; then print_and_exit "$program"; fi
   command -v micromamba >/dev/null 2>&1 ||
-    fail "Cannot bring MySQL $series without micromamba, as Debian has no such package. Install micromamba" \
+    fail "Cannot download MySQL $series without micromamba (Debian has no package). Install micromamba" \
       "and repeat, or run: $variable=/path/to/mysqld make test"
   mkdir -p "$repository/.cache"
-  # Another run may be unpacking it. The kernel drops the lock when the holder dies.
+  # Another run may be unpacking it. The lock is released if its holder dies.
   exec 9>"$folder.lock"
   flock -w "$lock_wait_seconds" 9 || fail "Cannot get the lock \"$folder.lock\" within" \
     "$lock_wait_seconds s: another run still holds it"
@@ -61,19 +61,19 @@ is_series() {
   esac
 }
 
-# A folder that was left half done is begun anew.
+# Starts over if an earlier run left the directory incomplete.
 unpack() {
   rm -rf "$folder"
   # shellcheck disable=SC2086 # The list of packages is meant to be split.
   micromamba create --yes --quiet --root-prefix "$folder.packages" --prefix "$folder" \
     --override-channels --channel conda-forge $packages >"$folder.log" 2>&1 </dev/null ||
-    fail "Cannot bring MySQL $series: $(tail -n 1 "$folder.log") (log: $folder.log)"
+    fail "Cannot download MySQL $series: $(tail -n 1 "$folder.log") (log: $folder.log)"
   rm -rf "$folder.packages" "$folder.log" "$folder"/bin/*embedded* "$folder"/lib/*.a
   mkdir -p "$folder/libexec"
   mv "$program" "$folder/libexec/mysqld"
   write_wrapper >"$program"
   chmod 755 "$program"
-  is_series "$program" || fail "Cannot run the unpacked server, which says" \
+  is_series "$program" || fail "Cannot run the unpacked server, which reports" \
     "\"$(version_of "$program")\": remove \"$folder\" and run this again"
 }
 

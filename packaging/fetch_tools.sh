@@ -1,16 +1,16 @@
 #!/bin/sh
-# Brings the programs that the tests call, from the archive in this machine's apt sources.
+# Installs the programs that the tests need, from this machine's apt sources.
 #
-# Root installs the missing packages, and says so first; no service is started or enabled. Any other user gets
-# them unpacked into .cache/tools of this repository, whose bin directory the Makefile puts on the PATH.
-# A program that cannot be had is no error here: the tests that need it are skipped and listed.
+# As root, it announces and installs the missing packages, without starting or enabling services. For other
+# users it unpacks them into .cache/tools in this repository, whose bin directory the Makefile adds to PATH.
+# An unavailable program is not an error here: the tests that need it are skipped and listed.
 set -eu
 
 tools=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)/.cache/tools
 PATH=$PATH:/usr/sbin:/sbin:$tools/bin
 export DEBIAN_FRONTEND=noninteractive
 
-# Program, whether it works unpacked, and the first of its packages that this release of Debian has.
+# Columns: the program, whether it works unpacked, and candidate packages (the first available one is used).
 programs='
 arping     unpack  iputils-arping
 ip         unpack  iproute2
@@ -51,7 +51,7 @@ main() {
   : >"$tools/apt.log"
   [ "$way" = install ] || mkdir -p "$tools/apt/lists/partial" "$tools/apt/archives/partial"
   say "reading the package index"
-  # One unreachable source does not make the others useless.
+  # Continue if one source is unreachable.
   run_apt apt-get update >>"$tools/apt.log" 2>&1 || true
   packages=$(printf '%s\n' "$missing" | while read -r _ _ names; do first_known "$names"; done | sort -u | xargs)
   [ -n "$packages" ] || give_up "apt knows none of the packages (log: $tools/apt.log)"
@@ -61,11 +61,11 @@ main() {
 say() { printf 'fetch_tools: %s\n' "$*" >&2; }
 
 give_up() {
-  say "Cannot bring $(list_missing | cut -d ' ' -f 1 | xargs) as $1. The tests that need them will be skipped."
+  say "Cannot install $(list_missing | cut -d ' ' -f 1 | xargs): $1. The tests that need them will be skipped."
   exit 0
 }
 
-# The rows of the programs that are absent and that this user can get.
+# The rows of the programs that are missing and that this user can install.
 list_missing() {
   printf '%s' "$programs" | while read -r program how names; do
     if [ "$how" = unpack ] || [ "$how" = "$way" ]; then
@@ -83,7 +83,7 @@ first_known() {
   done
 }
 
-# Without root, apt keeps its index and its downloads in the cache, and still knows what is installed.
+# Without root, apt keeps its index and downloads in the cache, but still reads the system's package status.
 run_apt() {
   if [ "$way" = install ]; then
     "$@" </dev/null
@@ -98,7 +98,7 @@ get_packages() {
     give_up "apt-get failed: $(tail -n 1 "$tools/apt.log") (log: $tools/apt.log)"
 }
 
-# The tests start their own sshd, HAProxy and Prometheus. Those of the packages must not listen on this machine.
+# The tests start their own sshd, HAProxy and Prometheus, so the packaged services must not start.
 install_packages() {
   say "installing as root, with apt-get: $packages"
   policy=/usr/sbin/policy-rc.d

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds the package for Red Hat and its kin, dist/xenon-VERSION-1.ARCHITECTURE.rpm, with the files of the Debian
-# package. The same sources, runtime and commit time give the same bytes.
+# Builds the RPM package, dist/xenon-VERSION-1.ARCHITECTURE.rpm, with the same files as the Debian package.
+# The build is reproducible for the same sources, runtime and commit time.
 #
 #     packaging/rpm.sh
 set -eu
@@ -32,7 +32,7 @@ main() {
   echo "build: $package, $(($(wc -c <"$package") / 1000000)) MB" >&2
 }
 
-# Each file as the user's package manager treats it; folders of our own go with the package.
+# Prints the %files list. xenon's own directories are listed so that they are removed with the package.
 list_files() {
   echo "%defattr(-,root,root)"
   echo "%dir /usr/lib/xenon"

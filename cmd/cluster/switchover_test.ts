@@ -148,7 +148,7 @@ To cancel: xenon cluster switchover --cancel. An earlier change of primary also 
   assert.deepEqual([past.code, past.asked], [2, []]);
   assert.match(
     past.stderr,
-    /at 2026-07-31 10:58:00Z, as that is over; next: .* it is 2026-07-31 15:58/,
+    /for 2026-07-31 10:58:00Z: that time is in the past; next: .* it is now 2026-07-31 15:58/,
   );
   assert.equal((await switchover("--cancel")).stdout, "No switchover is scheduled\n");
 });

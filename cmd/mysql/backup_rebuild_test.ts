@@ -41,7 +41,7 @@ Deno.test("rebuildme asks for confirmation before replacing a healthy replica", 
     );
     assert.match(
       kept.questions.join(),
-      /is healthy and follows 192.*: replace its data all the same/,
+      /is healthy and replicates from 192.*\. Replace its data anyway/,
     );
     assert.equal(kept.wish, undefined);
   }

@@ -27,7 +27,7 @@ Deno.test("takeStacks() reports why a program failed", async () => {
   const denied = program("denied", "echo ptrace: Operation not permitted >&2; exit 1");
   await assert.rejects(
     takeStacks(42, [absent, denied]),
-    /Cannot capture the stack traces of process 42: .*exit code 1.*ptrace: Operation not permitted/,
+    /Cannot capture the stack traces of process 42: .*code 1.*ptrace: Operation not permitted/,
   );
 });
 

@@ -43,7 +43,7 @@ Deno.test("top shows the primary and changed status messages", async () => {
 
 ${leader} is the primary and writable. 3/3 voters healthy; tolerates 1
 failure.
-If ${leader} died now, writes would be away for about 1.4 s
+Expected write downtime if ${leader} fails now: about 1.4 s
 
   LEADER    ${leader}  writable
   FOLLOWER  ${first}  caught up

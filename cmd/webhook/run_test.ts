@@ -45,7 +45,7 @@ Deno.test("webhook test reports the result for each URL", async () => {
     stderr,
     new RegExp(`^Cannot test the webhooks of "${third}": old; next: upgrade`, "m"),
   );
-  assert.match(stderr, /^xenon: Cannot post everywhere: 2 failed; next: /m);
+  assert.match(stderr, /^xenon: Webhook test failed with 2 errors; next: /m);
 });
 
 Deno.test("webhook test names the setting if no URL is configured", async () => {

@@ -1,11 +1,11 @@
-# Tests of the alerts, for after a change: promtool test rules xenon.rules.test.yml
+# After changing the alert rules, run: promtool test rules xenon.rules.test.yml
 rule_files:
   - xenon.rules.yml
 
 evaluation_interval: 15s
 
 tests:
-  - name: a failover of a second is told, and alarms nobody
+  - name: a one-second failover raises only an info alert
     interval: 15s
     input_series:
       - series: 'up{job="xenon", cluster="orders", instance="a:8801"}'
@@ -35,10 +35,10 @@ tests:
               cluster: orders
               cause: server_unavailable
             exp_annotations:
-              summary: "Another node leads orders after a failover (server_unavailable)"
-              description: "What happened: xenon history show"
+              summary: "Cluster orders failed over to a new primary (server_unavailable)"
+              description: "See the details: xenon history show"
 
-  - name: nobody leads one of two clusters
+  - name: one of two clusters has no primary
     interval: 15s
     input_series:
       - series: 'xenon_leader_known{cluster="orders", instance="a:8801"}'
@@ -57,14 +57,14 @@ tests:
               severity: critical
               cluster: orders
             exp_annotations:
-              summary: "Writes are down: nobody leads orders"
-              description: "On any of its hosts: xenon why"
+              summary: "Writes are down: cluster orders has no primary"
+              description: "Run on any member: xenon why"
       - eval_time: 5m
         alertname: XenonWritesClosed
       - eval_time: 5m
         alertname: XenonNodeCutOff
 
-  - name: the leader cannot open, as in a cluster without a name
+  - name: the primary stays read-only, in a cluster without the cluster label
     interval: 15s
     input_series:
       - series: 'xenon_leader_known{instance="a:8801"}'
@@ -78,10 +78,10 @@ tests:
           - exp_labels:
               severity: critical
             exp_annotations:
-              summary: "Writes are down: the leader has not opened its server"
-              description: "On any of its hosts: xenon why"
+              summary: "Writes are down: the primary is still read-only"
+              description: "Run on any member: xenon why"
 
-  - name: writes wait in a pause, and are not safe
+  - name: blocked commits, a pause, and weakened semi-sync
     interval: 15s
     input_series:
       - series: 'xenon_pause_left_seconds{instance="a:8801"}'
@@ -100,8 +100,8 @@ tests:
               severity: critical
               instance: a:8801
             exp_annotations:
-              summary: "Writes wait at a:8801: too few replicas acknowledge them"
-              description: "On any of its hosts: xenon why"
+              summary: "Commits are blocked on a:8801: too few replicas acknowledge them"
+              description: "Run on any member: xenon why"
       - eval_time: 0s
         alertname: XenonPaused
       - eval_time: 1m
@@ -111,7 +111,7 @@ tests:
               severity: info
             exp_annotations:
               summary: "Failovers are paused for another 1h 0m 0s"
-              description: "When the work is done: xenon cluster resume"
+              description: "Run after the maintenance: xenon cluster resume"
       - eval_time: 2m
         alertname: XenonWritesUnsafe
         exp_alerts:
@@ -120,10 +120,10 @@ tests:
               instance: a:8801
               reason: semi_sync_loose
             exp_annotations:
-              summary: "A failover may lose writes: a:8801 confirms them before another node has them"
-              description: "On that host: xenon raft enablechecksemisync"
+              summary: "A failover may lose writes: a:8801 commits without waiting for a replica"
+              description: "Run on that host: xenon raft enablechecksemisync"
 
-  - name: no loss is left for five minutes, and two voters never have one
+  - name: no failure tolerance for five minutes, which is normal with two voters
     interval: 1m
     input_series:
       - series: 'xenon_margin_losses{instance="a:8801"}'
@@ -146,8 +146,8 @@ tests:
               severity: warning
               instance: a:8801
             exp_annotations:
-              summary: "The next loss of a node would end writes: a:8801 has too few healthy voters"
-              description: "On any of its hosts: xenon why"
+              summary: "One more failure would stop writes: a:8801 has too few healthy voters"
+              description: "Run on any member: xenon why"
       - eval_time: 7m
         alertname: XenonFailoverSlow
         exp_alerts:
@@ -155,10 +155,10 @@ tests:
               severity: warning
               instance: a:8801
             exp_annotations:
-              summary: "Writes would be away for 1m 30s if a:8801 died now"
-              description: "What the followers have to catch up with: xenon cluster status"
+              summary: "Expected write downtime is 1m 30s if a:8801 fails now"
+              description: "Check the replication lag: xenon cluster status"
 
-  - name: the leader changes again and again, as one of the agents counts while the others restart
+  - name: repeated failovers are counted even if some agents restart
     interval: 1m
     input_series:
       - series: 'xenon_leadership_changes_total{cluster="orders", instance="a:8801", cause="silence"}'
@@ -177,10 +177,10 @@ tests:
               severity: warning
               cluster: orders
             exp_annotations:
-              summary: "The leader of orders changes again and again"
-              description: "The cause of each change: xenon history"
+              summary: "The primary of orders changed repeatedly in 30 minutes"
+              description: "See the cause of each change: xenon history"
 
-  - name: nodes that need help, each by its own alert
+  - name: each kind of unhealthy node has its own alert
     interval: 1m
     input_series:
       - series: 'up{job="xenon", instance="a:8801"}'
@@ -218,8 +218,8 @@ tests:
               job: xenon
               instance: a:8801
             exp_annotations:
-              summary: "The agent a:8801 does not answer"
-              description: "On that host: systemctl status xenon; on another one: xenon why"
+              summary: "The agent a:8801 is unreachable"
+              description: "Run on that host: systemctl status xenon. Run on another member: xenon why"
       - eval_time: 3m
         alertname: XenonNodeCutOff
         exp_alerts:
@@ -227,8 +227,8 @@ tests:
               severity: warning
               instance: b:8801
             exp_annotations:
-              summary: "b:8801 does not hear the leader that others follow"
-              description: "On any of its hosts: xenon why b:8801"
+              summary: "b:8801 is partitioned from the primary"
+              description: "Run on any member: xenon why b:8801"
       - eval_time: 3m
         alertname: XenonMysqlDown
         exp_alerts:
@@ -237,8 +237,8 @@ tests:
               instance: b:8801
               health: dead
             exp_annotations:
-              summary: "The MySQL of b:8801 is dead"
-              description: "On any of its hosts: xenon why b:8801"
+              summary: "MySQL on b:8801 is dead"
+              description: "Run on any member: xenon why b:8801"
       - eval_time: 3m
         alertname: XenonNodeInvalid
         exp_alerts:
@@ -247,8 +247,8 @@ tests:
               instance: d:8801
               role: INVALID
             exp_annotations:
-              summary: "d:8801 cannot follow the leader and needs another copy of the data"
-              description: "On any of its hosts: xenon why d:8801"
+              summary: "d:8801 cannot replicate from the primary and needs a rebuild"
+              description: "Run on any member: xenon why d:8801"
       - eval_time: 16m
         alertname: XenonNodeUncertain
         exp_alerts:
@@ -257,8 +257,8 @@ tests:
               instance: e:8801
               reason: transactions_uncertain
             exp_annotations:
-              summary: "e:8801 may have lost what it acknowledged, and is not in step again"
-              description: "On any of its hosts: xenon why e:8801"
+              summary: "e:8801 may have lost acknowledged transactions and has not caught up"
+              description: "Run on any member: xenon why e:8801"
       - eval_time: 6m
         alertname: XenonTrouble
         exp_alerts:
@@ -267,8 +267,8 @@ tests:
               instance: f:8801
               trouble: disk_nearly_full
             exp_annotations:
-              summary: "f:8801 would spoil the next failover: disk_nearly_full"
-              description: "The cure: xenon why f:8801"
+              summary: "f:8801 has a health warning that affects failover: disk_nearly_full"
+              description: "See the fix: xenon why f:8801"
       - eval_time: 6m
         alertname: XenonReplicaBehind
         exp_alerts:
@@ -276,10 +276,10 @@ tests:
               severity: warning
               instance: f:8801
             exp_annotations:
-              summary: "f:8801 is 5m 0s behind the leader"
-              description: "Threads, lag and errors: xenon cluster mysql -o wide"
+              summary: "f:8801 is 5m 0s behind the primary"
+              description: "Check threads, lag and errors: xenon cluster mysql -o wide"
 
-  - name: a failed rebuild, and a backup that is three days old, by a clock that begins at 0
+  - name: a failed rebuild, and a backup that is three days old (the test clock starts at 0)
     interval: 15s
     input_series:
       - series: 'xenon_job_failed{instance="a:8801", kind="rebuild"}'
@@ -302,7 +302,7 @@ tests:
               kind: rebuild
             exp_annotations:
               summary: "The last rebuild on a:8801 failed"
-              description: "On that host: xenon jobs"
+              description: "Run on that host: xenon jobs"
       - eval_time: 1m
         alertname: XenonBackupOld
         exp_alerts:
@@ -311,4 +311,4 @@ tests:
               cluster: orders
             exp_annotations:
               summary: "The newest backup of orders is 3d 0h 0m 0s old"
-              description: "On a host with room for one: xenon mysql backup"
+              description: "Run on a host with enough disk space: xenon mysql backup"

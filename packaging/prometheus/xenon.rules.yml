@@ -1,7 +1,7 @@
-# Alerts for clusters of xenon. Copy this file to the rules of Prometheus and change what you like.
+# Prometheus alert rules for xenon. Copy this file into your rules directory and adjust it as needed.
 #
-# The agents are scraped as the job "xenon"; where there are several clusters, their targets have the label
-# "cluster". Both stand in docs/monitoring.md, and xenon.rules.test.yml beside this file tests the alerts.
+# The rules expect the scrape job "xenon" and, if there are several clusters, the target label
+# "cluster". See docs/monitoring.md. xenon.rules.test.yml has tests for these rules.
 groups:
   - name: xenon-writes
     rules:
@@ -11,8 +11,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Writes are down: nobody leads{{ with $labels.cluster }} {{ . }}{{ end }}"
-          description: "On any of its hosts: xenon why"
+          summary: "Writes are down: cluster{{ with $labels.cluster }} {{ . }}{{ end }} has no primary"
+          description: "Run on any member: xenon why"
 
       - alert: XenonWritesClosed
         expr: max by (cluster) (xenon_writes_open) == 0 and max by (cluster) (xenon_leader_known) == 1
@@ -20,8 +20,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Writes are down: the leader{{ with $labels.cluster }} of {{ . }}{{ end }} has not opened its server"
-          description: "On any of its hosts: xenon why"
+          summary: "Writes are down: the primary{{ with $labels.cluster }} of {{ . }}{{ end }} is still read-only"
+          description: "Run on any member: xenon why"
 
       - alert: XenonWritesWait
         expr: xenon_writes_waiting == 1
@@ -29,8 +29,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Writes wait at {{ $labels.instance }}: too few replicas acknowledge them"
-          description: "On any of its hosts: xenon why"
+          summary: "Commits are blocked on {{ $labels.instance }}: too few replicas acknowledge them"
+          description: "Run on any member: xenon why"
 
       - alert: XenonWritesUnsafe
         expr: xenon_margin_reason{reason="semi_sync_loose"} == 1
@@ -38,8 +38,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "A failover may lose writes: {{ $labels.instance }} confirms them before another node has them"
-          description: "On that host: xenon raft enablechecksemisync"
+          summary: "A failover may lose writes: {{ $labels.instance }} commits without waiting for a replica"
+          description: "Run on that host: xenon raft enablechecksemisync"
 
   - name: xenon-next-failover
     rules:
@@ -49,8 +49,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The next loss of a node would end writes: {{ $labels.instance }} has too few healthy voters"
-          description: "On any of its hosts: xenon why"
+          summary: "One more failure would stop writes: {{ $labels.instance }} has too few healthy voters"
+          description: "Run on any member: xenon why"
 
       - alert: XenonFailoverSlow
         expr: xenon_writes_away_estimate_seconds > 30
@@ -59,24 +59,24 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Writes would be away for {{ humanizeDuration $value }} if {{ $labels.instance }} died now
-          description: "What the followers have to catch up with: xenon cluster status"
+            Expected write downtime is {{ humanizeDuration $value }} if {{ $labels.instance }} fails now
+          description: "Check the replication lag: xenon cluster status"
 
       - alert: XenonFlapping
         expr: max by (cluster) (sum without (cause) (increase(xenon_leadership_changes_total[30m]))) > 2.5
         labels:
           severity: warning
         annotations:
-          summary: "The leader{{ with $labels.cluster }} of {{ . }}{{ end }} changes again and again"
-          description: "The cause of each change: xenon history"
+          summary: "The primary{{ with $labels.cluster }} of {{ . }}{{ end }} changed repeatedly in 30 minutes"
+          description: "See the cause of each change: xenon history"
 
       - alert: XenonFailover
         expr: max by (cluster, cause) (increase(xenon_leadership_changes_total{cause!="handed_over"}[15m])) > 0
         labels:
           severity: info
         annotations:
-          summary: "Another node leads{{ with $labels.cluster }} {{ . }}{{ end }} after a failover ({{ $labels.cause }})"
-          description: "What happened: xenon history show"
+          summary: "Cluster{{ with $labels.cluster }} {{ . }}{{ end }} failed over to a new primary ({{ $labels.cause }})"
+          description: "See the details: xenon history show"
 
       - alert: XenonPaused
         expr: max by (cluster) (xenon_pause_left_seconds) > 0
@@ -85,7 +85,7 @@ groups:
         annotations:
           summary: >-
             Failovers{{ with $labels.cluster }} of {{ . }}{{ end }} are paused for another {{ humanizeDuration $value }}
-          description: "When the work is done: xenon cluster resume"
+          description: "Run after the maintenance: xenon cluster resume"
 
   - name: xenon-nodes
     rules:
@@ -95,8 +95,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The agent {{ $labels.instance }} does not answer"
-          description: "On that host: systemctl status xenon; on another one: xenon why"
+          summary: "The agent {{ $labels.instance }} is unreachable"
+          description: "Run on that host: systemctl status xenon. Run on another member: xenon why"
 
       - alert: XenonNodeCutOff
         expr: >-
@@ -105,8 +105,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not hear the leader that others follow"
-          description: "On any of its hosts: xenon why {{ $labels.instance }}"
+          summary: "{{ $labels.instance }} is partitioned from the primary"
+          description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonMysqlDown
         expr: xenon_mysql_health{health=~"dead|hung|unknown"} == 1
@@ -114,8 +114,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The MySQL of {{ $labels.instance }} is {{ $labels.health }}"
-          description: "On any of its hosts: xenon why {{ $labels.instance }}"
+          summary: "MySQL on {{ $labels.instance }} is {{ $labels.health }}"
+          description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonNodeInvalid
         expr: xenon_role{role="INVALID"} == 1
@@ -123,8 +123,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot follow the leader and needs another copy of the data"
-          description: "On any of its hosts: xenon why {{ $labels.instance }}"
+          summary: "{{ $labels.instance }} cannot replicate from the primary and needs a rebuild"
+          description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonNodeUncertain
         expr: xenon_unfit{reason="transactions_uncertain"} == 1
@@ -132,8 +132,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} may have lost what it acknowledged, and is not in step again"
-          description: "On any of its hosts: xenon why {{ $labels.instance }}"
+          summary: "{{ $labels.instance }} may have lost acknowledged transactions and has not caught up"
+          description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonTrouble
         expr: xenon_trouble{trouble!~"older_than_leader|newer_than_others"} == 1
@@ -141,8 +141,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} would spoil the next failover: {{ $labels.trouble }}"
-          description: "The cure: xenon why {{ $labels.instance }}"
+          summary: "{{ $labels.instance }} has a health warning that affects failover: {{ $labels.trouble }}"
+          description: "See the fix: xenon why {{ $labels.instance }}"
 
       - alert: XenonReplicaBehind
         expr: >-
@@ -152,8 +152,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is {{ humanizeDuration $value }} behind the leader"
-          description: "Threads, lag and errors: xenon cluster mysql -o wide"
+          summary: "{{ $labels.instance }} is {{ humanizeDuration $value }} behind the primary"
+          description: "Check threads, lag and errors: xenon cluster mysql -o wide"
 
   - name: xenon-jobs
     rules:
@@ -163,13 +163,13 @@ groups:
           severity: warning
         annotations:
           summary: "The last {{ $labels.kind }} on {{ $labels.instance }} failed"
-          description: "On that host: xenon jobs"
+          description: "Run on that host: xenon jobs"
 
-      # Only where this cluster was ever backed up by xenon.
+      # Fires only if xenon has backed up this cluster before.
       - alert: XenonBackupOld
         expr: time() - max by (cluster) (xenon_job_success_timestamp_seconds{kind="backup"}) > 2 * 86400
         labels:
           severity: warning
         annotations:
           summary: "The newest backup{{ with $labels.cluster }} of {{ . }}{{ end }} is {{ humanizeDuration $value }} old"
-          description: "On a host with room for one: xenon mysql backup"
+          description: "Run on a host with enough disk space: xenon mysql backup"

@@ -1,15 +1,15 @@
-# Packs a tree that packaging/rpm.sh has laid out; nothing is compiled here.
+# Packages the tree that packaging/rpm.sh has prepared. Nothing is compiled here.
 Name: xenon
 Version: %{xenon_version}
 Release: 1
-Summary: High availability for MySQL: one agent beside each server
+Summary: High availability for MySQL with automatic failover
 License: Apache-2.0
-# The runtime needs only the C library, and finds no others by itself.
+# The runtime needs only the C library, so dependencies are listed explicitly.
 AutoReqProv: no
 Requires: glibc >= 2.27, libgcc, iproute, /bin/sh
 Recommends: iputils, nftables, logrotate
 
-# Nothing may change the runtime's file, and the same sources give the same bytes.
+# Leave the runtime binary unmodified, and keep the build reproducible.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
@@ -19,30 +19,30 @@ Recommends: iputils, nftables, logrotate
 %global _binary_payload w9.gzdio
 
 %description
-When the leader of a MySQL cluster with GTID replication dies, the agents of the other hosts elect the
-next one and open it for writes, and no write that a client was told "committed" is lost. There is no
-central service and no external lock store.
+xenon runs one agent beside each MySQL server of a cluster with GTID replication. If the primary
+fails, the agents elect and promote a replica. Lossless semi-synchronous replication protects
+acknowledged commits. No central service or external lock store is needed.
 
-The package starts nothing: "xenon init" writes the configuration of a host, and
-"systemctl enable --now xenon" starts its agent.
+The package starts nothing. Configure the host with "xenon init", then run
+"systemctl enable --now xenon".
 
 %files -f %{xenon_files}
 
 %post
-# Starts no agent that did not run before.
+# Does not start the agent.
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload || :
   if getent passwd mysql >/dev/null; then systemd-tmpfiles --create xenon.conf || :; fi
 fi
 
 %preun
-# The last one ends its agent, which hands over first. MySQL goes on.
+# On removal, stop the agent. A primary switches over first; MySQL keeps running.
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
   systemctl --no-reload disable --now xenon.service || :
 fi
 
 %postun
-# After an upgrade the new program runs; a leader hands over first.
+# After an upgrade, restart the agent. A primary switches over first.
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload || :
   if [ "$1" != 0 ]; then systemctl try-restart xenon.service || :; fi
