@@ -107,7 +107,7 @@ Deno.test("a wrong secret gets its own remedy, whatever the agent's message", as
   for (
     const [denied, next] of [[true, /^check that this command and the agent use the same/], [
       false,
-      /^see the jobs/,
+      /^list this node's jobs/,
     ]] as const
   ) {
     const asked = askJobs(saying({ kind: "refused", because, denied }), question);
