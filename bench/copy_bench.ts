@@ -114,7 +114,7 @@ function rowOf(measured: Measured): string {
   return `| ${what} | ${times} | ${rates} | ${silence} |`;
 }
 
-/** Duration of the copy step (S9) in seconds, from the command's output. */
+/** Duration of the copy step in seconds, from the command's output. */
 export function copiedIn(output: string): number | null {
   const copied = /^Copied .* in ([\d.]+) s/m.exec(output)?.[1];
   return copied === undefined ? null : Number(copied);

@@ -100,7 +100,7 @@ async function stopped(joiner: LabNode, work: () => Promise<void>): Promise<void
   await whole();
 }
 
-/** Times the whole command, up to "completed OK!", and its copy step (S9). */
+/** Times the whole command, up to "completed OK!", and its copy step. */
 async function rebuild(joiner: LabNode, donor: LabNode): Promise<Timed> {
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, `--method=${values.method}`];
   const result = await command(joiner, [...words, "--force"]);

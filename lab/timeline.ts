@@ -37,7 +37,7 @@ export interface Phase {
   readonly sentence: string;
 }
 
-/** What a log line must say to mark a phase, on the node that won in the end. */
+/** The log messages that mark each election phase on the winning node. */
 const roundPhases: readonly (readonly [PhaseName, RegExp])[] = [
   ["asking", /^Candidate in term \d+, requesting pre-votes/],
   ["freezing", /^Candidate in term \d+, stopping/],
@@ -45,7 +45,7 @@ const roundPhases: readonly (readonly [PhaseName, RegExp])[] = [
   ["elected", /^Promoting MySQL for term/],
 ];
 const writable = /^leading term \d+, writable/i;
-/** The first sign, on whichever node, that something is wrong or wanted. */
+/** The first message, on any node, that shows a failure or a requested switchover. */
 const noticed =
   /MySQL is (dead|hung|unknown)|^[Ff]encing MySQL|^No leader|^Candidate in|^switching over/;
 const resigned = /^fencing MySQL|^switching over/;
@@ -93,11 +93,23 @@ function stepName(sentence: string): PhaseName {
   return /appl|receive/.test(sentence) ? "applied" : "prepared";
 }
 
-/** One line per phase, prefixed with the time since the fault. */
+const labels: Partial<Record<PhaseName, string>> = {
+  resigned: "fencing",
+  consent: "successor",
+  asking: "pre-vote",
+  freezing: "stop receiver",
+  voting: "vote",
+  applied: "apply",
+  prepared: "promote",
+  marking: "term marker",
+}; /** One line per phase, prefixed with the time since the fault. */
+
 export function describePhases(phases: readonly Phase[]): readonly string[] {
   return phases.map(({ name, afterMs, node, sentence }) => {
     const time = `+${Math.round(afterMs)} ms`.padStart(10);
-    return `${time}  ${name.padEnd(12)} ${node}: ${sentence.slice(0, sentenceMax)}`;
+    return `${time}  ${(labels[name] ?? name).padEnd(14)} ${node}: ${
+      sentence.slice(0, sentenceMax)
+    }`;
   });
 }
 

@@ -18,8 +18,8 @@ export function jobsTable(jobs: readonly JobSummary[]): Table {
   };
 }
 
-/** For example "S9 1.2 GB of 2.3 GB (52%), 180 MB/s, 6 s left". Null if no data is being copied. */
-export function progressLine({ step, progress }: JobSummary): string | null {
+/** For example "1.2 GB of 2.3 GB (52%), 180 MB/s, 6 s left". Null if no data is being copied. */
+export function progressLine({ progress }: JobSummary): string | null {
   if (progress === null) return null;
   const { bytesDone, bytesTotal, bytesPerSecond, etaSeconds } = progress;
   const share = bytesTotal === null || bytesTotal === 0
@@ -30,7 +30,7 @@ export function progressLine({ step, progress }: JobSummary): string | null {
   const rate = bytesPerSecond > 0 ? `, ${formatBytes(bytesPerSecond)}/s` : "";
   const estimating = bytesTotal === null ? "" : ", estimating the time left";
   const left = etaSeconds === null ? estimating : `, ${formatSeconds(etaSeconds)} left`;
-  return `${step} ${formatBytes(bytesDone)}${share}${rate}${left}`.trim();
+  return `${formatBytes(bytesDone)}${share}${rate}${left}`;
 }
 
 function formatBytes(bytes: number): string {

@@ -56,7 +56,7 @@ function stage(waits?: number) {
   return { screen, around: { world, programs } };
 }
 
-const lines = ["S1 a leads", "S2 the donor is b", "S9 copying", "S18 in step", "completed OK!"];
+const lines = ["a is the primary", "b is the donor", "Copying", "Caught up", "completed OK!"];
 
 Deno.test("submitJob() shows every line once, and the progress between them", async () => {
   const { cluster, asked } = agentWith(lines, { state: "done", progress: null });
@@ -64,7 +64,7 @@ Deno.test("submitJob() shows every line once, and the progress between them", as
   const job = { kind: "rebuild", wish: { from: null } };
   const outcome = await submitJob(cluster, job, { around, deadlineMs: 1_000 });
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
-  assert.equal(screen.shown[2], "~S9 500 MB of 2.0 GB (25%), 100 MB/s, 15 s left");
+  assert.equal(screen.shown[2], "~500 MB of 2.0 GB (25%), 100 MB/s, 15 s left");
   assert.deepEqual(outcome, { code: 0, stdout: "", stderr: "" });
   assert.deepEqual(asked[0]?.params, job);
 });
@@ -88,14 +88,14 @@ Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () =
 
 Deno.test("progressLine() omits unknown values", () => {
   const progress = { bytesDone: 1_500, bytesTotal: null, bytesPerSecond: 0, etaSeconds: null };
-  assert.equal(progressLine({ ...running, progress }), "S9 1.5 kB");
+  assert.equal(progressLine({ ...running, progress }), "1.5 kB");
   assert.equal(progressLine({ ...running, progress: null }), null);
 });
 
 Deno.test("progressLine() shows that the remaining time is still being estimated", () => {
   const progress = { bytesDone: 1_500, bytesTotal: 3_000, bytesPerSecond: 9, etaSeconds: null };
   const line = progressLine({ ...running, progress });
-  assert.equal(line, "S9 1.5 kB of 3.0 kB (50%), 9 B/s, estimating the time left");
+  assert.equal(line, "1.5 kB of 3.0 kB (50%), 9 B/s, estimating the time left");
 });
 
 Deno.test("a wrong secret gets its own remedy, whatever the agent's message", async () => {

@@ -52,7 +52,7 @@ const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
   ["copies", /^(backup|copy|rebuild|restore|stream|xtrabackup)/],
   ["series", /^(series|upgrade|adoption_series)/],
-  ["packages", /^(package|npm|single_file)/],
+  ["packages", /^(package|npm|single_file|compile)/],
 ];
 
 /** One `deno test` process. */
