@@ -1,4 +1,4 @@
-/** `xenon demo` asks its own agents on loopback, whatever proxy the shell names. */
+/** `xenon demo` must connect to its agents directly, even if a proxy is configured. */
 import assert from "node:assert/strict";
 import { run } from "../lib/process.ts";
 

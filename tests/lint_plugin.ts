@@ -1,8 +1,7 @@
 /**
- * House rules that need a syntax tree: short functions, few parameters, no default exports, no
- * `any`, no code that reads our sentences, and no clock, dice, timer, disk or network in a pure
- * file. `deno lint` shows them in the editor; tests/tidy_test.ts runs them again so that no file can
- * opt out.
+ * Project lint rules: short functions, few parameters, no default exports, no `any`, no parsing of
+ * xenon's own messages, and no clock, randomness, timer, disk or network in a pure file. `deno
+ * lint` shows them in the editor. tests/tidy_test.ts runs them again so that no file can opt out.
  */
 import { isPure } from "./tidy_lists.ts";
 
@@ -16,10 +15,10 @@ const worldCalls = new Set(["fetch", "setTimeout", "setInterval", "queueMicrotas
 /** Members that make a harmless global impure. */
 const worldMembers = new Set(["Date.now", "Math.random", "AbortSignal.timeout"]);
 
-/** What our own sentences are called; the texts of other programs have other names. */
+/** Identifiers that hold xenon's own messages. Output of other programs is named differently. */
 const sentenceNames = new Set(["because", "why", "sentence", "sentences", "unfit", "refused"]);
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
-/** They read sentences as people do: one finds the phases of a failover in logs, one says nothing twice. */
+/** Exempt files: one finds failover phases in logs, the other avoids repeating a message. */
 const sentenceReaders = ["lab/timeline.ts", "cmd/calls/ask.ts"];
 
 type FunctionNode =
@@ -38,7 +37,7 @@ const plugin: Deno.lint.Plugin = {
   },
 };
 
-// Deno loads a plugin by its default export, there is no other way to name one.
+// Deno requires a plugin to be the default export.
 // deno-lint-ignore xenon/no-default-export
 export default plugin;
 
@@ -106,7 +105,7 @@ function pure(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
   };
 }
 
-/** Sentences are for people and may change: what code decides by is a name or a number. */
+/** Message texts may change, so code must branch on names or numbers instead. */
 function noSteeringSentence(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
   const path = context.filename.replace(new URL("../", import.meta.url).pathname, "");
   if (/^(tests|bench)\/|_test\.ts$/.test(path) || sentenceReaders.includes(path)) return {};

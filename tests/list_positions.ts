@@ -1,4 +1,7 @@
-/** Positions for stories: comma lists such as `m1,a1,a2`; `m3` is the marker of term 3. */
+/**
+ * Replication positions for scenarios: lists such as `m1,a1,a2`, where `m3` is the marker of term
+ * 3.
+ */
 import type { Position, Positions } from "../raft/types.ts";
 
 export const listPositions: Positions = {

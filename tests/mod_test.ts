@@ -12,7 +12,7 @@ async function deno(args: readonly string[], env: Readonly<Record<string, string
   return { success, text: decoder.decode(stdout) + decoder.decode(stderr) };
 }
 
-Deno.test("the examples of the library run as they stand, against agents", async () => {
+Deno.test("the library's documented examples run unchanged against agents", async () => {
   await withAgents(async ({ members: [agent = ""] }) => {
     const files = ["mod.ts", "agent/rpc/client.ts"];
     const env = { XENON_AGENT: agent, XENON_SECRET: secretText };
@@ -35,7 +35,7 @@ async function failureOf(client: Client, agent: string) {
   return error.failure.kind;
 }
 
-Deno.test("a client tells a frozen agent, one that is gone and another secret apart", async () => {
+Deno.test("a client distinguishes a frozen agent, a stopped agent and a wrong secret", async () => {
   await withAgents(async ({ members: [first = "", second = ""], freeze }) => {
     // The file's text has a line break at its end.
     using client = createClient({ secret: `${secretText}\n` });

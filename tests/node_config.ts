@@ -1,4 +1,4 @@
-/** The protocol's settings of a node in tests of the core, with round numbers for its timers. */
+/** Node settings for tests of the Raft core, with round numbers for the timers. */
 import type { Config, NodeId } from "../raft/types.ts";
 import { listPositions } from "./list_positions.ts";
 

@@ -1,4 +1,4 @@
-/** When a lost majority may be given up, and by which list the others go on. */
+/** Tests when a forced failover is allowed, and which member list results from it. */
 import assert from "node:assert/strict";
 import type { SurveyReply } from "../raft/message.ts";
 import { assess, listWithout } from "../raft/forced_quorum.ts";
@@ -18,7 +18,7 @@ function listOf(...entries: readonly string[]): Membership {
 
 const three = listOf("a", "b", "c");
 
-/** What the named nodes say that answer; the others are silent. */
+/** Responses from the given nodes. All others are unreachable. */
 function surveyed(told: Readonly<Record<string, Partial<SurveyReply>>>, membership = three) {
   return new Map(
     Object.entries(told).map(([id, reply]): [NodeId, SurveyReply] => [id as NodeId, {
@@ -50,7 +50,7 @@ function refusedFor(
 
 const held = (text: string) => ({ held: text as Position });
 
-Deno.test("a majority is given up only where nobody leads or could be elected", () => {
+Deno.test("a forced failover is allowed only if there is no leader and none can be elected", () => {
   assert.equal(refusedFor("c", { c: {} }), null);
   assert.deepEqual(refusedFor("c", { c: {}, b: {} }), {
     name: "election_possible",
@@ -60,14 +60,14 @@ Deno.test("a majority is given up only where nobody leads or could be elected", 
   assert.deepEqual(refusedFor("c", led), { name: "cluster_led", node: "a" });
 });
 
-Deno.test("two that may both have lost what they received elect nobody without the third", () => {
+Deno.test("two uncertain voters cannot elect a leader without the third", () => {
   const uncertain = { uncertain: true, lastLeader: null };
   assert.equal(refusedFor("c", { b: uncertain, c: uncertain }), null);
   const all = { a: uncertain, b: uncertain, c: uncertain };
   assert.equal(refusedFor("c", all)?.name, "election_possible");
 });
 
-Deno.test("nothing is lost that one of those holds that answer", () => {
+Deno.test("a forced failover loses nothing that a reachable node has", () => {
   const five = listOf("a", "b", "c", "d", "e");
   const ahead = { c: {}, d: held("m4,a1,a2") };
   assert.deepEqual(refusedFor("c", ahead, five), {
@@ -78,7 +78,7 @@ Deno.test("nothing is lost that one of those holds that answer", () => {
   assert.equal(refusedFor("d", ahead, five), null);
   const dead = { ready: false, votes: false, unfit: "my server is dead" };
   assert.equal(refusedFor("c", { c: {}, d: dead }, five)?.name, "survivor_unready");
-  // An idle node may hold what no voter that is left has.
+  // An idle member may have transactions that no remaining voter has.
   const reports = listOf("a", "b", "c", "r:idle");
   assert.equal(
     refusedFor("c", { c: {}, r: { ...held("m4,a1,a2"), votes: false } }, reports)?.name,
@@ -86,7 +86,7 @@ Deno.test("nothing is lost that one of those holds that answer", () => {
   );
 });
 
-Deno.test("a promise that is lost is given up with the rest, and nothing else that keeps a node from leading", () => {
+Deno.test("a forced failover overrides lost acknowledged transactions, but no other blocker", () => {
   const lost = { unfit: "my server lost a2", unfitName: "transactions_lost" };
   assert.equal(refusedFor("c", { c: lost }), null);
   const witness = { unfit: "a witness holds no data", unfitName: "witness" };
@@ -94,7 +94,7 @@ Deno.test("a promise that is lost is given up with the rest, and nothing else th
   assert.equal(refusedFor("d", { c: {} })?.name, "no_member");
 });
 
-Deno.test("those that are left go on by their own list, whose first leader needs all of them", () => {
+Deno.test("the survivors form a new member list, whose first election needs all of them", () => {
   const list = listOf("a", "b", "c", "d", "e", "f", "g", "r:idle");
   const told = surveyed({ c: {}, d: {}, e: {}, r: { votes: false } }, list);
   const found = assess(config, "c" as NodeId, told);
@@ -107,7 +107,7 @@ Deno.test("those that are left go on by their own list, whose first leader needs
   assert.equal(votesNeeded(settled), 2);
 });
 
-Deno.test("two operators who name two nodes never begin the same terms", () => {
+Deno.test("concurrent forced failovers to different nodes never use the same terms", () => {
   const lists = ["a", "b", "c"].map((id) => {
     const told = surveyed({ [id]: {} });
     const found = assess(config, id as NodeId, told);
@@ -117,7 +117,7 @@ Deno.test("two operators who name two nodes never begin the same terms", () => {
   assert.deepEqual(lists, [104, 204, 304]);
 });
 
-Deno.test("an idle node that is all that is left gets a vote, and another account", () => {
+Deno.test("a sole surviving idle member becomes a voter, with a different replication account", () => {
   const list = listOf("a", "b", "r:idle");
   const told = surveyed({ r: { votes: false } }, list);
   const found = assess(config, "r" as NodeId, told);
@@ -129,7 +129,7 @@ Deno.test("an idle node that is all that is left gets a vote, and another accoun
   assert.deepEqual(next.override?.former.map(({ id }) => id), ["a", "b", "r"]);
 });
 
-Deno.test("a stray does not go on, and stands in the way only with what may count", () => {
+Deno.test("a diverged replica is not kept, and blocks only if its transactions may have been acknowledged", () => {
   const five = listOf("a", "b", "c", "d", "e");
   const led = (id: string, term: number) => [{ id: id as NodeId, term, origin: id }];
   const c = { ...held("m4,m5,a1,b1"), checked: led("b", 5) };
@@ -137,7 +137,7 @@ Deno.test("a stray does not go on, and stands in the way only with what may coun
   const stray = { name: "survivor_stray", node: "d", transactions: "a2" };
   assert.equal(refusedFor("c", { c, d }, five), null);
   assert.deepEqual(refusedFor("d", { c, d }, five), stray);
-  // Nobody knows whom its receiver read from: it would give no vote.
+  // Its replication source is unknown, so it would not vote.
   assert.deepEqual(refusedFor("c", { c, d: { ...d, lastLeader: null } }, five), stray);
   const further = { c, d: { ...d, ...held("m4,m5,a1,a2,b1,b2") } };
   const ahead = { name: "survivor_ahead", node: "d", transactions: "b2" };

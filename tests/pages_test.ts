@@ -1,10 +1,10 @@
 // deno-lint-ignore-file no-control-regex
-/** Commands that show the same again and again, on a real terminal and without one. */
+/** Tests `top` and `--watch`, with and without a terminal. */
 import assert from "node:assert/strict";
 import { type Agents, main, withAgents } from "./fakes/agents.ts";
 import { skippable, whyMissing } from "./programs.ts";
 
-/** A start from source on a busy machine. */
+/** Long enough to start from source on a busy machine. */
 const shownMsMax = 60_000;
 const program = `${Deno.execPath()} run -A --quiet ${main}`;
 
@@ -17,7 +17,7 @@ for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
     fn: () =>
       withAgents(async (agents) => {
         const shown = await typeInto("top", { agents, typed, term: "xterm" });
-        // What follows the settings that stood before is the other screen, and it is left again.
+        // After the initial terminal settings, the alternate screen is entered and left again.
         const [, before, drawn = "", code, after] =
           /^(\S+)\r\n\x1b\[\?1049h([^]*)\x1b\[\?1049lcode (\d+)\r\n(\S+)\r\n$/.exec(shown) ?? [];
         assert.equal(code, "0", JSON.stringify(shown));
@@ -43,7 +43,7 @@ Deno.test({
     }),
 });
 
-Deno.test("--watch gives programs a line a look, and ends when nobody reads any more", () =>
+Deno.test("--watch prints one line per refresh into a pipe, and ends when the pipe closes", () =>
   withAgents(async ({ config }) => {
     const child = new Deno.Command("sh", {
       args: [
@@ -63,12 +63,12 @@ Deno.test("--watch gives programs a line a look, and ends when nobody reads any 
 
 interface Typing {
   readonly agents: Agents;
-  /** What is typed once the command has shown the leader twice. */
+  /** The keys to send after the command has shown the leader twice. */
   readonly typed: string;
   readonly term: string;
 }
 
-/** Everything that the terminal was sent, with its settings before and after the command. */
+/** All terminal output, with the terminal settings before and after the command. */
 async function typeInto(words: string, { agents, typed, term }: Typing): Promise<string> {
   // The shell gets Ctrl-C as well.
   const script =

@@ -1,4 +1,4 @@
-/** A password that is asked for on a real terminal: typed, corrected, and never shown. */
+/** Tests the password prompt on a real terminal: editing works and nothing is echoed. */
 import assert from "node:assert/strict";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -12,13 +12,13 @@ const said = await readSecret({ kind: "prompt" }, "--password-file")
 await Deno.writeTextFile(Deno.args[0], JSON.stringify(said));
 `;
 
-Deno.test("a password is asked for twice without an echo, backspace takes a whole character", async () => {
+Deno.test("a password is prompted for twice without echo, and backspace deletes a whole character", async () => {
   const { said, screen } = await atTerminal(["gehei\u00fc\x7fm\r", "geheim\r"]);
   assert.equal(said, "geheim");
   assert.equal(screen, "Password: \r\nRepeat the password: \r\n");
 });
 
-Deno.test("two different answers are asked for again, up to three times", async () => {
+Deno.test("mismatching passwords are prompted for again, up to three times", async () => {
   assert.equal((await atTerminal(["one\r", "two\r", "six\r", "six\r"])).said, "six");
   const never = ["one\r", "two\r"];
   assert.match(
@@ -31,7 +31,7 @@ Deno.test("Ctrl-C gives no password", async () => {
   assert.match((await atTerminal(["half\x03"])).said, /no password was given; next: type it/);
 });
 
-/** Answers each question as soon as it stands on the screen of a pseudo terminal. */
+/** Answers each prompt as soon as it appears on a pseudo terminal. */
 async function atTerminal(answers: readonly string[]) {
   const folder = await Deno.makeTempDir({ prefix: "xenon-prompt-" });
   try {

@@ -1,4 +1,4 @@
-/** What some tests need from the machine, and how they are skipped without it. */
+/** Checks for the programs and privileges that some tests need, and skips tests without them. */
 
 const whyNotRoot = "it needs root; run: sudo make test";
 

@@ -1,4 +1,4 @@
-/** Metrics, their page of the manual, and the alerts that come with the program belong together. */
+/** Checks that the metrics, their documentation and the shipped alert rules are consistent. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { skippable, whyMissing } from "./programs.ts";
@@ -8,7 +8,7 @@ const root = new URL("../", import.meta.url).pathname;
 const folder = "packaging/prometheus";
 const checkMs = 120_000;
 
-Deno.test("the manual has every metric, and the alerts ask for no others", () => {
+Deno.test("the manual lists every metric, and the alerts use only existing ones", () => {
   const sources = listFiles(root).filter((path) =>
     /^agent\/(metrics|process)\/\w+\.ts$/.test(path) && !path.endsWith("_test.ts")
   );

@@ -1,4 +1,4 @@
-/** Reasons as scripts find them: names and facts, whatever the sentences say. */
+/** Tests the machine-readable reasons: their names and fields, independent of message texts. */
 import assert from "node:assert/strict";
 import { reasonOf } from "../raft/describe.ts";
 import { chain, fixedMessages, type Reason } from "../raft/reason.ts";
@@ -8,7 +8,7 @@ import type { Config, NodeId, Position } from "../raft/types.ts";
 
 const b = "b:8801" as NodeId;
 
-Deno.test("a chain of reasons leads from what came of it to what another node said", () => {
+Deno.test("a reason chain leads from the outcome to the reason that another node gave", () => {
   const refused = "I may have acknowledged x:7, which the candidate lacks";
   const why: Reason = {
     name: "not_elected",
@@ -21,7 +21,7 @@ Deno.test("a chain of reasons leads from what came of it to what another node sa
   ]);
 });
 
-Deno.test("where several nodes cannot take over, each has its own reason", () => {
+Deno.test("each ineligible node has its own reason", () => {
   const causes: readonly Reason[] = [
     { name: "successor_silent", node: b, before: false },
     { name: "successor_behind", node: "c:8801" as NodeId, unapplied: 30_000 },
@@ -34,7 +34,7 @@ Deno.test("where several nodes cannot take over, each has its own reason", () =>
   ]);
 });
 
-Deno.test("the reason of a state is what its sentence says", () => {
+Deno.test("a state's reason matches its status message", () => {
   const config = { witness: false } as Config;
   const membership = { cluster: "c", epoch: 1, members: [] };
   const durable = { membership, disabled: false, uncertain: null };
@@ -63,6 +63,6 @@ Deno.test("the reason of a state is what its sentence says", () => {
   });
 });
 
-Deno.test("names of reasons are words in snake case", () => {
+Deno.test("reason names are in snake case", () => {
   for (const name of Object.keys(fixedMessages)) assert.match(name, /^[a-z]+(_[a-z]+)*$/);
 });

@@ -11,7 +11,7 @@ function seen(process: string, origin: string, held: string): ServerView {
   return { ...UNSEEN_SERVER, health: "alive", incarnation, origin, held: held as Position };
 }
 
-Deno.test("a server that took something back is no other copy, whatever is told of it while it is dead", () => {
+Deno.test("a rewound server is not treated as a replaced data directory, whatever is reported while it is down", () => {
   const members = [{ id: config.id, member: "m", kind: "voter" }] as const;
   const durable = { ...freshDurable("m"), membership: { cluster: "c", epoch: 1, members } };
   let [state]: readonly [State, unknown] = start(config, durable, {
@@ -20,7 +20,7 @@ Deno.test("a server that took something back is no other copy, whatever is told 
     seed: 1,
   });
   const tell = (view: ServerView) => [state] = step(config, state, { kind: "server", at: 1, view });
-  // What waits for its acknowledgement is in the log, and the server does not show it.
+  // A transaction that awaits acknowledgement is in the binary log but not in gtid_executed.
   const before = seen("one", "a", "a1");
   tell(before);
   const sets = { before: "a1,a2" as Position, held: "a1" as Position };

@@ -1,7 +1,7 @@
 /**
- * All that the program can say to a server, held against what each supported release knows. A text that every
- * release knows may stand anywhere. One that some release lacks must come out of a function that asks for the
- * release, and such functions are asked here for each of them.
+ * Checks all SQL that xenon can send against each supported MySQL release. SQL that every release
+ * accepts may appear anywhere. Other SQL must come from a function that takes the version, and this
+ * test calls those functions for each release.
  */
 import assert from "node:assert/strict";
 import { parseVersion, type Version } from "../mysql/version.ts";
@@ -11,7 +11,7 @@ import { absentStatements, hole, strangeOption, strangersIn } from "./sql_versio
 import { type SourceText, sourceTexts, textsOf } from "./sql_versions/source_texts.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-/** Wherever something came or went, the release before it and that one; and the last of each series. */
+/** The releases on both sides of each syntax change, and the last release of each series. */
 const releases = [
   ...["5.7.18", "5.7.44", "8.0.11", "8.0.16", "8.0.17", "8.0.21", "8.0.22", "8.0.23", "8.0.24"],
   ...["8.0.25", "8.0.26", "8.0.30", "8.0.40", "8.1.0", "8.2.0", "8.3.0", "8.4.0", "8.4.11"],
@@ -20,7 +20,7 @@ const releases = [
 
 const said = await Promise.all(releases.map(async (of) => ({ of, texts: await saidTo(of) })));
 
-/** Texts for people, which name statements in the middle of a sentence. */
+/** Human-readable messages that mention statements. */
 const advice = /^cmd\/|login_advice\.ts$|_troubles\.ts$|eligibility\.ts$|privileges\.ts$|^lab\//;
 const verb =
   /^\(?(SELECT|SHOW|SET|START|STOP|RESET|CHANGE|ALTER|CREATE|DROP|GRANT|KILL|INSTALL|CLONE|PURGE|DELETE|BEGIN|COMMIT) |^@@/;
@@ -28,19 +28,19 @@ const verb =
 const openName = new RegExp(
   `(@@(GLOBAL\\.)?|SET (GLOBAL|SESSION|PERSIST\\w*) |(SHOW|START|STOP|RESET|PLUGIN) )${hole}`,
 );
-/** Files that only ever speak to servers that have something; their own tests show that. */
+/** Files that are used only with servers that have the feature, as their own tests show. */
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "backup/clone/clone.ts": "the plugin clone",
   "backup/clone/statement.ts": "the plugin clone",
   "mysql/operations/clone_donor.ts": "the plugin clone",
 };
-/** Names that an operator wrote, and those that the server was seen to have just before. */
+/** Names given by an operator, or just read from the server. */
 const askedFor = new Set([
   ...["mysql/sql/sysvars.ts", "mysql/sql/set_global.ts"],
   ...["mysql/operations/fence.ts", "mysql/plans/plan_fence.ts"],
 ]);
 
-Deno.test("a text that some release does not know is said only to those that do", () => {
+Deno.test("version-specific SQL appears only in version-aware code", () => {
   const asked = new Set(said.flatMap(({ texts }) => Object.keys(texts)));
   const wrong = sourceTexts(root).filter(({ path }) =>
     !asked.has(path) && path !== "mysql/capabilities.ts"
@@ -49,7 +49,7 @@ Deno.test("a text that some release does not know is said only to those that do"
   assert.deepEqual([...new Set(wrong)], []);
 });
 
-Deno.test("what depends on the release is known to the release that hears it", () => {
+Deno.test("version-aware functions return SQL that each release accepts", () => {
   const wrong = said.flatMap(({ of, texts }) =>
     Object.entries(texts).flatMap(([path, statements]) =>
       statements.flatMap((sql) =>
@@ -62,7 +62,7 @@ Deno.test("what depends on the release is known to the release that hears it", (
   assert.deepEqual(wrong, []);
 });
 
-/** They start servers of any release for a moment. */
+/** These files briefly start servers of any release. */
 const starters = /^backup\/(start_once|scratch_server)\.ts$/;
 
 Deno.test("a server is started only with options that its release has", () => {
@@ -79,7 +79,7 @@ Deno.test("a server is started only with options that its release has", () => {
   assert.deepEqual(strange, []);
 });
 
-Deno.test("a statement that one series lacks is found wherever somebody writes it", () => {
+Deno.test("a statement that one series lacks is detected in any file", () => {
   const written = (code: string) =>
     textsOf("a.ts", code).flatMap((text) => complaints({ path: "mysql/a.ts", text }));
   const found = (code: string) => written(code).map((sentence) => sentence.split(": ")[1]);

@@ -1,7 +1,7 @@
 /**
- * Measures how long short commands take, beside the bare runtime with an empty file. Three agents answer from
- * fixed facts; then one of them is silent, as a dead host is. All take turns, and the shortest of many runs
- * counts, so that other work on the machine hardly shows.
+ * Measures the run time of short commands against the bare runtime with an empty file. Three fake
+ * agents respond; then one is frozen, like a dead host. The commands alternate and the fastest of
+ * many runs counts, to filter out other load on the machine.
  *
  *     deno run -A tests/start_bench.ts [PROGRAM]    dist/xenon unless given
  */
@@ -12,10 +12,10 @@ const program = Deno.realPathSync(Deno.args[0] ?? new URL("../dist/xenon", impor
 
 type Lines = Readonly<Record<string, readonly string[]>>;
 
-/** By the name of each command line, in milliseconds. */
+/** The fastest time of each command line, in milliseconds. */
 async function measure(lines: Lines): Promise<ReadonlyMap<string, number>> {
   const shortest = new Map<string, number>();
-  // The first two fill the caches.
+  // The first two runs warm the caches.
   for (let run = -2; run < runs; run++) {
     for (const [name, [path = "", ...args]] of Object.entries(lines)) {
       const begunAt = performance.now();

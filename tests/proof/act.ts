@@ -1,4 +1,4 @@
-/** One fault under load: calm, fault, healing, return; and everything that is measured meanwhile. */
+/** Runs one fault under write load (steady state, fault, healing, recovery) and measures it. */
 import { poll } from "../../lab/lab.ts";
 import { type Ledger, longestGap } from "../../lab/ledger.ts";
 import { type LogLine, readLogs } from "../../lab/timeline.ts";
@@ -21,12 +21,12 @@ export interface Stage<Node extends Member = HostNode> {
   readonly lab: Cluster<Node>;
   readonly ledger: Ledger;
   readonly awayMs: number;
-  /** From one write of a writer to its next. */
+  /** Pause between a writer's inserts. */
   readonly writeEveryMs?: number;
   readonly writers?: number;
-  /** How long is written before the fault: what followers cannot keep up with piles up meanwhile. */
+  /** Duration of the load before the fault. Replicas that cannot keep up build lag in this time. */
   readonly calmMs?: number;
-  /** Large rows and long transactions beside the small ones. */
+  /** Adds large rows and long transactions. */
   readonly mixed?: boolean;
 }
 
@@ -34,13 +34,13 @@ const calmMsDefault = 500;
 const patienceMs = 60_000;
 const patientEveryMs = 20;
 const superviseEveryMs = 1_000;
-/** What was said shortly before a silence may be its reason. */
+/** Log lines from shortly before the downtime may explain it. */
 const beforeMs = 300;
 const saidMax = 40;
-/** Pre-votes: whoever was named by its leader does not ask. */
+/** Matches pre-votes, which a successor named by the leader skips. */
 const asks = /^Candidate in term \d+, requesting pre-votes$/;
 
-/** Rejects when the cluster cannot be brought to the end of it; then it is not used again. */
+/** Rejects if the run cannot be completed. The cluster must then be discarded. */
 export async function act<Node extends Member>(
   stage: Stage<Node>,
   fault: Fault<Node>,
@@ -88,7 +88,7 @@ type Seen = Pick<
   | "said"
 >;
 
-/** The part with writers. */
+/** The part under write load. */
 async function watch<Node extends Member>(
   stage: Stage<Node>,
   { fault, scene }: { readonly fault: Fault<Node>; readonly scene: Scene<Node> },
@@ -158,7 +158,9 @@ function during(
     .map(({ at, node, sentence }) => `+${Math.round(at - gap.faultAt)} ms ${node}: ${sentence}`);
 }
 
-/** Starts agents that end by themselves, once a second; `end` gives how many that were. */
+/**
+ * Restarts exited agents once per second, as systemd would. `end` returns the number of restarts.
+ */
 function supervise(nodes: readonly Member[]): { readonly end: () => Promise<number> } {
   let [stopped, revived] = [false, 0];
   let wake = () => {};

@@ -1,25 +1,29 @@
-/** Waits until a cluster is whole again after a fault, without hands as far as that goes. */
+/**
+ * Waits until a cluster is healthy again after a fault, with as little intervention as possible.
+ */
 import { poll } from "../../lab/lab.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
 import type { Member } from "../live/hosts_member.ts";
 import { contains, parse, union } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 
-/** A server that waits for space on its disk looks for some once a minute. */
+/** A server with a full disk retries once per minute. */
 const wholeMs = 90_000;
-/** How long a node must be INVALID before somebody rebuilds it. */
+/** How long a node must be INVALID before the test rebuilds it. */
 const invalidMs = 1_000;
 const rebuildMs = 300_000;
 const stableMs = 750;
 
 export interface Convergence {
-  /** What the members said that could not follow, as they hold transactions that nobody acknowledged. */
+  /**
+   * Status messages of the members that could not replicate because of unacknowledged transactions.
+   */
   readonly invalid: readonly string[];
-  /** Monotonic time from which on all members were healthy. */
+  /** Monotonic time at which all members were healthy. */
   readonly wholeAt: number;
 }
 
-/** Who cannot follow is rebuilt; everything else must mend itself. */
+/** Rebuilds INVALID members. Everything else must recover automatically. */
 export async function converge(lab: Cluster): Promise<Convergence> {
   const said: string[] = [];
   let endsAt = performance.now() + wholeMs;
@@ -29,12 +33,12 @@ export async function converge(lab: Cluster): Promise<Convergence> {
   const whole = await poll(wholeMs + rebuildMs, async () => {
     const now = performance.now();
     wholeSince = await lab.whole(0) && await caughtUp() ? Math.min(wholeSince, now) : Infinity;
-    // An answer may be a moment old, from before a member noticed what it cannot follow.
+    // A status may be stale, from before the member noticed that it has diverged.
     if (now - wholeSince >= stableMs) return true;
     for (const { node, sentence } of await invalidOf(lab, since)) {
       said.push(sentence);
       await rebuild(node);
-      // A copy has a limit of its own, and the time to catch up begins behind it.
+      // A rebuild has its own timeout, so the time to catch up starts after it.
       endsAt = performance.now() + wholeMs;
     }
     return performance.now() > endsAt ? false : null;
@@ -46,14 +50,14 @@ export async function converge(lab: Cluster): Promise<Convergence> {
     return `${status?.id} receiver ${receiverRunning}, applier ${applierRunning}: ${lastError}`;
   });
   throw new Error(
-    `The cluster is not whole after ${wholeMs / 1000} s: ${await lab.sentences()}; ` +
+    `The cluster is not healthy after ${wholeMs / 1000} s: ${await lab.sentences()}; ` +
       replication.join("; "),
   );
 }
 
 /**
- * Have all received what the leader had when this was first asked? A receiver that runs may stand still, as on a
- * disk that was full.
+ * True once all replicas have received what the primary had at the first call. A running receiver
+ * thread may still be stalled, for example after a full disk.
  */
 function catchingUp(lab: Cluster): () => Promise<boolean> {
   let written: string | undefined;
@@ -68,7 +72,7 @@ function catchingUp(lab: Cluster): () => Promise<boolean> {
   };
 }
 
-/** As an operator does it who has read which transactions go. */
+/** Rebuilds as an operator would who has reviewed the transactions to be discarded. */
 async function rebuild(node: Member): Promise<void> {
   const result = await node.xenon(["mysql", "rebuildme", "--force"], rebuildMs);
   if (!succeeded(result)) throw new Error(describeResult(result));

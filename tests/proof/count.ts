@@ -1,4 +1,4 @@
-/** Looks for every acknowledged integer on every member. */
+/** Checks that every acknowledged write is on every member. */
 import type { Acknowledgement, Ledger } from "../../lab/ledger.ts";
 import { format, parse, subtract } from "../../mysql/gtid.ts";
 import type { Cluster } from "../live/hosts_cluster.ts";
@@ -9,13 +9,16 @@ const patienceMs = 60_000;
 export interface Count {
   readonly lost: number;
   readonly ghosts: number;
-  /** Where some of them are absent, for whoever looks for the reason. */
+  /** Which members lack which writes, for debugging. */
   readonly where: readonly string[];
 }
 
 const examplesMax = 10;
 
-/** Of all integers from `first` on. Call it when no writer runs and every member follows. */
+/**
+ * Checks the integers from `first` on. Call it after the writers have stopped and all members
+ * replicate.
+ */
 export async function countLost(
   lab: Cluster,
   ledger: Ledger,
@@ -42,7 +45,7 @@ export async function countLost(
   return { lost: lost.size, ghosts: ghosts.size, where };
 }
 
-/** How many acknowledged integers one node lacks, whatever becomes of the others. */
+/** Counts the acknowledged writes that one node lacks, regardless of the others. */
 export async function countLostBy(node: Member, { acknowledged }: Ledger): Promise<number> {
   const present = await node.integers(await node.executed());
   if (present === null) throw new Error(`${node.id} does not show its own writes`);

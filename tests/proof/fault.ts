@@ -1,4 +1,4 @@
-/** A fault as a row of the menu: what happens, how it is made here, and what must come of it. */
+/** The definition of a fault: what happens, how it is injected, and the expected result. */
 import type { Cluster } from "../live/hosts_cluster.ts";
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import type { Member } from "../live/hosts_member.ts";
@@ -8,22 +8,22 @@ export interface Scene<Node extends Member = HostNode> {
   readonly lab: Cluster<Node>;
   readonly leader: Node;
   readonly followers: readonly Node[];
-  /** How long a fault lasts that is not over in a moment. */
+  /** Duration of the faults that last "a while". */
   readonly awayMs: number;
 }
 
-/** Most need what only the hosts of `hosts_lab_node.ts` can do. */
+/** Most faults need the namespace hosts of `hosts_lab_node.ts`. */
 export interface Fault<Node extends Member = HostNode> {
-  /** One word for the command line. */
+  /** The name for `--fault`. */
   readonly name: string;
-  /** What happens, for people. */
+  /** Human-readable description. */
   readonly title: string;
-  /** How it is made on this machine, and how it is healed. */
+  /** How it is injected, and how it is healed. */
   readonly made: string;
   readonly healed: string;
   /** Hosts of the cluster; each is a voter. */
   readonly hosts: 3 | 5;
-  /** What a machine may lack: disks that break, or a clock for one process. */
+  /** Optional machine capabilities: breakable disks, or a fake clock for one process. */
   readonly needs?: "disk" | "clock";
   readonly lasts: "a moment" | "a while";
   readonly expect: Expectation;
@@ -32,25 +32,26 @@ export interface Fault<Node extends Member = HostNode> {
 }
 
 export interface Expectation {
-  /** Who leads after it. */
+  /** Which node must be the leader afterwards. */
   readonly leader: "another" | "same" | "any";
   /**
-   * stay: no failover, nobody waits longer than for a busy machine. return: they come back while the
-   * fault lasts. afterwards: they may be away for as long as it lasts, because nobody may lead safely.
+   * stay: no failover, and no stall beyond what a busy machine causes. return: writes resume during
+   * the fault. afterwards: writes may be down until the fault ends, because no node can safely be
+   * primary.
    */
   readonly writes: "stay" | "return" | "afterwards";
-  /** Milliseconds in which two hosts may have the virtual address; 0 where none is given. */
+  /** How long two hosts may both have the virtual IP, in milliseconds. Default: 0. */
   readonly holdersMsMax?: number;
-  /** The most changes of leadership; each must have been planned, none by a timeout. */
+  /** Maximum number of leader changes. All must be switchovers, none caused by a timeout. */
   readonly handoversMax?: number;
-  /** The former leader must come back with transactions of its own, and say which. */
+  /** The old primary must return with errant transactions and report them. */
   readonly extra?: boolean;
 }
 
-/** Of all other nodes the first and the second, in a cluster that has them. */
+/** The first two nodes other than the leader. */
 export function pairOf({ followers }: Scene): readonly [HostNode, HostNode] {
   const [one, two] = followers;
-  if (one === undefined || two === undefined) throw new Error("Cannot play with so few followers");
+  if (one === undefined || two === undefined) throw new Error("This fault needs two followers");
   return [one, two];
 }
 

@@ -1,4 +1,4 @@
-/** Faults in a row, faults beside an operator's work, and an operator's work alone. */
+/** Consecutive faults, faults during an operation, and planned operations. */
 import assert from "node:assert/strict";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
@@ -11,15 +11,15 @@ import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
 const patienceMs = 30_000;
 const commandMs = 30_000;
 const statementMs = 5_000;
-/** A membership change that meets a fault may be refused until that is over. */
+/** A membership change may be rejected until a concurrent fault is over. */
 const changeMs = 60_000;
 const againMs = 500;
-/** The leader knows by then who is dead. */
+/** Time for the leader to detect a dead member. */
 const deadMs = 2_000;
 
 const switchover: Fault = {
   name: "switchover",
-  title: "a planned hand-over",
+  title: "a switchover",
   made: "xenon raft trytoleader on a follower",
   healed: "-",
   hosts: 3,
@@ -37,13 +37,14 @@ export const clusterFaults: readonly Fault[] = [
   {
     ...switchover,
     name: "switchover-five",
-    title: "a planned hand-over among five hosts: it needs the vote of one that hears the leader",
+    title:
+      "a switchover among five hosts, which needs a vote from a follower that still hears the leader",
     hosts: 5,
     expect: { leader: "another", writes: "return", handoversMax: 1 },
   },
   {
     name: "switchover-last",
-    title: "a planned hand-over to the last follower, while the other one is dead",
+    title: "a switchover to the only follower, while the other is down",
     made: "SIGKILL to a follower's mysqld and agent, xenon raft trytoleader on the other one",
     healed: "the agent is started again, and starts mysqld",
     hosts: 3,
@@ -71,8 +72,8 @@ export const clusterFaults: readonly Fault[] = [
   },
   {
     name: "rolling-upgrade",
-    title: "all agents are replaced one after the other, the leader's last",
-    made: "SIGTERM to each agent, started again, the cluster is whole before the next",
+    title: "a rolling restart of all agents, the leader's last",
+    made: "SIGTERM and restart for each agent, waiting for a healthy cluster in between",
     healed: "-",
     hosts: 3,
     lasts: "a moment",
@@ -87,7 +88,7 @@ export const clusterFaults: readonly Fault[] = [
   },
   {
     name: "two-in-a-row",
-    title: "the leader's mysqld dies, and its successor's within a second of its opening",
+    title: "the leader's mysqld dies, and so does its successor's within a second of promotion",
     made: "SIGKILL, twice",
     healed: "the agents start them again",
     hosts: 3,
@@ -101,9 +102,9 @@ export const clusterFaults: readonly Fault[] = [
   },
   {
     name: "extra",
-    title: "an old leader returns with transactions that nobody else has",
+    title: "an old leader returns with errant transactions",
     made:
-      "its agent is killed, its host cut off, its clients thrown out, semi-sync off, a row written",
+      "agent killed, host partitioned, clients disconnected, semi-sync disabled, one row written",
     healed: "rule removed, agent started",
     hosts: 3,
     lasts: "a while",
@@ -116,7 +117,7 @@ export const clusterFaults: readonly Fault[] = [
   },
   {
     name: "member-change",
-    title: "a cut-off member is removed while the leader's mysqld dies, and added again",
+    title: "a partitioned member is removed while the leader's mysqld dies, then added again",
     made: "nftables rule, xenon cluster remove, SIGKILL",
     healed: "rule removed, xenon cluster add",
     hosts: 5,
@@ -141,13 +142,14 @@ async function restartAgent(node: HostNode): Promise<void> {
   await node.startAgent();
 }
 
-/** What a careless hand at the console of a cut-off leader can do. */
+/** Simulates a careless operator who writes on a partitioned primary. */
 async function writeExtra({ lab, leader }: Scene): Promise<void> {
   leader.signalAgent("SIGKILL");
   await lab.network.fault(isolated(leader.host.name));
   await using connection = await leader.root(statementMs);
   const statements = [
-    // No client is told that a commit is done which only this server has.
+    // Disconnect the clients first, so that none of their commits is acknowledged without a
+    // replica.
     "SET GLOBAL offline_mode=ON",
     "SET GLOBAL rpl_semi_sync_source_enabled=OFF",
     `INSERT INTO ${tableName} (number) VALUES (-1)`,
@@ -164,12 +166,14 @@ async function removeUnderFault({ lab, leader, followers: [member] }: Scene): Pr
   await removed;
 }
 
-/** The answer to the first command was lost with its leader, and the next leader finished the change. */
+/**
+ * The first command's response was lost with the leader, and the next leader finished the change.
+ */
 function removedBefore(words: readonly string[], result: ProcessResult): boolean {
   return words.includes("remove") && describeResult(result).includes("is not a member");
 }
 
-/** An operator who asks again, and somebody else, until it is done. */
+/** Retries a command on different members until it succeeds. */
 async function changeMember(nodes: readonly HostNode[], words: readonly string[]): Promise<void> {
   const endsAt = performance.now() + changeMs;
   const id = words.at(-1) ?? "";

@@ -1,16 +1,16 @@
-/** Faults of hosts and disks: power, space, and a device that fails. */
+/** Host and disk faults: power loss, full disks and device errors. */
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 import { pause } from "../../lib/real_clock.ts";
 
-/** Hosts that lost their power come back so long after each other. */
+/** Delay between hosts as they return after a power loss. */
 const betweenBootsMs = 500;
 
 export const hostFaults: readonly Fault[] = [
   {
     name: "power",
     title: "the leader's host loses its power",
-    made: "its disk loses what was not synced, all is killed, link down",
+    made: "unsynced disk writes are dropped, all processes killed, link down",
     healed: "disk mounted again, link up, agent started",
     hosts: 3,
     needs: "disk",
@@ -23,7 +23,7 @@ export const hostFaults: readonly Fault[] = [
     name: "all-power",
     title: "all hosts lose their power at once, and return in any order",
     made: "as above, for each",
-    healed: "as above, in an order that is drawn",
+    healed: "as above, in random order",
     hosts: 3,
     needs: "disk",
     lasts: "a moment",
@@ -84,7 +84,7 @@ export const hostFaults: readonly Fault[] = [
   },
 ];
 
-/** What the faults of a disk have in common. */
+/** The fields shared by all disk faults. */
 function disk(kind: "full" | "read-only"): Pick<
   Fault,
   "made" | "healed" | "hosts" | "needs" | "lasts"
@@ -107,7 +107,9 @@ function empty(node: HostNode | undefined): Promise<void> {
   return nothing();
 }
 
-/** A file system with an error stays read-only until it was checked, and for that nobody may use it. */
+/**
+ * After an error, a file system stays read-only until it is checked, which requires unmounting it.
+ */
 async function replaceDisk(node: HostNode): Promise<void> {
   node.signalAgent("SIGKILL");
   await node.agentGone();

@@ -1,4 +1,4 @@
-/** Faults of the network: cuts of the switch, lost packets, late answers. */
+/** Network faults: partitions and packet loss. */
 import { isolated, lossy, parted, portCut } from "../live/hosts_faults.ts";
 import type { Fault as Cut } from "../live/hosts_faults.ts";
 import type { HostNode } from "../live/hosts_lab_node.ts";
@@ -10,27 +10,27 @@ const rule = "nftables rule of the switch";
 export const networkFaults: readonly Fault[] = [
   {
     ...cut("isolated", (scene) => isolated(scene.leader.host.name)),
-    title: "the leader's host is cut off from everybody",
+    title: "the leader's host is isolated",
     expect: { leader: "another", writes: "return" },
   },
   {
     ...cut("not-heard", ({ leader }) => [{ from: leader.host.name }]),
-    title: "nobody hears the leader's host, which hears all",
+    title: "the leader's host can receive but not send",
     expect: { leader: "another", writes: "return" },
   },
   {
     ...cut("deaf", ({ leader }) => [{ to: leader.host.name }]),
-    title: "the leader's host hears nobody, and all hear it",
+    title: "the leader's host can send but not receive",
     expect: { leader: "another", writes: "return" },
   },
   {
     ...cut("agent-cut", ({ leader, followers }) => between(leader, followers, agentPort)),
-    title: "the leader's agent and the other agents do not hear each other; replication works",
+    title: "the leader's agent is partitioned from the other agents; replication works",
     expect: { leader: "another", writes: "return" },
   },
   {
     ...cut("agents-cut", ({ lab }) => portCut(lab.nodes.map(nameOf), agentPort)),
-    title: "no agent hears another one; replication works",
+    title: "all agents are partitioned from each other; replication works",
     expect: { leader: "any", writes: "afterwards" },
   },
   {
@@ -39,7 +39,7 @@ export const networkFaults: readonly Fault[] = [
         return { from: host.name, to: leader.host.name, tcpPort: mysqlPort };
       });
     }),
-    title: "no follower reaches the leader's mysqld; the agents hear each other",
+    title: "no follower reaches the leader's mysqld; the agents are connected",
     expect: { leader: "any", writes: "return" },
   },
   {
@@ -55,7 +55,7 @@ export const networkFaults: readonly Fault[] = [
       return parted(minority.map(nameOf), rest.map(nameOf));
     }),
     hosts: 5,
-    title: "five hosts fall apart: the leader and one against three",
+    title: "five hosts are partitioned: the leader and one follower against three",
     expect: { leader: "another", writes: "return" },
   },
   {
@@ -65,7 +65,7 @@ export const networkFaults: readonly Fault[] = [
   },
 ];
 
-/** What all cuts have in common. */
+/** The fields shared by all partitions. */
 function cut(
   name: string,
   faults: (scene: Scene) => readonly Cut[],
@@ -81,7 +81,7 @@ function cut(
   };
 }
 
-/** One port of the leader's host for all others, and theirs for it. */
+/** Blocks one port between the leader's host and all others, in both directions. */
 function between(
   leader: HostNode,
   followers: readonly HostNode[],

@@ -1,10 +1,12 @@
-/** Faults of processes: killed, frozen, told to stop, rebooted. */
+/** Process faults: kill, freeze, clean shutdown and reboot. */
 import assert from "node:assert/strict";
 import type { HostNode } from "../live/hosts_lab_node.ts";
 import { type Fault, nothing, type Scene } from "./fault.ts";
 
 const statementMs = 5_000;
-/** A command of a frozen agent may have added the address once more: one lease. */
+/**
+ * A command that a frozen agent had already started may renew the virtual IP for one more lease.
+ */
 const leaseMs = 1_000;
 const goneMs = 30_000;
 const byMonitor = "the agent starts it again";
@@ -87,7 +89,7 @@ export const processFaults: readonly Fault[] = [
   },
   {
     name: "mysqld-term",
-    title: "somebody stops the leader's mysqld under load",
+    title: "an operator stops the leader's mysqld under load",
     made: "SIGTERM",
     healed: byMonitor,
     hosts: 3,
@@ -159,7 +161,7 @@ function signalAgent(node: HostNode, signal: Deno.Signal): Promise<void> {
   return Promise.resolve();
 }
 
-/** In the order of the units: the agent hands over before its server is stopped. */
+/** In systemd's order: the agent switches over before its server is stopped. */
 async function shutDownHost({ leader }: Scene): Promise<void> {
   leader.signalAgent("SIGTERM");
   assert.ok(await leader.agentGone(goneMs), "the agent ends");

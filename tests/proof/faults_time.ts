@@ -1,4 +1,4 @@
-/** Faults of time: clocks that jump, and a network on which every answer is late. */
+/** Timing faults: clock jumps and network latency. */
 import assert from "node:assert/strict";
 import { startDetached } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
@@ -11,7 +11,7 @@ import { delayRules, relayWords, type Way } from "./relay.ts";
 const hourSeconds = 3_600;
 const wholeMs = 60_000;
 const commandMs = 30_000;
-/** There and back, an answer is 200 ms late. */
+/** One way. The round trip takes 200 ms. */
 const oneWayMs = 100;
 const relayPortFirst = 20_000;
 const relayProgram = new URL("relay.ts", import.meta.url).pathname;
@@ -19,7 +19,7 @@ const relayProgram = new URL("relay.ts", import.meta.url).pathname;
 export const timeFaults: readonly Fault[] = [
   {
     name: "delay",
-    title: "every answer between hosts is 200 ms late",
+    title: "200 ms round-trip latency between all hosts",
     made: "a TCP relay behind nftables dnat, 100 ms each way",
     healed: "rules removed, relay killed",
     hosts: 3,
@@ -31,7 +31,7 @@ export const timeFaults: readonly Fault[] = [
   {
     name: "clock",
     title: "the clock of the leader's host jumps an hour ahead, then an hour back",
-    made: "libfaketime on its agent, after a hand-over to it",
+    made: "libfaketime on its agent, after a switchover to it",
     healed: "offset 0",
     hosts: 3,
     needs: "clock",
@@ -42,14 +42,14 @@ export const timeFaults: readonly Fault[] = [
   },
 ];
 
-/** Where libfaketime is; null where it is not installed. */
+/** Path of libfaketime, or null if it is not installed. */
 export function fakeClockLibrary(): string | null {
   for (const { name } of Deno.readDirSync("/usr/lib")) {
     const path = `/usr/lib/${name}/faketime/libfaketimeMT.so.1`;
     try {
       if (Deno.statSync(path).isFile) return path;
     } catch {
-      // Not in this folder.
+      // Try the next directory.
     }
   }
   return null;
@@ -75,7 +75,7 @@ async function jump(scene: Scene): Promise<void> {
   }
 }
 
-/** For every host a way to every other one's agent and server. */
+/** The relay routes from each host to every other host's agent and server. */
 function waysOf(lab: Cluster): readonly Way[] {
   return lab.nodes.flatMap(({ host }, index) =>
     [agentPort, mysqlPort].map((toPort, which) => {
@@ -101,7 +101,10 @@ async function delay({ lab }: Scene): Promise<void> {
   }
 }
 
-/** The relay goes first: while the rules are there, both ends of its connections hear of that. */
+/**
+ * Kills the relay first, so that both ends of its connections are reset while the rules still
+ * apply.
+ */
 async function endDelay({ lab }: Scene): Promise<void> {
   for (const pid of await lab.network.client.pids()) signalOne(pid, "SIGKILL");
   for (const { host } of lab.nodes) {

@@ -1,13 +1,13 @@
 /**
- * Runs the menu of faults on real hosts, prints what came of each, and writes the table of
- * docs/internals/benchmarks.md when the whole menu was run.
+ * Runs the fault catalog on namespace hosts and prints each outcome. After a complete run it
+ * updates the table in docs/internals/benchmarks.md.
  *
  *     deno run -A tests/proof/main.ts [--fault NAME]... [--runs 5] [--seconds 20] [--results FILE]
  *         [--writers 4] [--calm 0.5] [--disk own|shared] [--mysqld-option 'sync_relay_log=1']...
  *         [--mixed]
  *
- * With --results the outcomes are added to a file, and the table is written from all that it holds: so
- * a long measurement can be made in pieces. `--mixed` adds rows of a megabyte and long transactions.
+ * With --results, outcomes are appended to a file and the table is built from the whole file, so a
+ * long measurement can be split up. `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
 import { whyNoHosts } from "../live/hosts.ts";
@@ -124,7 +124,7 @@ async function writeTable(outcomes: readonly Outcome[], options: Options): Promi
 async function occasion(options: Options): Promise<Occasion> {
   const { runs, seconds, results, load: { writers, sharedDisk, mixed } } = options;
   const { major, minor, patch } = await versionOf(await findMysqld());
-  // The file may hold runs of any number of calls.
+  // The file may contain runs from several invocations.
   const how = results === undefined ? `RUNS=${runs}` : "RUNS=N RESULTS=FILE, in pieces:";
   const load = (Deno.loadavg()[0] ?? 0).toFixed(1);
   return {

@@ -1,4 +1,4 @@
-/** The menu of all faults, in an order in which one cluster can have them. */
+/** The catalog of all faults, ordered so that consecutive faults can share a cluster. */
 import { clusterFaults } from "./faults_cluster.ts";
 import { hostFaults } from "./faults_host.ts";
 import { networkFaults } from "./faults_network.ts";
@@ -6,7 +6,7 @@ import { processFaults } from "./faults_process.ts";
 import { timeFaults } from "./faults_time.ts";
 import type { Fault } from "./fault.ts";
 
-/** Clusters of three first, so that each size is built once. */
+/** Three-node faults first, so that each cluster size is built once. */
 export const menu: readonly Fault[] = [
   ...processFaults,
   ...networkFaults,
@@ -15,7 +15,7 @@ export const menu: readonly Fault[] = [
   ...timeFaults,
 ].sort((left, right) => left.hosts - right.hosts);
 
-/** The fault of that name, or an error that lists them all. */
+/** Throws an error that lists all names if this one is unknown. */
 export function faultNamed(name: string): Fault {
   const fault = menu.find((one) => one.name === name);
   if (fault !== undefined) return fault;

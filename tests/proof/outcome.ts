@@ -1,58 +1,61 @@
-/** What came of a fault, and what is wrong with it. */
+/** The measured outcome of a fault, and its comparison with the expected result. */
 import type { Expectation } from "./fault.ts";
 import { SafetyError } from "../live/safety.ts";
 
 export interface Outcome {
   readonly fault: string;
-  /** How long it lasted, where it was not over in a moment. */
+  /** Duration of the fault, unless it was instantaneous. */
   readonly awayMs: number;
   /** The longest time between two acknowledged writes. */
   readonly outageMs: number;
-  /** The same for a client that connects anew each time and has no time limits; older results lack it. */
+  /**
+   * The downtime for a client that reconnects per write and has no timeouts. Absent in older
+   * results.
+   */
   readonly patientMs?: number;
-  /** What the leader said just before of its own death, which some faults are; older results lack it. */
+  /** The leader's own downtime estimate just before the fault. Absent in older results. */
   readonly foretoldMs?: number | null;
-  /** From the end of the fault until every member leads or follows; older results lack it. */
+  /** Time from the end of the fault until all members are healthy. Absent in older results. */
   readonly healthyMs?: number;
   readonly acknowledged: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Acknowledged and absent from a member; NaN where nobody could be asked. */
+  /** Acknowledged but missing on a member. NaN if no member could be checked. */
   readonly lost: number;
-  /** Refused and present. */
+  /** Rejected by the server, yet present. */
   readonly ghosts: number;
   readonly twoAcknowledgingMs: number;
   readonly twoOpenMs: number;
   readonly twoHoldersMs: number;
   readonly leader: "another" | "same";
-  /** Leaderships that began. */
+  /** Number of new leader terms. */
   readonly terms: number;
-  /** Elections that began because a leader was silent. */
+  /** Elections started by a heartbeat timeout. */
   readonly timeouts: number;
-  /** What members that could not follow said; each was rebuilt. */
+  /** Status messages of the INVALID members, each of which was rebuilt. */
   readonly invalid: readonly string[];
-  /** Agents that ended by themselves and were started again, as a unit does. */
+  /** Agents that exited and were restarted, as systemd would. */
   readonly revived: number;
-  /** Why it could not be brought to its end. */
+  /** Why the run was aborted. */
   readonly trouble: string | null;
-  /** What the agents said during the outage. */
+  /** The agents' log lines during the downtime. */
   readonly said: readonly string[];
 }
 
-/** A busy machine may be slow; how fast a failover is, is read in the table. */
+/** Generous, because the machine may be busy. The results table shows the actual failover times. */
 const outageMsMax = 20_000;
 const staysMsMax = 10_000;
-/** A transaction that only one server has, as a sentence must name it. */
+/** Matches the errant GTID that an INVALID member's message must contain. */
 const named = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}(:[a-z0-9_]+)?:\d+/;
 
-/** A broken promise of safety: no load of the machine excuses it. */
+/** True for a safety violation, which machine load never excuses. */
 export function isBroken(outcome: Outcome, expect: Expectation): boolean {
   const { lost, ghosts, twoAcknowledgingMs, twoHoldersMs } = outcome;
   return lost !== 0 || ghosts > 0 || twoAcknowledgingMs > 0 ||
     twoHoldersMs > (expect.holdersMsMax ?? 0);
 }
 
-/** Sentences about everything that must not be so; none for a good outcome. */
+/** One message per violated expectation. Empty for a good outcome. */
 export function complaintsOf(
   outcome: Outcome,
   expect: Expectation,
@@ -74,8 +77,11 @@ export function complaintsOf(
     [lost > 0, `${lost} acknowledged writes are lost`],
     [ghosts > 0, `${ghosts} refused writes are there`],
     [twoAcknowledgingMs > 0, `two servers acknowledged for ${Math.round(twoAcknowledgingMs)} ms`],
-    [twoHoldersMs > holdersMsMax, `two hosts had the address for ${Math.round(twoHoldersMs)} ms`],
-    [outageMs > limit, `nobody could write for ${Math.round(outageMs)} ms`],
+    [
+      twoHoldersMs > holdersMsMax,
+      `two hosts had the virtual IP for ${Math.round(twoHoldersMs)} ms`,
+    ],
+    [outageMs > limit, `writes were down for ${Math.round(outageMs)} ms`],
     [expect.leader !== "any" && leader !== expect.leader, `${leader} node leads afterwards`],
     [terms > handoversMax, `${terms} changes of leadership, at most ${handoversMax} are allowed`],
     [handoversMax < Infinity && timeouts > 0, `${timeouts} elections by timeout`],

@@ -1,6 +1,6 @@
 /**
- * Clients that write all the time and know no time limit of their own. When the server closes they
- * must hear it: an address that moved away before would leave them waiting for an answer.
+ * Continuously writing clients without timeouts. They must get an error when their server is
+ * fenced: if the virtual IP moved away first, they would wait for a response forever.
  */
 import assert from "node:assert/strict";
 import { tableName } from "../../lab/workload.ts";
@@ -12,13 +12,13 @@ import { mysqlPort } from "../live/hosts_member.ts";
 
 const sessionCount = 8;
 const connectMs = 30_000;
-/** Longer than a statement takes that the new leader's host refuses in its own time. */
+/** Longer than the new primary's host takes to reject a statement. */
 const patientMs = 12_000;
 const busyMs = 500;
-/** Far outside what the ledger draws, and each used once in the life of a cluster. */
+/** Far outside the ledger's range. Each is used once per cluster. */
 let next = 1_000_000_000;
 
-/** Runs `work` while they write, and makes sure that each of them hears of its end. */
+/** Runs `work` while the clients write, and asserts that each of them gets an error. */
 export async function withPatientSessions(
   lab: Cluster,
   work: () => Promise<void>,
@@ -35,7 +35,7 @@ export async function withPatientSessions(
   }
 }
 
-/** Gives the error that ends it: of a server that closed, or of a connection that broke. */
+/** Returns the error that ends the session: a fenced server or a broken connection. */
 async function writeUntilItEnds(connection: Connection): Promise<DatabaseError> {
   await using session = connection;
   const sql = `INSERT INTO ${tableName} (number) VALUES (?)`;

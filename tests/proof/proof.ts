@@ -1,4 +1,4 @@
-/** Runs faults one after the other, each on a healthy cluster of the size that it wants. */
+/** Runs faults in sequence, each on a healthy cluster of the size that it needs. */
 import { isDeepStrictEqual } from "node:util";
 import { Ledger } from "../../lab/ledger.ts";
 import { whyNoBreaking } from "../live/hosts_disk.ts";
@@ -17,9 +17,12 @@ const leaderMs = 10_000;
 
 export interface ProofOptions
   extends Pick<Stage, "awayMs" | "writeEveryMs" | "writers" | "calmMs" | "mixed"> {
-  /** All servers share the machine's disk, where a sync costs what it costs; faults of disks keep theirs. */
+  /**
+   * Puts all servers on the machine's disk, with its real fsync cost. Disk faults still use their
+   * own.
+   */
   readonly sharedDisk?: boolean;
-  /** More lines for the group [mysqld] of every server. */
+  /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
 }
 
@@ -28,11 +31,11 @@ interface Place {
   readonly ownDisks: boolean;
 }
 
-/** Keeps one cluster from fault to fault as long as it heals; else it makes a new one. */
+/** Reuses one cluster across faults, and replaces it if it does not heal. */
 export class Proof implements AsyncDisposable {
   readonly #options: ProofOptions;
   #stage: Stage | null = null;
-  /** Where the faults of this stage happen. */
+  /** The cluster that the faults are injected into. */
   #place: Place | null = null;
 
   constructor(options: ProofOptions) {
@@ -40,8 +43,9 @@ export class Proof implements AsyncDisposable {
   }
 
   /**
-   * A fault that cannot be brought to its end is an outcome with trouble, and costs the cluster. Rejects
-   * with a SetupTimeout, or with a SafetyError if table checksums differ or the previous cluster lost a write.
+   * An aborted run yields an outcome with `trouble` and discards the cluster. Rejects with a
+   * SetupTimeout, or with a SafetyError if table checksums differ or the previous cluster lost a
+   * write.
    */
   async run(fault: Fault): Promise<Outcome> {
     const place = this.#placeFor(fault);
@@ -66,8 +70,8 @@ export class Proof implements AsyncDisposable {
   }
 
   /**
-   * Every write that was ever acknowledged is looked for once more at the end of a cluster; rejects when
-   * one is absent. The next fault gets a new cluster.
+   * Checks all of the cluster's acknowledged writes once more, and rejects if one is missing. The
+   * next fault gets a new cluster.
    */
   async close(): Promise<void> {
     const stage = this.#stage;
@@ -95,11 +99,11 @@ export class Proof implements AsyncDisposable {
     this.#place = place;
     if (await lab.whole(wholeMs)) return this.#stage;
     throw new SetupTimeout(
-      `Cannot begin as the new cluster is not whole: ${await lab.sentences()}`,
+      `Cannot start: the new cluster did not become healthy: ${await lab.sentences()}`,
     );
   }
 
-  /** What the leader of a cluster in trouble lacks; NaN where there is none, or it does not say. */
+  /** Acknowledged writes missing on the leader of a broken cluster. NaN if no leader responds. */
   async #lostByLeader(): Promise<number> {
     const stage = this.#stage;
     if (stage === null || stage.ledger.acknowledged.length === 0) return 0;
@@ -117,7 +121,7 @@ export class Proof implements AsyncDisposable {
   }
 }
 
-/** Why this fault cannot be made on this machine; null when it can. */
+/** Why this fault cannot be injected on this machine, or null. */
 export async function whyLeftOut({ needs }: Fault): Promise<string | null> {
   if (needs === "disk") return await whyNoBreaking();
   const faking = needs !== "clock" || fakeClockLibrary() !== null;

@@ -1,24 +1,24 @@
 /**
- * A program between hosts that hands every byte on late, as this kernel cannot delay packets:
+ * A TCP relay that delays all data, for kernels that cannot delay packets:
  *
  *     deno run -A relay.ts DELAY_MS PORT=HOST:PORT...
  *
- * The rules of a host lead its connections here; see `delayRules`.
+ * A host's nftables rules redirect its connections here; see `delayRules`.
  */
 
-/** One port of the relay, and where it leads. */
+/** One relay port and its destination. */
 export interface Way {
   readonly port: number;
   readonly toHost: string;
   readonly toPort: number;
 }
 
-/** A text for `nft -f` in a host: its connections go through the relay. */
+/** Rules for `nft -f` that redirect a host's connections through the relay. */
 export function delayRules(relay: string, ways: readonly Way[]): string {
   const rules = ways.map(({ port, toHost, toPort }) =>
     `    ip daddr ${toHost} tcp dport ${toPort} dnat to ${relay}:${port}`
   );
-  // Connections from before would go on without it.
+  // Reset existing connections, which would otherwise bypass the relay.
   const ends = ways.map(({ toHost, toPort }) =>
     `    ip daddr ${toHost} tcp dport ${toPort} reject with tcp reset`
   );
@@ -35,7 +35,7 @@ export function delayRules(relay: string, ways: readonly Way[]): string {
   ].join("\n");
 }
 
-/** The words that the program takes for these ways. */
+/** The relay's command-line arguments for these routes. */
 export function relayWords(delayMs: number, ways: readonly Way[]): readonly string[] {
   return [
     String(delayMs),
@@ -65,7 +65,7 @@ async function accept(
   }
 }
 
-/** Every piece leaves so long after it came, and they keep their order. */
+/** Forwards each chunk after the delay, preserving order. */
 async function handOn(from: Deno.Conn, to: Deno.Conn, delayMs: number): Promise<void> {
   const buffer = new Uint8Array(65_536);
   let last: Promise<unknown> = Promise.resolve();
@@ -79,7 +79,7 @@ async function handOn(from: Deno.Conn, to: Deno.Conn, delayMs: number): Promise<
       if (piece === null) return;
     }
   } catch {
-    // One side is gone: the other one hears it as late as everything else.
+    // One side has closed. The other side sees that after the same delay.
     setTimeout(() => end(to), delayMs);
   }
 }

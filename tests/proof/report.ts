@@ -1,9 +1,9 @@
-/** The outcomes of many runs as the table of docs/internals/benchmarks.md. */
+/** Formats the outcomes of many runs as the table in docs/internals/benchmarks.md. */
 import { median } from "../../lab/ledger.ts";
 import type { Fault } from "./fault.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
 
-/** Where and how it was measured, for whoever reads the table. */
+/** The measurement conditions. */
 export interface Occasion {
   readonly date: string;
   readonly machine: string;
@@ -15,7 +15,7 @@ const begin = "<!-- table of make proof: begin -->";
 const end = "<!-- table of make proof: end -->";
 const columns = ["Fault", "Downtime, ms", "No timeouts, ms", "Healthy, s", "Lost", "Recovered"];
 
-/** The whole part of the document between its two marks, marks included. */
+/** The generated section of the document, including its two markers. */
 export function reportOf(
   faults: readonly Fault[],
   outcomes: readonly Outcome[],
@@ -40,7 +40,7 @@ export function reportOf(
   ].join("\n");
 }
 
-/** The document with its table replaced. Throws where the marks are missing. */
+/** Replaces the table in the document. Throws if the markers are missing. */
 export function insertReport(document: string, report: string): string {
   const [from, to] = [document.indexOf(begin), document.indexOf(end)];
   if (from < 0 || to < from) throw new Error("Cannot write the table as its marks are missing");
@@ -83,7 +83,7 @@ function healthyOf(good: readonly Outcome[]): string {
   return all.length === 0 ? "-" : median(all).toFixed(1);
 }
 
-/** An INVALID former leader is legal; it is counted and named for itself. */
+/** An INVALID old primary is an acceptable outcome and is counted separately. */
 function wholeOf(fault: Fault, all: readonly Outcome[]): string {
   const wrong = wrongOf(fault, all);
   const invalid = all.filter((outcome) => outcome.invalid.length > 0).length;

@@ -1,4 +1,4 @@
-/** The table: what it counts, and where it is written. */
+/** Tests the results table and the evaluation of outcomes. */
 import assert from "node:assert/strict";
 import { faultNamed, menu } from "./menu.ts";
 import { complaintsOf, isBroken, type Outcome } from "./outcome.ts";
@@ -28,7 +28,7 @@ const good: Outcome = {
 };
 const occasion = { date: "2026-01-01", machine: "m", versions: "v", command: "make proof" };
 
-Deno.test("reportOf() has a row for each fault that ran, with its median and its worst", () => {
+Deno.test("reportOf() has one row per fault, with median and maximum", () => {
   const slow: Outcome = {
     ...good,
     outageMs: 1_800,
@@ -49,7 +49,7 @@ Deno.test("reportOf() shows a run that went wrong", () => {
   assert.match(report, /1 of 2 runs passed/);
 });
 
-Deno.test("insertReport() replaces what stands between the marks, and needs them", () => {
+Deno.test("insertReport() replaces the text between the markers and requires them", () => {
   const empty = reportOf(menu, [], occasion);
   const document = `before\n${empty}\nafter\n`;
   const changed = insertReport(document, reportOf(menu, [good], occasion));
@@ -58,16 +58,16 @@ Deno.test("insertReport() replaces what stands between the marks, and needs them
   assert.throws(() => insertReport("nothing", empty), /marks are missing/);
 });
 
-Deno.test("complaintsOf() names everything that must not be", () => {
+Deno.test("complaintsOf() reports every violated expectation", () => {
   const { expect } = faultNamed("power");
   assert.deepEqual(complaintsOf(good, expect, good.awayMs), []);
   const bad: readonly (readonly [Partial<Outcome>, RegExp])[] = [
     [{ lost: 1 }, /1 acknowledged writes are lost/],
     [{ ghosts: 1 }, /refused writes are there/],
     [{ twoAcknowledgingMs: 1 }, /two servers acknowledged/],
-    [{ twoHoldersMs: 1 }, /two hosts had the address/],
+    [{ twoHoldersMs: 1 }, /two hosts had the virtual IP/],
     [{ leader: "same" }, /same node leads/],
-    [{ outageMs: 60_000 }, /nobody could write/],
+    [{ outageMs: 60_000 }, /writes were down/],
     [{ invalid: ["something is wrong"] }, /without naming a transaction/],
     [{ trouble: "it hangs" }, /^it hangs$/],
     [{ trouble: "it hangs", lost: NaN }, /^it hangs; its leader lacks NaN acknowledged writes$/],
@@ -77,7 +77,7 @@ Deno.test("complaintsOf() names everything that must not be", () => {
   }
 });
 
-Deno.test("isBroken() tells a lost write from a slow machine", () => {
+Deno.test("isBroken() distinguishes a lost write from a slow machine", () => {
   const { expect } = faultNamed("power");
   for (
     const change of [
@@ -95,7 +95,7 @@ Deno.test("isBroken() tells a lost write from a slow machine", () => {
   }
 });
 
-Deno.test("every fault of the menu has a name of its own", () => {
+Deno.test("fault names are unique", () => {
   assert.equal(new Set(menu.map(({ name }) => name)).size, menu.length);
   assert.throws(() => faultNamed("flood"), /known are mysqld-kill, /);
 });

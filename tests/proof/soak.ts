@@ -1,6 +1,6 @@
 /**
- * Keeps a cluster busy with writers and faults for minutes, and tells what its agents need meanwhile:
- * memory and processor must stay flat.
+ * Runs writers and faults against a cluster for minutes, and checks that the agents' memory and CPU
+ * use do not grow.
  *
  *     deno run -A tests/proof/soak.ts [--minutes 20]
  */
@@ -18,7 +18,7 @@ import { pause } from "../../lib/real_clock.ts";
 const wholeMs = 90_000;
 const awayMs = 5_000;
 const sampleMs = 5_000;
-/** Faults that leave the agents alive, so that their memory can be watched. */
+/** Faults that do not kill agents, so that memory can be tracked per process. */
 const names = [
   "switchover",
   "follower-kill",
@@ -49,11 +49,14 @@ async function main(words: readonly string[]): Promise<number> {
   const uses = usesOf(samples);
   for (const use of uses) print(describeUse(use));
   const growing = uses.filter((use) => use.grows).length;
-  print(`${wrong} faults not as promised, ${growing} agents that grow`);
+  print(`${wrong} faults with unexpected outcomes, ${growing} agents with growing resource use`);
   return wrong + growing === 0 ? 0 : 1;
 }
 
-/** One fault after the other; gives how many were not as promised. A cluster that stays broken ends it. */
+/**
+ * Runs faults in sequence and returns the number of unexpected outcomes. Stops if the cluster stays
+ * broken.
+ */
 async function playUntil(endsAt: number, lab: HostsLab): Promise<number> {
   const ledger = new Ledger();
   let wrong = 0;

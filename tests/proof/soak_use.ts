@@ -1,18 +1,18 @@
-/** What agents needed over time, from samples of /proc: pure arithmetic. */
+/** Computes the agents' resource use over time from samples of /proc. No I/O. */
 import { processorIn, residentMbIn } from "../../bench/process_use.ts";
 import { median } from "../../lab/ledger.ts";
 
-/** One look at the process of an agent; see proc_pid_status(5) and proc_pid_stat(5). */
+/** One sample of an agent process; see proc_pid_status(5) and proc_pid_stat(5). */
 export interface Sample {
   readonly id: string;
   readonly pid: number;
-  /** Milliseconds of one clock. */
+  /** Monotonic milliseconds. */
   readonly at: number;
   readonly statusText: string;
   readonly statText: string;
 }
 
-/** What one process of an agent needed. */
+/** The resource use of one agent process. */
 export interface Use {
   readonly id: string;
   readonly minutes: number;
@@ -20,22 +20,22 @@ export interface Use {
   readonly memoryMb: readonly number[];
   /** Share of one core in percent, in each quarter. */
   readonly processorPercent: readonly number[];
-  /** The last quarter needed much more than the second: what starts up and warms up is over by then. */
+  /** True if the last quarter used much more than the second. The first quarter is warm-up. */
   readonly grows: boolean;
 }
 
-/** A process needs more and more for its first five minutes; a younger one cannot be judged by quarters. */
+/** Memory grows during the first five minutes, so a younger process cannot be judged. */
 const leastMinutes = 8;
 const growthMax = 1.25;
 
-/** Of every process that lived long enough, the longest first. */
+/** One result per process that lived long enough, longest-lived first. */
 export function usesOf(samples: readonly Sample[]): readonly Use[] {
   const byProcess = Map.groupBy(samples, ({ id, pid }) => `${id} ${pid}`);
   return [...byProcess.values()].map(useOf).filter(({ minutes }) => minutes >= leastMinutes)
     .sort((left, right) => right.minutes - left.minutes);
 }
 
-/** A line for people. */
+/** One line for the report. */
 export function describeUse({ id, minutes, memoryMb, processorPercent, grows }: Use): string {
   const memory = memoryMb.map((mb) => mb.toFixed(0)).join(", ");
   const processor = processorPercent.map((percent) => percent.toFixed(1)).join(", ");

@@ -14,7 +14,7 @@ function sample(minute: number, kb: number): Sample {
 
 const minutes = Array.from({ length: 9 }, (_, minute) => minute);
 
-Deno.test("usesOf() tells a steady agent from one that grows", () => {
+Deno.test("usesOf() distinguishes a steady agent from a growing one", () => {
   const [steady] = usesOf(minutes.map((minute) => sample(minute, minute === 0 ? 60_000 : 102_400)));
   assert.deepEqual(steady?.memoryMb, [100, 100, 100, 100]);
   assert.equal(steady?.grows, false);
@@ -27,6 +27,6 @@ Deno.test("usesOf() tells a steady agent from one that grows", () => {
   assert.equal(leaking?.grows, true);
 });
 
-Deno.test("usesOf() leaves out a process that lived too short to be judged", () => {
+Deno.test("usesOf() omits a process that is too short-lived to judge", () => {
   assert.deepEqual(usesOf([sample(0, 1), sample(7, 1)]), []);
 });
