@@ -29,10 +29,10 @@ Deno.test("cluster add sends the nodes to the local agent with the given timeout
 });
 
 Deno.test("cluster add prints each of the agent's messages on its own line", async () => {
-  const sentences = ["Founded cluster 7", "a:1 stands first,\nas it holds what all others hold"];
+  const sentences = ["Created cluster 7", "a:1 is the primary,\nbecause it is the most advanced"];
   const cluster = createFakeCluster({ [first]: { kind: "garbled", result: { sentences } } });
   const { stdout } = await changeCluster(cluster, "add", { nodes: [second], deadlineMs });
-  assert.equal(stdout, "Founded cluster 7\na:1 stands first, as it holds what all others hold\n");
+  assert.equal(stdout, "Created cluster 7\na:1 is the primary, because it is the most advanced\n");
 });
 
 Deno.test("cluster add fails if the agent's response is malformed", async () => {

@@ -31,11 +31,11 @@ const lost: FailoverSurvey = {
 const alone = { members: [left], voters: [left], quorum: { n: 1, q: 1, k: 0 } };
 
 const dead = {
-  sentence: `the MySQL of ${left} is down, so nobody knows what it holds`,
+  sentence: `the MySQL of ${left} is down, so its GTID set is unknown`,
   reasons: [{ name: "survivor_unready", node: left, reason: "server_unavailable" }],
 };
 
-const closedSentence = "I never take writes, as my [raft] priority is 0";
+const closedSentence = "this node stays read-only: [raft] priority is 0";
 
 interface Place {
   readonly survey?: Partial<FailoverSurvey>;
@@ -208,7 +208,7 @@ Deno.test("cluster failover reports the final primary after electing a node with
   assert.equal(never.code, 1);
   assert.match(
     never.stderr,
-    /I never take writes, as my \[raft\] priority is 0; next: bring back a node/,
+    /this node stays read-only: \[raft\] priority is 0; next: bring back a node/,
   );
 });
 
@@ -221,7 +221,7 @@ Deno.test("cluster failover first starts a fenced former primary's server", asyn
   const planned = await failover("--allow-data-loss --dry-run", { stopped: true });
   assert.match(
     planned.stderr,
-    /nobody knows what it holds; next: run xenon mysql start on that node, or stop its agent/,
+    /its GTID set is unknown; next: run xenon mysql start on that node, or stop its agent/,
   );
 });
 

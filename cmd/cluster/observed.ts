@@ -30,7 +30,10 @@ export async function askObserved(
   return reply.failure === undefined ? reply.value : null;
 }
 
-/** Errant transactions are left out: one server alone cannot tell them from those of its time as a primary. */
+/**
+ * Omits errant transactions: one server cannot distinguish them from its own writes as a former
+ * primary.
+ */
 export function observedLines(node: NodeReplication): readonly string[] {
   const topology = topologyOf([node]);
   const servers = topology.servers.map((server) => ({ ...server, errant: "" }));

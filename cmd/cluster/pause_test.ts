@@ -40,7 +40,7 @@ async function xenon(words: readonly string[], place: Place = {}) {
   return { ...outcome, said };
 }
 
-Deno.test("cluster pause tells every node, with a number above the last", async () => {
+Deno.test("cluster pause sends every node a higher sequence number", async () => {
   const pause = { number: now + 5, leftMs: 0, until: "", reason: "" };
   const words = ["cluster", "pause", "--for", "2h", "--reason", "new  switches"];
   const { code, stdout, said } = await xenon(words, { pause });
@@ -51,7 +51,7 @@ Deno.test("cluster pause tells every node, with a number above the last", async 
   for (const call of said) assert.deepEqual(call.params, params);
 });
 
-Deno.test("cluster pause lasts an hour unless it is said, and seven days at most", async () => {
+Deno.test("cluster pause lasts an hour by default and at most seven days", async () => {
   const usual = await xenon(["cluster", "pause"]);
   assert.equal(usual.said[0]?.params["forMs"], 3_600_000);
   const until = await xenon(["cluster", "pause", "--until", "2026-12-23T01:30:00Z"]);
@@ -87,7 +87,7 @@ Deno.test("a minority that is silent hears of the pause later, and is named", as
   );
 });
 
-Deno.test("cluster resume ends a pause also where nobody leads", async () => {
+Deno.test("cluster resume ends a pause even without a leader", async () => {
   const pause = { number: 7, leftMs: 60_000, until: "2026-12-23T01:01:00.000Z", reason: "disks" };
   const { code, stdout, said } = await xenon(["cluster", "resume"], {
     pause,
@@ -99,7 +99,7 @@ Deno.test("cluster resume ends a pause also where nobody leads", async () => {
   assert.equal((await xenon(["cluster", "resume"])).stdout, "Failovers were not paused\n");
 });
 
-Deno.test("a pause is the first thing that status and why say", async () => {
+Deno.test("status and why report a pause first", async () => {
   const pause = { number: 7, leftMs: 60_000, until: "2026-12-23T01:01:00.000Z", reason: "disks" };
   const sentence = "FAILOVERS ARE PAUSED until 2026-12-23 01:01:00Z (disks). ";
   for (const words of [["cluster", "status"], ["cluster", "status", "-o", "table"], ["why"]]) {

@@ -24,7 +24,7 @@ interface Place {
   /** What the doctor finds on each host. */
   readonly findings?: readonly unknown[];
   readonly successors?: readonly unknown[];
-  /** What somebody at the terminal types; null where there is none. */
+  /** The reply to the confirmation prompt; null without a terminal. */
   readonly typed?: string | null;
   /** What the next leader answers when it refuses. */
   readonly refusal?: string;
@@ -64,7 +64,7 @@ async function switchover(words: string, place: Place = {}) {
   return { ...outcome, asked: asked.map(({ endpoint }) => endpoint) };
 }
 
-Deno.test("cluster switchover hands over to the best node, asked from any member", async () => {
+Deno.test("cluster switchover promotes the best candidate, from any member", async () => {
   const { code, stdout, asked } = await switchover("--yes");
   assert.deepEqual([code, asked], [0, [first]]);
   assert.equal(stdout, `Switchover complete: ${first} is the primary.\n`);
@@ -94,7 +94,7 @@ Deno.test("cluster switchover names lag in seconds, and beside it tables without
   assert.doesNotMatch((await switchover("--dry-run", { findings })).stdout, /no key/);
 });
 
-Deno.test("cluster switchover refuses a host that could not take the virtual address", async () => {
+Deno.test("cluster switchover refuses a host that cannot take the virtual IP", async () => {
   const findings = [
     { severity: "error", name: "virtual_address", about: "", sentence: "no eth1", fix: "mend it" },
   ];
@@ -127,7 +127,7 @@ Deno.test("cluster switchover refuses before anything stops, with the reason and
   }
 });
 
-Deno.test("cluster switchover says who leads after a hand-over that was given up", async () => {
+Deno.test("cluster switchover names the primary after an aborted switchover", async () => {
   const { code, stderr } = await switchover("--yes", { refusal: "hand-over given up" });
   assert.equal(code, 1);
   assert.match(stderr, new RegExp(`given up. Now: ${leader} is the primary and writable`));

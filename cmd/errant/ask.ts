@@ -26,7 +26,7 @@ export async function ask<M extends MethodName>(
   });
 }
 
-/** What a node knows about its errant transactions, or what its binary log says about `gtids`. */
+/** A node's report of its errant transactions, or the details of `gtids` from its binary log. */
 export function askReport(cluster: Cluster, node: string, gtids?: string): Promise<Report> {
   const params = gtids === undefined ? {} : { gtids };
   const what = "read the errant transactions";

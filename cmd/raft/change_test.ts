@@ -28,11 +28,11 @@ Deno.test("raft disable and enable call the local agent and report a rejection",
     const up = createFakeCluster({ [local]: { kind: "up", status: statusOf(local) } });
     const done = await changeRole(up, word, { deadlineMs });
     assert.equal(done.stdout, `${local} did raft.${word}\n`);
-    const because = "it leads and nobody could take over";
+    const because = "no replica can take over";
     const refusing = createFakeCluster({ [local]: { kind: "refusing", because } });
     await assert.rejects(
       changeRole(refusing, word, { deadlineMs }),
-      new RegExp(`Cannot ${word} "192.168.0.109:8801": it leads and nobody could take over`),
+      new RegExp(`Cannot ${word} "192.168.0.109:8801": no replica can take over`),
     );
   }
 });

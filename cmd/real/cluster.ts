@@ -1,4 +1,4 @@
-/** The real agents of a cluster, called with the secret that the config of this host names. */
+/** Connects a command to the cluster's agents, using the secret from the local config. */
 import {
   describeConfigMessage,
   type DetailedConfig,
@@ -14,7 +14,7 @@ import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 import { wrongConfig } from "../lookup.ts";
 import { createCluster } from "../../agent/cluster/agents.ts";
 
-/** Reads the config and the one secret a command needs; MySQL's passwords are not its business. */
+/** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
 export async function openCluster(found: FoundConfig): Promise<Cluster> {
   const config = readConfig(found);
   const { secretFile } = config.rpc;
@@ -28,7 +28,7 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
   };
 }
 
-/** On a machine without an agent, whose files would know the members. */
+/** For a machine without an agent, which has no state file with the member list. */
 function namedBy({ server, rpc: { agents } }: Config): KnownMembers | null {
   if (agents.length === 0) return null;
   const members = [...new Set([server.id, ...agents])];
@@ -40,8 +40,8 @@ async function readClusterSecret(path: string): Promise<Secret> {
     return await readSecretFile(path, "rpc.secret-file");
   } catch (error) {
     throw new CommandError((error as Error).message, {
-      next: "run it as the owner of that file, and give every node the same file with mode 0600 " +
-        "(openssl rand -hex 32 makes the first)",
+      next: "run it as the owner of that file; every node needs the same secret, with mode 0600 " +
+        "(create one with openssl rand -hex 32)",
     });
   }
 }
@@ -50,7 +50,7 @@ export function readConfig(found: FoundConfig): Config {
   return readWhole(found).config;
 }
 
-/** Reads the text of a config. The error lists each problem as `path:line:column key: sentence`. */
+/** Parses a config. The error lists each problem as `path:line:column key: message`. */
 export function readWhole({ path, text }: FoundConfig): DetailedConfig {
   const result = readConfigText(text);
   if (result.kind === "config") return result;

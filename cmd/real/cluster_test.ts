@@ -30,7 +30,7 @@ Deno.test("createCluster() passes a question on with its deadline and gives the 
   ]);
 });
 
-Deno.test("createCluster() tells an agent that said no from one that is not there", async () => {
+Deno.test("createCluster() distinguishes a rejection from an unreachable agent", async () => {
   const because = "for a reason";
   const question = { method: "node.ping", params: {}, deadlineMs: 70 } as const;
   const kinds = {
@@ -69,7 +69,7 @@ Deno.test("readConfig() lists every mistake with its line, below them one line t
   });
 });
 
-Deno.test("openCluster() asks at the config's endpoint, where nobody is, and ends in time", async () => {
+Deno.test("openCluster() calls the configured endpoint and fails in time if nothing listens", async () => {
   // A port that was just given back: nothing listens there.
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = listener.addr as Deno.NetAddr;

@@ -1,4 +1,4 @@
-/** What `xenon init` needs of this host: somebody to ask, its addresses, and chance. */
+/** What `xenon init` needs from this host: prompts, IP addresses, MySQL probes and randomness. */
 import { describe } from "../../agent/checks/registry.ts";
 import { loopbackOnly } from "../../agent/checks/remedies.ts";
 import { hostAddresses } from "../../agent/host/addresses.ts";
@@ -18,7 +18,6 @@ import { chooseRunning } from "../../agent/process/server.ts";
 const answerBytesMax = 1_024;
 const secretBytes = 32;
 
-/** The real one. */
 export function openSetup(): Setup {
   return {
     interactive: Deno.stdin.isTerminal(),
@@ -33,7 +32,7 @@ export function openSetup(): Setup {
   };
 }
 
-/** Where the programs of packages have their socket when no option file names it. */
+/** The default socket paths of MySQL's distribution packages. */
 const usualSockets = ["/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock"];
 const packagedProgram = "/usr/sbin/mysqld";
 const visitMs = 10_000;
@@ -63,7 +62,7 @@ async function welcome({ socket, port }: MysqlPlace, login: MysqlLogin): Promise
   return { kind: errorNumber > 0 ? "refused" : "silent", because };
 }
 
-/** What MariaDB says when it is asked who it is. */
+/** ER_UNKNOWN_SYSTEM_VARIABLE, which MariaDB returns for the query that identifies a server. */
 const unknownVariable = 1193;
 
 async function versionAt(endpoint: Endpoint): Promise<VersionRead> {
@@ -73,7 +72,7 @@ async function versionAt(endpoint: Endpoint): Promise<VersionRead> {
   return parseVersion(text(row, "version"));
 }
 
-/** Nothing where the server does not tell: the founding finds it out too, later. */
+/** Returns nothing if the settings cannot be read. `cluster add` checks them again. */
 async function lacks(endpoint: Endpoint): Promise<readonly string[]> {
   try {
     await using connection = await Connection.connect({ ...endpoint, connectMs: visitMs });
@@ -99,7 +98,7 @@ async function ask(question: string): Promise<string> {
   const buffer = new Uint8Array(answerBytesMax);
   const length = await Deno.stdin.read(buffer);
   if (length !== null) return new TextDecoder().decode(buffer.subarray(0, length)).trim();
-  throw new CommandError("Nothing was written: the answer was missing", {
+  throw new CommandError("Nothing was written: the input ended before the answer", {
     next: "end every answer with Enter, an empty one too, or give --address, --vip and --repluser",
   });
 }

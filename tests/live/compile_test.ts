@@ -13,7 +13,7 @@ async function failedCompile(baseBinary: string): Promise<string> {
   using folder = new TemporaryFolder();
   const command = ["env", `DENORT_BIN=${baseBinary}`, script, `${folder.path}/xenon`];
   const { stderrTail, ended } = await run(command, { deadlineMs: 180_000 });
-  assert.deepEqual(ended, { kind: "exited", code: 1 }, stderrTail);
+  assert.deepEqual(ended, { how: "exit", code: 1 }, stderrTail);
   assert.match(stderrTail, /DENORT_BIN=\S+ make compile[^]*"make build"/);
   assert.deepEqual([...Deno.readDirSync(folder.path)], []);
   return stderrTail;
