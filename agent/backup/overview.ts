@@ -1,0 +1,48 @@
+/** Summarises a catalog for the status, and decides whether the newest point still has a backup under it. */
+import type { ArchiveRound, RoundResult } from "../../backup/archive/archiver.ts";
+import { type Catalog, lineageOf, rangesOf } from "../../backup/repository/catalog.ts";
+import { emptySet, formatLine, isEmpty, subtract } from "../../mysql/gtid.ts";
+import type { Overview } from "./wire_backup.ts";
+
+const listedMax = 50;
+
+export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups" | "lastDrill"> {
+  const drill = catalog.drills.toSorted((a, b) => a.endedAt - b.endedAt).at(-1);
+  return {
+    ranges: catalog.histories.flatMap((history) => rangesOf(lineageOf(catalog, history)))
+      .map(({ history, from, to }) => ({ history, from, to })),
+    backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt)
+      .map(({ name, history, takenAt, source, bytes, storedBytes, damaged }) => (
+        { name, history, takenAt, source, bytes, storedBytes, damaged }
+      )),
+    lastDrill: drill === undefined ? null : {
+      endedAt: drill.endedAt,
+      node: drill.node,
+      ok: drill.ok,
+      seconds: drill.seconds,
+      message: drill.message,
+    },
+  };
+}
+
+export function overviewOf(
+  id: string,
+  { catalog, history, covered, unavailable }: RoundResult,
+  { log, damage }: ArchiveRound,
+): Overview {
+  const { ranges, backups, lastDrill } = contentsOf(catalog);
+  const newest = lineageOf(catalog, history).backups.at(-1);
+  const { number, reason, createdAt } = history;
+  return {
+    id,
+    history: { number, reason, createdAt },
+    ranges: ranges.slice(-listedMax),
+    backups: backups.slice(-listedMax),
+    lastDrill,
+    gap: formatLine(subtract(unavailable, newest?.gtids ?? emptySet)),
+    missingObjects: [...new Set([...catalog.unreadable, ...damage.objects])].slice(0, listedMax),
+    covered: formatLine(covered),
+    wanted: formatLine(unavailable),
+    purged: isEmpty(unavailable) ? "" : log.purged,
+  };
+}

@@ -1,0 +1,152 @@
+/** The jobs that the leader starts on a member: a backup into the repository, and a restore drill. */
+import * as v from "valibot";
+import { realDirectories } from "../../backup/files/real_directories.ts";
+import { backupsIn } from "../../backup/local/directory.ts";
+import type { BackupOptions } from "../../backup/local/request.ts";
+import { decodeManifest, manifestName } from "../../backup/local/manifest.ts";
+import { takeBackup } from "../../backup/local/take_backup.ts";
+import { type Clock, waitUnless } from "../../lib/clock.ts";
+import { contains, parse } from "../../mysql/gtid.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import { has } from "../../mysql/since.ts";
+import type { Config } from "../config/config_shape.ts";
+import type { JobKind, JobTask } from "../jobs/jobs.ts";
+import { repositorySettings, workDirectoryOf } from "./repository_keys.ts";
+import { notConfigured } from "./service.ts";
+import { type BackupStatus, jobNames, type JobParams, jobParamsSchema } from "./wire_backup.ts";
+import { type CallOptions, runInWorker } from "./worker_process.ts";
+
+export interface RepositoryJobOptions {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly mysqld: string;
+  readonly backupOptions: () => BackupOptions;
+  readonly executed: () => Promise<string>;
+  readonly leaderStatus: () => Promise<BackupStatus | null>;
+}
+
+const pollMs = 250;
+const leaderWaitMs = 600_000;
+/** Crash recovery of a large copy reports no progress. */
+const silenceMs = 6 * 3_600_000;
+const probeMs = 300_000;
+
+export function repositoryJobs(options: RepositoryJobOptions): Readonly<Record<string, JobKind>> {
+  const kind = (run: typeof backUp): JobKind => ({
+    accept: (params) => {
+      settingsIn(options.config);
+      return v.parse(jobParamsSchema, params);
+    },
+    run: (task) => run(options, task, v.parse(jobParamsSchema, task.wish)),
+  });
+  return { [jobNames.backup]: kind(backUp), [jobNames.drill]: kind(drill) };
+}
+
+async function backUp(options: RepositoryJobOptions, task: JobTask, params: JobParams): Promise<string> {
+  const settings = settingsIn(options.config);
+  const staging = `${await workDirectory(options.config)}/.xenon-backup`;
+  try {
+    if (task.resumed) {
+      // This only ends what the previous agent left running, and then fails.
+      await copy(options, task, staging).catch(() => {});
+      throw new Error("The agent was restarted during the backup");
+    }
+    const probe = { signal: task.signal, silenceMs: probeMs };
+    const exists = `The repository already has the backup ${params.name}`;
+    if (await runInWorker(settings, { task: "probe", params }, probe)) return exists;
+    const leader = { ...options, task, history: params.history };
+    // A copy that is older than the request might not close a gap in the archive.
+    let target: string | undefined;
+    await untilLeader(leader, "This server did not catch up with the primary", async (committed) =>
+      contains(parse(await options.executed()), parse(target ??= committed)));
+    await realDirectories.removeTree(staging);
+    await copy(options, task, staging);
+    const path = `${staging}/${backupsIn(await realDirectories.list(staging) ?? []).at(-1)}`;
+    const { gtids } = decodeManifest(await Deno.readTextFile(`${path}/${manifestName}`));
+    await untilLeader(leader, "The copy has transactions that the primary has not committed", (committed) =>
+      contains(parse(committed), parse(gtids)));
+    await task.remember({ step: "upload", memo: null });
+    task.say("Uploading the verified copy");
+    const bytes = await runInWorker(settings, { task: "upload", params: { ...params, path } }, following(task));
+    return bytes === null ? exists : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
+  } finally {
+    if (!task.agentEnds()) await realDirectories.removeTree(staging);
+  }
+}
+
+/** Makes a verified copy below `staging`. With the clone plugin the server copies itself, and needs no other member. */
+async function copy(options: RepositoryJobOptions, task: JobTask, staging: string): Promise<void> {
+  const base = options.backupOptions();
+  const local = has(await versionOf(options.mysqld), "the plugin clone");
+  await takeBackup({
+    ...base,
+    host: local ? { ...base.host, self: "" } : base.host,
+    retention: { keepCount: 0, keepDays: 0 },
+  }, {
+    ...task,
+    wish: { to: staging, from: local ? base.host.self : null, method: "auto" },
+    // A backup state in the status would suspend the purge of binary logs for an hour, as a rebuild does.
+    remember: (step) => task.remember({ ...step, word: "NONE" }),
+  });
+}
+
+async function untilLeader(
+  context: RepositoryJobOptions & { readonly task: JobTask; readonly history: number },
+  failure: string,
+  isMet: (committed: string) => boolean | Promise<boolean>,
+): Promise<void> {
+  const { clock, task, leaderStatus, history } = context;
+  for (const endsAt = clock.now() + leaderWaitMs; clock.now() < endsAt;) {
+    const status = await leaderStatus();
+    if ((status?.repository?.overview?.history.number ?? history) > history) {
+      throw new Error("The cluster started a new history during the backup");
+    }
+    if (typeof status?.committed === "string" && await isMet(status.committed)) return;
+    await waitUnless(task.signal, clock, pollMs);
+  }
+  throw new Error(`${failure} within ${leaderWaitMs / 60_000} minutes`);
+}
+
+async function drill(options: RepositoryJobOptions, task: JobTask, params: JobParams): Promise<string> {
+  const { config, mysqld } = options;
+  const settings = settingsIn(config);
+  const directory = `${await workDirectory(config)}/drill`;
+  try {
+    if (task.resumed) throw new Error("The agent was restarted during the restore drill");
+    await task.remember({ step: "restore", memo: null });
+    const variables = Object.fromEntries(await options.backupOptions().host.variables());
+    const drill = { ...params, node: config.server.id, directory, mysqld, variables };
+    const { ok, message, seconds } = await runInWorker(settings, { task: "drill", params: drill }, following(task));
+    if (!ok) throw new Error(message);
+    return `The drill ${message} in ${seconds} s`;
+  } catch (error) {
+    // A worker that was killed leaves its server running.
+    const cleanup = { signal: AbortSignal.timeout(probeMs), silenceMs: probeMs };
+    if (!task.agentEnds()) await runInWorker(settings, { task: "removeDrill", params: { directory } }, cleanup);
+    throw error;
+  }
+}
+
+function following(task: JobTask): CallOptions {
+  return {
+    signal: task.signal,
+    silenceMs,
+    onEvent: (event) => "say" in event ? task.say(event.say) : task.progress(event),
+  };
+}
+
+function settingsIn(config: Config) {
+  const settings = repositorySettings(config);
+  if (settings === null) throw new Error(notConfigured);
+  return settings;
+}
+
+async function workDirectory(config: Config): Promise<string> {
+  const path = workDirectoryOf(config);
+  try {
+    await Deno.mkdir(path, { recursive: true, mode: 0o755 });
+    return await Deno.realPath(path);
+  } catch (cause) {
+    throw new Error(`Cannot create ${path}: create it for the agent's account, or set repository.work-dir`, { cause });
+  }
+}

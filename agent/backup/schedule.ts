@@ -1,0 +1,43 @@
+/** Cron schedules with a time zone. A run that was missed while the cluster was down is made up once. */
+import { Cron } from "croner";
+
+export interface Schedule {
+  /** Empty means never. */
+  readonly cron: string;
+  readonly timeZone: string;
+}
+
+/** Null if the schedule is valid. */
+export function scheduleProblem(schedule: Schedule): string | null {
+  if (schedule.cron === "") return null;
+  // The library would also accept a date here.
+  if (schedule.cron.includes(":")) return "it is not a cron expression";
+  try {
+    return nextRun(schedule, 0) === null ? "it never matches" : null;
+  } catch (error) {
+    return (error as Error).message.replace(/^Cron\w+: /, "");
+  }
+}
+
+export function nextRun({ cron, timeZone }: Schedule, after: number): number | null {
+  if (cron === "") return null;
+  return new Cron(cron, { timezone: timeZone }).nextRun(new Date(after))?.getTime() ?? null;
+}
+
+/** The newest scheduled time in (`last`, `now`]; null if there is none. */
+export function dueRun(schedule: Schedule, last: number, now: number): number | null {
+  const isDue = (at: number | null): at is number => at !== null && at <= now;
+  if (!isDue(nextRun(schedule, last))) return null;
+  // Widening the window keeps the search short for a frequent schedule after a long pause.
+  for (let windowMs = 1_000;; windowMs *= 4) {
+    let due: number | null = null;
+    let next = nextRun(schedule, Math.max(last, now - windowMs));
+    for (; isDue(next) && next > (due ?? 0); next = nextRun(schedule, next)) due = next;
+    if (due !== null) return due;
+  }
+}
+
+/** The time that a backup's name stands for. */
+export function timeOfName(name: string): number {
+  return Date.parse(name.replace(/T(\d\d)-(\d\d)-/, "T$1:$2:"));
+}

@@ -1,0 +1,86 @@
+/** What is wrong with point-in-time recovery. None of it affects commits or failovers. */
+import { describeReason } from "../../backup/archive/choose_history.ts";
+import { formatTime } from "../../backup/recovery/target.ts";
+import type { BackupStatus, Overview, RepositoryStatus } from "./wire_backup.ts";
+
+export type BackupWarningName =
+  | "repository_unusable"
+  | "repository_damaged"
+  | "archive_lagging"
+  | "archive_gap"
+  | "archive_new_history"
+  | "backup_overdue"
+  | "restore_drill_failed";
+
+export interface BackupWarning {
+  readonly name: BackupWarningName;
+  readonly message: string;
+}
+
+/** Lag beyond the interval that is not yet worth a warning. */
+const lagToleranceMs = 25_000;
+/** A backup that is due may take this long before it counts as overdue. */
+const backupToleranceMs = 6 * 3_600_000;
+const newHistoryMs = 3_600_000;
+const shownMax = 200;
+
+export function backupWarnings(
+  { repository, committed, accessError }: BackupStatus,
+  { now, archiveIntervalMs }: { readonly now: number; readonly archiveIntervalMs: number },
+): readonly BackupWarning[] {
+  if (repository === null) return [];
+  if (committed === null) {
+    const message = `this node cannot use the backup repository: ${accessError}`;
+    return accessError === null ? [] : [{ name: "repository_unusable", message }];
+  }
+  const { error, lagSeconds, overview, location } = repository;
+  const lagging = 1_000 * (lagSeconds ?? 0) > archiveIntervalMs + lagToleranceMs;
+  const found: readonly (readonly [BackupWarningName, string | false | null])[] = [
+    ["repository_unusable", error !== null && `binary logs are not being archived: ${error}`],
+    [
+      "archive_lagging",
+      lagging && `the binary log archive is ${Math.round(lagSeconds ?? 0)} s behind: ` +
+        `check the connection to ${location} and repository.bandwidth-mb`,
+    ],
+    ["backup_overdue", overdue(repository, now)],
+    ...overview === null ? [] : ofContents(overview, now),
+  ];
+  return found.flatMap(([name, message]) => message ? [{ name, message }] : []);
+}
+
+function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number): string | null {
+  if (lastBackupError !== null) {
+    return `the last backup failed on ${lastBackupError}. Fix that and run: xenon backup now`;
+  }
+  if (backupDueAt === null || now - backupDueAt < backupToleranceMs) return null;
+  return `the backup that was due at ${formatTime(backupDueAt)} is not finished: see xenon backup list`;
+}
+
+function ofContents({ gap, missingObjects, history, lastDrill, backups }: Overview, now: number) {
+  const { number, reason, createdAt } = history;
+  const hasBackup = backups.some((backup) => backup.history === number);
+  return [
+    [
+      "archive_gap",
+      gap !== "" && `the archive lacks ${gap.slice(0, shownMax)}, so later points cannot be restored ` +
+        "until the next backup. One starts automatically",
+    ],
+    [
+      "repository_damaged",
+      missingObjects.length > 0 &&
+      `repository objects are missing or damaged (${missingObjects.slice(0, 3).join(", ")}): ` +
+        "remove any lifecycle rule of the bucket, and run: xenon backup verify",
+    ],
+    [
+      "archive_new_history",
+      reason !== "first" && (!hasBackup || now - createdAt < newHistoryMs) &&
+      `history ${number} of the archive started at ${formatTime(createdAt)} ${describeReason(reason)}: ` +
+        "see xenon backup list",
+    ],
+    [
+      "restore_drill_failed",
+      lastDrill?.ok === false &&
+      `the restore drill on ${lastDrill.node} failed: ${lastDrill.message}. Fix that and run: xenon backup drill`,
+    ],
+  ] as const;
+}

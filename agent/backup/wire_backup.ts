@@ -1,0 +1,88 @@
+/** What agents report about the backup repository. Times are milliseconds since 1970. */
+import * as v from "valibot";
+
+const time = v.pipe(v.number(), v.finite());
+const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
+
+export const jobKindSchema = v.picklist(["backup", "drill"]);
+export type RepositoryJobKind = v.InferOutput<typeof jobKindSchema>;
+
+/** The content of the repository, as the leader last read it. */
+export const overviewSchema = v.object({
+  id: v.string(),
+  history: v.object({ number: v.number(), reason: v.string(), createdAt: time }),
+  ranges: list(v.object({ history: v.number(), from: time, to: time })),
+  /** Oldest first. */
+  backups: list(v.object({
+    name: v.string(),
+    history: v.number(),
+    takenAt: time,
+    source: v.string(),
+    bytes: v.number(),
+    storedBytes: v.number(),
+    damaged: v.boolean(),
+  })),
+  lastDrill: v.nullable(v.object({
+    endedAt: time,
+    node: v.string(),
+    ok: v.boolean(),
+    seconds: v.number(),
+    message: v.string(),
+  })),
+  /** Transactions after the newest backup that are not archived and that the primary's binary log lacks. */
+  gap: v.string(),
+  missingObjects: list(v.string()),
+  /** The transactions that need no archiving any more, for the purge of binary logs. */
+  covered: v.string(),
+  /** Like `gap`, including older transactions. Other members archive them if their logs have them. */
+  wanted: v.string(),
+  /** The primary's gtid_purged, while `wanted` is not empty. */
+  purged: v.string(),
+});
+
+export type Overview = Readonly<v.InferOutput<typeof overviewSchema>>;
+
+export const repositoryStatusSchema = v.object({
+  location: v.string(),
+  /** Null until the leader has read the repository. */
+  overview: v.nullable(overviewSchema),
+  /** The age of the oldest committed transaction that is not archived; null without a leader. */
+  lagSeconds: v.nullable(v.number()),
+  /** Why archiving fails. */
+  error: v.nullable(v.string()),
+  /** Why the last attempt at a backup failed. */
+  lastBackupError: v.nullable(v.string()),
+  nextBackupAt: v.nullable(time),
+  /** A scheduled backup that is not in the repository yet was due at this time. */
+  backupDueAt: v.nullable(time),
+  running: v.nullable(v.object({ node: v.string(), kind: jobKindSchema, job: v.number() })),
+});
+
+export type RepositoryStatus = Readonly<v.InferOutput<typeof repositoryStatusSchema>>;
+
+export const backupStatusSchema = v.object({
+  /** Null if the node has no repository configured. */
+  repository: v.nullable(repositoryStatusSchema),
+  /** The leader's committed GTID set; null on other nodes. */
+  committed: v.nullable(v.string()),
+  /** Why this node cannot use the repository. */
+  accessError: v.nullable(v.string()),
+});
+
+export type BackupStatus = Readonly<v.InferOutput<typeof backupStatusSchema>>;
+
+export const startParamsSchema = v.object({ kind: v.optional(jobKindSchema, "backup") });
+export const startedSchema = v.object({ node: v.string(), job: v.number() });
+export type Started = Readonly<v.InferOutput<typeof startedSchema>>;
+
+/** The parameters of the jobs "repository-backup" and "restore-drill". */
+export const jobParamsSchema = v.object({
+  /** The scheduled time, or the time of the request. */
+  name: v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ$/)),
+  repository: v.string(),
+  history: v.pipe(v.number(), v.safeInteger()),
+});
+
+export type JobParams = Readonly<v.InferOutput<typeof jobParamsSchema>>;
+
+export const jobNames = { backup: "repository-backup", drill: "restore-drill" } as const;

@@ -1,0 +1,140 @@
+/** The tasks of the backup worker, a child process that keeps compression and repository I/O out of the agent. */
+import { type ArchiveRound, Archiver, type LocalLog } from "../../backup/archive/archiver.ts";
+import { removeRestore } from "../../backup/recovery/restore_state.ts";
+import { type RestoreHost, runRestore } from "../../backup/recovery/run_restore.ts";
+import { formatTime } from "../../backup/recovery/target.ts";
+import { uploadBackup } from "../../backup/repository/backups.ts";
+import { maintain } from "../../backup/repository/expire.ts";
+import { type Drill, keys } from "../../backup/repository/records.ts";
+import { Repository } from "../../backup/repository/repository.ts";
+import type { RetentionPolicy } from "../../backup/repository/retention.ts";
+import type { RepositorySettings } from "../../backup/repository/settings.ts";
+import { plural } from "../../lib/plural.ts";
+import { formatLine } from "../../mysql/gtid.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { isolateScratch } from "../jobs/scratch_keyring.ts";
+import { overviewOf } from "./overview.ts";
+import type { JobParams } from "./wire_backup.ts";
+
+export type WorkerEvent =
+  | { readonly say: string }
+  | { readonly step: string; readonly bytesDone: number; readonly bytesTotal: number };
+
+interface DrillTask extends JobParams {
+  readonly node: string;
+  readonly directory: string;
+  readonly mysqld: string;
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+export const temporaryServerMemoryBytes = 256 * 2 ** 20;
+
+export function restoreHost(mysqld: string, variables: RestoreHost["variables"]): RestoreHost {
+  return { mysqld, variables, isolate: (request) => isolateScratch(variables, request) };
+}
+
+/** Parameters and results travel as JSON. */
+export class WorkerTasks {
+  readonly #settings: RepositorySettings;
+  readonly #signal: AbortSignal;
+  readonly #emit: (event: WorkerEvent) => void;
+  #archiver: { readonly id: string; readonly archiver: Archiver } | null = null;
+
+  constructor(settings: RepositorySettings, signal: AbortSignal, emit: (event: WorkerEvent) => void) {
+    this.#settings = settings;
+    this.#signal = signal;
+    this.#emit = emit;
+  }
+
+  /** `create` allows initialising an empty location. */
+  async archive(round: ArchiveRound & { readonly create: boolean }) {
+    if (this.#archiver === null) {
+      const repository = await Repository.open(this.#settings, { create: round.create, signal: this.#signal });
+      this.#archiver = { id: repository.id, archiver: new Archiver(repository) };
+    }
+    const { id, archiver } = this.#archiver;
+    const result = await archiver.round(round).catch((error) => {
+      // The repository may have been replaced or unmounted, so the next round opens it again.
+      this.#archiver = null;
+      throw error;
+    });
+    return result === null ? null : { ...overviewOf(id, result, round), behind: result.behind };
+  }
+
+  async fill(
+    task: Omit<JobParams, "name"> & { readonly wanted: string; readonly preceding: string; readonly log: LocalLog },
+  ): Promise<string> {
+    return formatLine(await new Archiver(await this.#open(task.repository)).fill(task, task.log));
+  }
+
+  async maintain(task: Omit<JobParams, "name"> & { readonly policy: RetentionPolicy }) {
+    return await maintain(await this.#open(task.repository), { ...task, now: Date.now() });
+  }
+
+  /** Proves that this host reaches the repository and has its key. True if the named backup exists. */
+  async probe(task: { readonly repository: string; readonly name?: string }): Promise<boolean> {
+    const { store } = await this.#open(task.repository);
+    return task.name !== undefined && await store.get(keys.backup(task.name)) !== null;
+  }
+
+  /** Returns the stored bytes, or null if another member has stored this backup. */
+  async upload(task: JobParams & { readonly path: string }): Promise<number | null> {
+    const record = await uploadBackup(await this.#open(task.repository, true), {
+      ...task,
+      progress: (bytesDone, bytesTotal) => this.#emit({ step: "upload", bytesDone, bytesTotal }),
+    });
+    return record?.parts.reduce((sum, { bytes }) => sum + bytes, 0) ?? null;
+  }
+
+  /** Restores the newest point, records the outcome in the repository, and removes the server. */
+  async drill(task: DrillTask): Promise<Drill> {
+    const repository = await this.#open(task.repository, true);
+    const startedAt = performance.now();
+    const outcome = await this.#restoreLatest(repository, task).then(
+      (message) => ({ ok: true, message }),
+      (error) => ({ ok: false, message: messageOf(error).slice(0, 1_000) }),
+    );
+    const seconds = Math.round((performance.now() - startedAt) / 100) / 10;
+    await removeRestore(task.directory);
+    this.#signal.throwIfAborted();
+    const drill = { endedAt: Date.now(), node: task.node, seconds, ...outcome };
+    await repository.write(keys.drill(task.name), drill);
+    return drill;
+  }
+
+  async removeDrill({ directory }: { readonly directory: string }): Promise<boolean> {
+    return await removeRestore(directory);
+  }
+
+  async #restoreLatest(repository: Repository, task: DrillTask): Promise<string> {
+    let summary = "";
+    await removeRestore(task.directory);
+    await runRestore({
+      repository,
+      request: { target: { kind: "latest" }, history: task.history, backup: null },
+      result: "server",
+      directory: task.directory,
+      host: restoreHost(task.mysqld, new Map(Object.entries(task.variables))),
+      memoryBytes: temporaryServerMemoryBytes,
+      signal: this.#signal,
+      reporter: {
+        planned: ({ backup, transactions, lastKept }) => {
+          summary = `restored ${backup.name} and ${plural(transactions, "transaction")}` +
+            (lastKept === null || transactions === 0 ? "" : ` up to ${formatTime(lastKept.at)}`);
+        },
+        say: (say) => this.#emit({ say }),
+        progress: (step, bytesDone, bytesTotal) => this.#emit({ step, bytesDone, bytesTotal }),
+      },
+    });
+    return summary;
+  }
+
+  async #open(id: string, patient = false): Promise<Repository> {
+    const repository = await Repository.open(this.#settings, { patient, signal: this.#signal });
+    if (repository.id === id) return repository;
+    throw new Error(
+      `${repository.location} is a different repository here than on the primary: ` +
+        "give all members the same [repository] url, and mount a directory on all of them",
+    );
+  }
+}

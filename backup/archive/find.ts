@@ -1,0 +1,67 @@
+/** Searches the archived binary logs for transactions by table, text and time. */
+import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
+import type { Segment } from "../repository/catalog.ts";
+import type { Repository } from "../repository/repository.ts";
+import { gtidOf, holds } from "./log_file.ts";
+import { openPieces, piecesOf } from "./pieces.ts";
+import { type Statement, statementsOf, summarize, touchesTable, unreadablePayload } from "./statements.ts";
+
+export interface Search {
+  readonly table: string | null;
+  /** Case-insensitive. */
+  readonly text: string | null;
+  readonly since: number;
+  readonly until: number;
+  readonly limit: number;
+}
+
+export interface Match {
+  readonly gtid: string;
+  readonly at: number;
+  readonly history: number;
+  readonly statement: string;
+}
+
+/** The last `limit` matches, oldest first. The search runs backwards, because mistakes are usually recent. */
+export async function findTransactions(
+  repository: Repository,
+  segments: readonly Segment[],
+  search: Search,
+): Promise<readonly Match[]> {
+  const inTime = ({ firstAt, lastAt }: Pick<Segment, "firstAt" | "lastAt">) =>
+    lastAt >= search.since && firstAt <= search.until;
+  let matches: Match[] = [];
+  let seen: GtidSet = emptySet;
+  // An intact duplicate makes a damaged segment unnecessary.
+  const intact = segments.reduce((all, one) => one.damaged ? all : union(all, one.gtids), emptySet);
+  for (const segment of segments.filter(inTime).toReversed()) {
+    if (segment.damaged && contains(intact, segment.gtids)) continue;
+    const pieces = await Array.fromAsync(piecesOf(repository, [segment], subtract(segment.gtids, seen)));
+    seen = union(seen, segment.gtids);
+    for await (const { piece, file } of openPieces(repository, pieces.filter(inTime).reverse())) {
+      const found: Match[] = [];
+      for (const transaction of file.transactions()) {
+        const { at } = transaction;
+        if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
+        const statements = matching(statementsOf(file, transaction), search);
+        if (statements === null) continue;
+        const statement = summarize(statements);
+        found.push({ gtid: gtidOf(transaction), at, history: segment.history, statement });
+        if (found.length > search.limit) found.shift();
+      }
+      matches = [...found, ...matches];
+      if (matches.length >= search.limit) return matches.slice(-search.limit);
+    }
+  }
+  return matches;
+}
+
+/** The statements to show; null if the transaction does not match. */
+function matching(all: readonly Statement[], { table, text }: Search): readonly Statement[] | null {
+  if (all.some((statement) => statement.text === unreadablePayload)) return all;
+  const ofTable = table === null ? all : all.filter((statement) => touchesTable(statement, table));
+  if (text === null) return table !== null && ofTable.length === 0 ? null : ofTable;
+  const normal = (sql: string) => sql.replaceAll("`", "").replace(/\s+/g, " ").toLowerCase();
+  const found = ofTable.filter((statement) => normal(statement.text).includes(normal(text)));
+  return found.length === 0 ? null : found;
+}

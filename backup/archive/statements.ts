@@ -1,0 +1,144 @@
+/** Extracts the statements and changed tables of a transaction, for searching and for showing it. */
+import { zstdDecompressSync } from "node:zlib";
+import { eventType, headerBytes, readHeader } from "../../mysql/binary_log/events.ts";
+import type { LogFile, Transaction } from "./log_file.ts";
+
+export interface Statement {
+  /** The SQL text, or a summary such as "DELETE rows in shop.orders" for row events. */
+  readonly text: string;
+  /** The table of a row event. */
+  readonly table: string | null;
+  /** The default database of an SQL statement, or the database of `table`. */
+  readonly database: string;
+}
+
+const tableMap = 19;
+/** The original SQL, which the server logs with binlog_rows_query_log_events = ON. */
+const rowsQuery = 29;
+const rowVerbs: Readonly<Record<number, string>> = {
+  23: "INSERT",
+  24: "UPDATE",
+  25: "DELETE",
+  30: "INSERT",
+  31: "UPDATE",
+  32: "DELETE",
+  39: "UPDATE",
+};
+const textBytesMax = 2 ** 16;
+const statementsMax = 1_000;
+const payloadBytesMax = 64 * 2 ** 20;
+const checksumBytes = 4;
+const utf8 = new TextDecoder();
+
+export function statementsOf(file: LogFile, { start, end }: Transaction): readonly Statement[] {
+  const collector = new Collector();
+  const trailer = hasChecksums(file.header) ? checksumBytes : 0;
+  for (const event of file.events(start, end)) {
+    const length = event.end - event.start - headerBytes - trailer;
+    if (event.type === eventType.payload) {
+      collector.addCompressed(file.body(event, Math.min(length, payloadBytesMax)));
+    } else {
+      collector.add(event.type, file.body(event, Math.min(length, textBytesMax)));
+    }
+  }
+  return collector.statements;
+}
+
+/** The format description ends with the checksum algorithm and its own checksum. */
+function hasChecksums(header: Uint8Array): boolean {
+  return header[4 + readHeader(header.subarray(4)).bytes - checksumBytes - 1] === 1;
+}
+
+class Collector {
+  readonly #found = new Map<string, Statement>();
+  readonly #tables = new Map<string, { readonly database: string; readonly table: string }>();
+
+  get statements(): readonly Statement[] {
+    return [...this.#found.values()];
+  }
+
+  add(type: number, body: Uint8Array): void {
+    const verb = rowVerbs[type];
+    if (verb !== undefined) {
+      const { database = "", table = "" } = this.#tables.get(tableId(body)) ?? {};
+      this.#keep({ text: `${verb} rows in ${database}.${table}`, table, database });
+    } else if (type === tableMap) {
+      const databaseEnd = 9 + body[8]!;
+      const database = utf8.decode(body.subarray(9, databaseEnd));
+      const name = body.subarray(databaseEnd + 2, databaseEnd + 2 + body[databaseEnd + 1]!);
+      this.#tables.set(tableId(body), { database, table: utf8.decode(name) });
+    } else if (type === rowsQuery) {
+      this.#keep({ text: utf8.decode(body.subarray(1)), table: null, database: "" });
+    } else if (type === eventType.query) {
+      const databaseStart = 13 + body[11]! + 256 * body[12]!;
+      const databaseEnd = databaseStart + body[8]!;
+      const text = utf8.decode(body.subarray(databaseEnd + 1));
+      if (text === "BEGIN" || text === "COMMIT") return;
+      const database = utf8.decode(body.subarray(databaseStart, databaseEnd));
+      this.#keep({ text: withoutPasswords(text), table: null, database });
+    }
+  }
+
+  /** With binlog_transaction_compression, one event holds the others as a zstd frame without checksums. */
+  addCompressed(body: Uint8Array): void {
+    let events: Uint8Array;
+    try {
+      events = zstdDecompressSync(body.subarray(payloadStart(body)), { maxOutputLength: payloadBytesMax });
+    } catch {
+      return this.#keep({ text: unreadablePayload, table: null, database: "" });
+    }
+    for (let start = 0; start + headerBytes <= events.length;) {
+      const { type, bytes } = readHeader(events.subarray(start));
+      this.add(type, events.subarray(start + headerBytes, start + Math.min(bytes, textBytesMax)));
+      start += Math.max(headerBytes, bytes);
+    }
+  }
+
+  #keep(statement: Statement): void {
+    // Row summaries are bounded by the number of tables.
+    if (statement.table === null && this.#found.size >= statementsMax) return;
+    this.#found.set(statement.text, statement);
+  }
+}
+
+/** Matches every search, because its tables are unknown. */
+export const unreadablePayload = "(a compressed transaction that is too large to inspect)";
+
+/** The payload follows a list of type, length and value, which ends with the type 0. */
+function payloadStart(body: Uint8Array): number {
+  let offset = 0;
+  while (offset < body.length && body[offset] !== 0) offset += 2 + body[offset + 1]!;
+  return offset + 1;
+}
+
+function tableId(body: Uint8Array): string {
+  return body.subarray(0, 6).join();
+}
+
+/** The server logs account statements with password hashes. */
+function withoutPasswords(text: string): string {
+  return /\bIDENTIFIED\b/i.test(text) && /^\s*(CREATE USER|ALTER USER|GRANT)\b/i.test(text)
+    ? text.replace(/\bIDENTIFIED\b.*/is, "IDENTIFIED ...")
+    : text;
+}
+
+/** One line that is safe to print in a terminal. */
+export function summarize(statements: readonly Statement[], lengthMax = 200): string {
+  const text = statements.map((statement) => statement.text).join("; ")
+    .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ").trim() || "(empty transaction)";
+  return text.length > lengthMax ? `${text.slice(0, lengthMax - 3)}...` : text;
+}
+
+/** `name` is TABLE or DATABASE.TABLE. SQL is matched by words, so a column of that name matches too. */
+export function touchesTable({ text, table, database }: Statement, name: string): boolean {
+  const plain = name.replaceAll("`", "").toLowerCase();
+  const [schema, wanted] = plain.includes(".") ? plain.split(/\.(.*)/s) : [undefined, plain];
+  const inSchema = schema === undefined || schema === database.toLowerCase();
+  if (table !== null) return inSchema && table.toLowerCase() === wanted;
+  const sql = text.replaceAll("`", "").toLowerCase();
+  const word = (pattern: string) => new RegExp(`(?<![\\w$.])${pattern}(?![\\w$])`).test(sql);
+  const qualifier = schema === undefined ? "[\\w$-]+" : RegExp.escape(schema);
+  return word(`${qualifier}\\.${RegExp.escape(wanted ?? "")}`) ||
+    (inSchema && word(RegExp.escape(wanted ?? ""))) ||
+    (schema !== undefined && word(`drop\\s+(database|schema)\\s+(if\\s+exists\\s+)?${qualifier}`));
+}

@@ -1,0 +1,265 @@
+/** Turns a restore target into an exact GTID set, and chooses the backup and binary logs that produce it. */
+import {
+  contains,
+  count,
+  emptySet,
+  formatLine,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  parse,
+  subtract,
+  union,
+} from "../../mysql/gtid.ts";
+import { GtidCollector, gtidOf, holds, type Transaction } from "../archive/log_file.ts";
+import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
+import { statementsOf, summarize } from "../archive/statements.ts";
+import {
+  type Backup,
+  type Catalog,
+  chainFrom,
+  type Lineage,
+  lineageOf,
+  parentOf,
+  rangesOf,
+  runsBeside,
+  type Segment,
+  withDamage,
+} from "../repository/catalog.ts";
+import { directoryOf, findDamage, readCatalog } from "../repository/catalog_reader.ts";
+import { DamagedObject, type History } from "../repository/records.ts";
+import type { Repository } from "../repository/repository.ts";
+import { formatTime, type Target } from "./target.ts";
+
+export interface PlanRequest {
+  readonly target: Target;
+  /** Null chooses the history that was current at the target. */
+  readonly history: number | null;
+  /** Null chooses the newest backup that leads to the target. */
+  readonly backup: string | null;
+}
+
+export interface ShownTransaction {
+  readonly gtid: string;
+  readonly at: number;
+  readonly statement: string;
+}
+
+export interface Plan {
+  readonly history: number;
+  readonly backup: Backup;
+  /** The restored server must have exactly this set. */
+  readonly gtids: GtidSet;
+  readonly segments: readonly Segment[];
+  readonly transactions: number;
+  readonly logBytes: number;
+  /** Null if that transaction is not in the archive. */
+  readonly lastKept: ShownTransaction | null;
+  readonly firstLeftOut: ShownTransaction | null;
+}
+
+/** `fixed` is the set of an interrupted restore, which must not move when the archive has grown since. */
+export async function planRestore(
+  repository: Repository,
+  request: PlanRequest,
+  fixed: GtidSet | null = null,
+): Promise<Plan> {
+  const listed = await readCatalog(repository);
+  const damage = await findDamage(repository, listed);
+  const catalog = withDamage(listed, damage);
+  const history = historyFor(catalog, request);
+  const lineage = lineageOf(catalog, history);
+  const explain = (problem: string) => refusal(problem, lineage, damage.objects);
+  if (lineage.backups.length === 0) throw explain(`history ${history.number} has no usable backup`);
+  const { target } = request;
+  if (target.kind === "latest" && fixed === null && catalog.unreadable.some(isDataRecord)) {
+    throw explain("the newest transaction is unknown because a catalog record is damaged");
+  }
+  const gtids = fixed ?? await resolve(repository, lineage, target);
+  if (typeof gtids === "string") throw explain(gtids);
+  const route = routeTo(gtids, lineage, request.backup);
+  if (typeof route === "string") throw explain(route);
+  const wanted = subtract(gtids, route.backup.gtids);
+  const logBytes = await measure(repository, route.segments, wanted).catch((error) => {
+    throw error instanceof DamagedObject ? explain(`${error.key} is missing or damaged`) : error;
+  });
+  return {
+    history: history.number,
+    ...route,
+    gtids,
+    transactions: Number(count(wanted)),
+    logBytes,
+    ...await edgesOf(repository, lineage, gtids),
+  };
+}
+
+function isDataRecord(key: string): boolean {
+  return !key.startsWith("catalog/drills/");
+}
+
+function refusal(problem: string, lineage: Lineage, missing: readonly string[]): Error {
+  const ranges = rangesOf(lineage).map(({ from, to }) => `${formatTime(from)} to ${formatTime(to)}`);
+  return new Error(
+    `Cannot restore: ${problem}. ` +
+      (missing.length > 0 ? `Missing or damaged objects: ${missing.slice(0, 3).join(", ")}. ` : "") +
+      (ranges.length > 0 ? `Recoverable with --time: ${ranges.join(", ")}` : "Nothing is recoverable"),
+  );
+}
+
+function historyFor(catalog: Catalog, { target, history: number }: PlanRequest): History {
+  const { histories } = catalog;
+  const newest = histories.at(-1);
+  if (newest === undefined) throw new Error("Cannot restore: the repository has no backup yet");
+  if (number !== null) {
+    const named = histories.find((history) => history.number === number);
+    if (named !== undefined) return named;
+    throw new Error(`Cannot restore: there is no history ${number}; the newest is ${newest.number}`);
+  }
+  if (target.kind === "before") {
+    const segment = catalog.segments.findLast(({ gtids }) => contains(gtids, parse(target.gtid)));
+    return histories.find((history) => history.number === segment?.history) ?? newest;
+  }
+  const rival = histories.findLast((other) => runsBeside(catalog, other, newest));
+  if (rival !== undefined) {
+    throw new Error(
+      `Cannot restore: two clusters have archived into this repository at the same time. ` +
+        `Choose --history ${rival.number} or --history ${newest.number}`,
+    );
+  }
+  let history = newest;
+  while (target.kind === "time" && target.at < history.createdAt) {
+    const parent = parentOf(catalog, history);
+    if (parent === undefined) break;
+    history = parent;
+  }
+  return history;
+}
+
+/** The GTID set at the target, or the reason why it is unknown. */
+async function resolve(
+  repository: Repository,
+  lineage: Lineage,
+  target: Target,
+): Promise<GtidSet | string> {
+  const { segments, backups, history } = lineage;
+  const everything = (items: readonly { readonly gtids: GtidSet }[]) =>
+    items.reduce((all, { gtids }) => union(all, gtids), emptySet);
+  const logged = segments.reduce((all, { before }) => union(all, before), everything(segments));
+  if (target.kind === "latest") return union(union(logged, everything(backups)), parse(history.start));
+  if (target.kind === "before") {
+    const wanted = parse(target.gtid);
+    for await (const piece of piecesOf(repository, intactFirst(segments), wanted)) {
+      return await setBefore(repository, piece, (transaction) => holds(wanted, transaction));
+    }
+    return `${target.gtid} is not in the archive. It has expired or is not archived yet`;
+  }
+  const { at } = target;
+  // Damaged segments count here, because the pieces before the damage may be all that is needed.
+  const hopeful = { ...lineage, segments: segments.map((one) => ({ ...one, damaged: false })) };
+  const range = rangesOf(hopeful).find(({ from, to }) => from <= at && at <= to);
+  if (range === undefined) return `${formatTime(at)} is not covered; --latest restores the newest point`;
+  if (at === range.to) return range.gtids;
+  const later = segments.filter(({ lastAt }) => lastAt > at);
+  for await (const piece of piecesOf(repository, later)) {
+    if (piece.firstAt > at) return piece.before;
+    if (piece.lastAt > at) return await setBefore(repository, piece, (one) => one.at > at);
+  }
+  return range.gtids;
+}
+
+function intactFirst(segments: readonly Segment[]): readonly Segment[] {
+  return segments.toSorted((a, b) => Number(a.damaged) - Number(b.damaged));
+}
+
+async function setBefore(
+  repository: Repository,
+  piece: StoredPiece,
+  isLeftOut: (transaction: Transaction) => boolean,
+): Promise<GtidSet> {
+  const kept = new GtidCollector();
+  for await (const { file } of openPieces(repository, [piece])) {
+    for (const transaction of file.transactions()) {
+      if (isLeftOut(transaction)) break;
+      kept.add(transaction);
+    }
+  }
+  return union(piece.before, kept.set);
+}
+
+function routeTo(
+  gtids: GtidSet,
+  { backups, segments }: Lineage,
+  name: string | null,
+): Pick<Plan, "backup" | "segments"> | string {
+  const named = backups.filter((backup) => name === null || backup.name === name);
+  if (named.length === 0) return `this history has no usable backup named ${name}`;
+  const backup = named.findLast((one) => contains(gtids, one.gtids));
+  if (backup === undefined) return `the target is earlier than the backup ${named[0]?.name}`;
+  const chain = chainFrom(backup.gtids, segments);
+  if (contains(chain.gtids, gtids)) return { backup, segments: chain.segments };
+  const archived = segments.reduce((all, one) => union(all, one.gtids), backup.gtids);
+  const gap = subtract(gtids, archived);
+  return `the archive has a gap: ${formatLine(isEmpty(gap) ? subtract(gtids, chain.gtids) : gap)}`;
+}
+
+/** The bytes to replay. Throws if a needed piece is missing, so that a dry run reports it too. */
+async function measure(
+  repository: Repository,
+  segments: readonly Segment[],
+  wanted: GtidSet,
+): Promise<number> {
+  const doubtful = segments.filter(({ damaged }) => damaged).map(directoryOf);
+  const sizes = new Map<string, number>();
+  for (const directory of doubtful) {
+    for await (const { key, bytes } of repository.store.list(directory)) sizes.set(key, bytes);
+  }
+  let total = 0;
+  for await (const { key, parts, bytes } of piecesOf(repository, segments, wanted)) {
+    total += bytes;
+    if (!doubtful.some((directory) => key.startsWith(directory))) continue;
+    const absent = parts.findIndex((part, index) => sizes.get(repository.partKey(key, index)) !== part.bytes);
+    if (absent >= 0) throw new DamagedObject(repository.partKey(key, absent), "is missing");
+  }
+  return total;
+}
+
+async function edgesOf(
+  repository: Repository,
+  { segments }: Lineage,
+  gtids: GtidSet,
+): Promise<Pick<Plan, "lastKept" | "firstLeftOut">> {
+  const keeping = segments.filter((one) => !isEmpty(intersect(one.gtids, gtids)));
+  const reach = (one: Segment) => count(one.before) + count(intersect(one.gtids, gtids));
+  const last = keeping.toSorted((a, b) => Number(reach(a) - reach(b))).slice(-1);
+  const kept = (await Array.fromAsync(piecesOf(repository, last, gtids))).at(-1);
+  const next = segments.find((one) => !contains(gtids, one.gtids));
+  const [left] = next === undefined
+    ? []
+    : await Array.fromAsync(piecesOf(repository, [next], subtract(next.gtids, gtids)));
+  return {
+    lastKept: await show(repository, kept, "last"),
+    firstLeftOut: await show(repository, left, "first"),
+  };
+}
+
+async function show(
+  repository: Repository,
+  piece: StoredPiece | undefined,
+  which: "first" | "last",
+): Promise<ShownTransaction | null> {
+  try {
+    for await (const { piece: { gtids }, file } of openPieces(repository, piece ? [piece] : [])) {
+      let found: Transaction | null = null;
+      for (const transaction of file.transactions()) {
+        if (holds(gtids, transaction)) found = transaction;
+        if (found !== null && which === "first") break;
+      }
+      if (found === null) return null;
+      return { gtid: gtidOf(found), at: found.at, statement: summarize(statementsOf(file, found)) };
+    }
+  } catch (error) {
+    // The restore may not need this piece. If it does, the replay reports it.
+    if (!(error instanceof DamagedObject)) throw error;
+  }
+  return null;
+}

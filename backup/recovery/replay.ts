@@ -1,0 +1,157 @@
+/**
+ * Replays archived binary logs through MySQL's parallel applier. The applier reports neither a missing transaction
+ * nor a skipped one, so the resulting GTID set is compared with the plan.
+ */
+import type { Connection } from "../../mysql/client/client.ts";
+import { type Dialect, dialectOf, sourceKeyword } from "../../mysql/sql/dialect.ts";
+import {
+  compare,
+  count,
+  formatLine,
+  type GtidSet,
+  isEmpty,
+  parse,
+  subtract,
+} from "../../mysql/gtid.ts";
+import { text } from "../../mysql/sql/rows.ts";
+import { quoteString } from "../../mysql/sql/quote.ts";
+import { pause } from "../../lib/real_clock.ts";
+import { openPieces, piecesOf } from "../archive/pieces.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { padded } from "../repository/records.ts";
+import type { Repository } from "../repository/repository.ts";
+import type { Plan } from "./plan.ts";
+import { type RelayBatch, relayBatches } from "./relay_batches.ts";
+import type { TemporaryServer } from "./temporary_server.ts";
+
+export interface ReplayOptions {
+  readonly repository: Repository;
+  readonly plan: Pick<Plan, "gtids" | "segments">;
+  readonly server: TemporaryServer;
+  readonly signal: AbortSignal;
+  /** Receives the bytes of binary log that are applied. */
+  readonly progress: (bytesDone: number) => void;
+}
+
+const limits = { deadlineMs: 600_000 };
+const pollMs = 50;
+/** An idle applier that still lacks transactions after so many polls has skipped them. */
+const idlePollsMax = 40;
+
+/** Applies what the server lacks of the plan, so calling it again continues an interrupted replay. */
+export async function replay(options: ReplayOptions): Promise<void> {
+  const { repository, plan, server, progress } = options;
+  await using connection = await server.connect();
+  const applier = new Applier(connection, options);
+  await applier.reset();
+  const incoming = `${server.directory}/incoming`;
+  await realDirectories.removeTree(incoming);
+  await Deno.mkdir(incoming, { mode: 0o700 });
+  const pieces = piecesOf(
+    repository,
+    plan.segments,
+    subtract(plan.gtids, await executedOn(connection)),
+  );
+  const batches = relayBatches(openPieces(repository, pieces, incoming), incoming);
+  let bytesDone = 0;
+  try {
+    for (let next = await batches.next(); !next.done;) {
+      const { value: batch } = next;
+      // The next batch is downloaded while this one is applied.
+      const following = batches.next();
+      following.catch(() => {});
+      await applier.apply(batch, (share) => progress(bytesDone + share * batch.bytes));
+      bytesDone += batch.bytes;
+      next = await following;
+    }
+  } finally {
+    await batches.return(undefined);
+  }
+  await realDirectories.removeTree(incoming);
+  const executed = await executedOn(connection);
+  if (compare(executed, plan.gtids) === "equal") return;
+  throw new Error(
+    "The restored data differs from the plan. " +
+      `Missing: ${formatLine(subtract(plan.gtids, executed)) || "nothing"}; ` +
+      `unexpected: ${formatLine(subtract(executed, plan.gtids)) || "nothing"}`,
+  );
+}
+
+export async function executedOn(connection: Connection): Promise<GtidSet> {
+  const [row = {}] = await connection.query("SELECT @@GLOBAL.gtid_executed AS executed", limits);
+  return parse(text(row, "executed"));
+}
+
+class Applier {
+  readonly #connection: Connection;
+  readonly #server: TemporaryServer;
+  readonly #signal: AbortSignal;
+  readonly #dialect: Dialect;
+
+  constructor(connection: Connection, { server, signal }: ReplayOptions) {
+    this.#connection = connection;
+    this.#server = server;
+    this.#signal = signal;
+    this.#dialect = dialectOf(server.version);
+  }
+
+  /** Forgets every source and relay log, also those of the server that was backed up. */
+  async reset(): Promise<void> {
+    const { stopReplica, resetReplicaAll } = this.#dialect;
+    for (const sql of [stopReplica, resetReplicaAll]) {
+      await this.#connection.query(sql.replace(" FOR CHANNEL ''", ""), limits);
+    }
+  }
+
+  async apply(batch: RelayBatch, progress: (share: number) => void): Promise<void> {
+    const { directory, owner, version } = this.#server;
+    const relay = `${directory}/relay`;
+    await realDirectories.removeTree(relay);
+    await realDirectories.make(relay, owner);
+    const paths = batch.paths.map((_, index) => `${relay}/relay.${padded(index + 1)}`);
+    for (const [index, path] of batch.paths.entries()) await Deno.rename(path, paths[index]!);
+    await Deno.writeTextFile(`${relay}/relay.index`, paths.map((path) => `${path}\n`).join(""));
+    await realDirectories.give(relay, owner);
+    const word = sourceKeyword(version);
+    // The statement requires a host. The receiver is never started, so nothing connects to it.
+    await this.#connection.query(
+      `CHANGE ${
+        word === "SOURCE" ? "REPLICATION SOURCE" : word
+      } TO ${word}_HOST = 'restore.invalid', ` +
+        `RELAY_LOG_FILE = ${quoteString(paths[0]!)}, RELAY_LOG_POS = 4`,
+      limits,
+    );
+    await this.#connection.query(this.#dialect.startApplier, limits);
+    await this.#untilApplied(batch.gtids, progress);
+    await this.reset();
+  }
+
+  async #untilApplied(gtids: GtidSet, progress: (share: number) => void): Promise<void> {
+    const { showReplicaStatus, columns } = this.#dialect;
+    for (let idlePolls = 0, before = -1n;; await pause(pollMs)) {
+      this.#signal.throwIfAborted();
+      const [status = {}] = await this.#connection.query(showReplicaStatus, limits);
+      const missing = subtract(gtids, await executedOn(this.#connection));
+      const left = count(missing);
+      progress(1 - Number(left) / Number(count(gtids)));
+      if (isEmpty(missing)) return;
+      if (text(status, columns.applierRunning) !== "Yes") {
+        throw new Error(
+          `The replay stopped before ${formatLine(missing)}: ${this.#server.errors()}`,
+        );
+      }
+      idlePolls = left === before && await this.#isIdle() ? idlePolls + 1 : 0;
+      before = left;
+      if (idlePolls > idlePollsMax) {
+        throw new Error(`The replay ended without applying ${formatLine(missing)}`);
+      }
+    }
+  }
+
+  async #isIdle(): Promise<boolean> {
+    const threads = await this.#connection.query("SHOW PROCESSLIST", limits);
+    return threads.filter((thread) => text(thread, "User") === "system user").every((thread) =>
+      /has read all relay log|event from Coordinator/i.test(text(thread, "State", ""))
+    );
+  }
+}

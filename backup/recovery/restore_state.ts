@@ -1,0 +1,52 @@
+/** The working directory of a restore, and the record in it that makes the restore resumable. */
+import * as v from "valibot";
+import { syncDirectory } from "../files/directory.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { killServerIn } from "./temporary_server.ts";
+
+export const workName = ".xenon-restore";
+
+const stateSchema = v.object({
+  repository: v.string(),
+  /** The options that define the restore. Only the same ones continue it. */
+  request: v.string(),
+  history: v.number(),
+  backup: v.string(),
+  gtids: v.string(),
+  phase: v.picklist(["downloading", "replaying", "moving", "done"]),
+});
+
+export type RestoreState = Readonly<v.InferOutput<typeof stateSchema>>;
+
+export async function readState(work: string): Promise<RestoreState | null> {
+  const text = await realDirectories.read(`${work}/restore.json`);
+  return text === null ? null : v.parse(stateSchema, JSON.parse(text));
+}
+
+export async function writeState(work: string, state: RestoreState): Promise<RestoreState> {
+  const path = `${work}/restore.json`;
+  using file = await Deno.open(`${path}.new`, { write: true, create: true, truncate: true });
+  await file.write(new TextEncoder().encode(JSON.stringify(state)));
+  await file.sync();
+  await Deno.rename(`${path}.new`, path);
+  await syncDirectory(work, { deep: false });
+  return state;
+}
+
+/** The kernel releases the lock when its process ends. */
+export async function lockDirectory(directory: string): Promise<Disposable> {
+  const lock = await Deno.open(directory);
+  if (await lock.tryLock(true)) return lock;
+  lock.close();
+  throw new Error(`Another restore is running in ${directory}: wait for it or interrupt it`);
+}
+
+/** Ends the temporary server in a directory and deletes its data. False if there was none. */
+export async function removeRestore(directory: string): Promise<boolean> {
+  const work = await realDirectories.realPath(`${directory}/${workName}`);
+  if (work === null) return false;
+  using _lock = await lockDirectory(directory);
+  await killServerIn(work);
+  await realDirectories.removeTree(work);
+  return true;
+}

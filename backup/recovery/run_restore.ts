@@ -1,0 +1,227 @@
+/** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { contains, formatLine, parse, subtract } from "../../mysql/gtid.ts";
+import { plural } from "../../lib/plural.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { quoteString } from "../../mysql/sql/quote.ts";
+import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
+import { syncDirectory } from "../files/directory.ts";
+import type { Isolate } from "../isolation.ts";
+import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
+import { persistedSettings } from "../rebuild/persisted.ts";
+import type { Owner } from "../ports.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { downloadBackup } from "../repository/backups.ts";
+import type { Repository } from "../repository/repository.ts";
+import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
+import { batchBytesMax } from "./relay_batches.ts";
+import { executedOn, replay } from "./replay.ts";
+import { lockDirectory, readState, type RestoreState, workName, writeState } from "./restore_state.ts";
+import { describeTarget } from "./target.ts";
+import { restoreAccount, stopServerIn, TemporaryServer } from "./temporary_server.ts";
+
+/** The MySQL installation of this host. */
+export interface RestoreHost {
+  readonly mysqld: string;
+  readonly variables: ServerVariables;
+  readonly isolate: Isolate;
+}
+
+export interface RestoreReporter {
+  planned(plan: Plan): void;
+  say(line: string): void;
+  progress(step: "download" | "replay", bytesDone: number, bytesTotal: number): void;
+}
+
+export interface RestoreOptions {
+  readonly repository: Repository;
+  readonly request: PlanRequest;
+  /** "server" leaves a temporary server running in the directory; "datadir" makes it a data directory. */
+  readonly result: "server" | "datadir";
+  readonly directory: string;
+  readonly host: RestoreHost;
+  readonly memoryBytes: number;
+  readonly signal: AbortSignal;
+  readonly reporter: RestoreReporter;
+}
+
+interface Run extends RestoreOptions {
+  readonly work: string;
+  readonly owner: Owner;
+}
+
+const limits = { deadlineMs: 600_000 };
+const spareBytes = 256 * 2 ** 20;
+
+/** Returns the option file for clients of the temporary server, or null for a data directory. */
+export async function runRestore(options: RestoreOptions): Promise<string | null> {
+  const { repository, request, reporter } = options;
+  await Deno.mkdir(options.directory, { recursive: true, mode: 0o755 });
+  const directory = await Deno.realPath(options.directory);
+  using _lock = await lockDirectory(directory);
+  const run = { ...options, directory, work: `${directory}/${workName}`, owner: await ownerFor(options) };
+  let state = await resumable(run);
+  if (state?.phase === "moving") return await moveIntoPlace(run);
+  const plan = state === null
+    ? await planRestore(repository, request)
+    : await planRestore(repository, { ...request, ...state }, parse(state.gtids));
+  reporter.planned(plan);
+  await checkHost(run, plan, state);
+  await realDirectories.make(run.work, run.owner);
+  await stopServerIn(run.work);
+  if (state?.phase === "replaying") reporter.say("Continuing the interrupted restore");
+  else state = await download(run, plan);
+  const server = await replayInto(run, plan);
+  reporter.say("The GTID set of the restored data matches the plan");
+  await using connection = await server.connect();
+  if (run.result === "server") {
+    await connection.query("SET GLOBAL super_read_only = ON", limits);
+    await writeState(run.work, { ...state, phase: "done" });
+    return server.clientFile;
+  }
+  await connection.query(`DROP USER ${restoreAccount}@localhost`, limits);
+  await server.stop();
+  await prepareFirstStart(run, server);
+  await writeState(run.work, { ...state, phase: "moving" });
+  return await moveIntoPlace(run);
+}
+
+function describeRequest({ request, result }: Run): string {
+  const { target, history, backup } = request;
+  return [
+    describeTarget(target),
+    ...history === null ? [] : [`--history ${history}`],
+    ...backup === null ? [] : [`--backup ${backup}`],
+    ...result === "datadir" ? ["--datadir"] : [],
+  ].join(" ");
+}
+
+/** The interrupted restore that this run continues. Refuses a directory that holds anything else. */
+async function resumable(run: Run): Promise<RestoreState | null> {
+  const { directory, repository, result } = run;
+  const state = await readState(run.work);
+  // A restore that failed during its download has nothing worth keeping.
+  if (state !== null && state.phase !== "downloading") {
+    const same = state.repository === repository.id && state.request === describeRequest(run);
+    if (same && state.phase !== "done") return state;
+    throw new Error(
+      `${directory} holds another restore (${state.request}): remove it with ` +
+        `"xenon restore --stop --dir ${directory}", or use another directory`,
+    );
+  }
+  const entries = (await realDirectories.list(directory) ?? [])
+    .filter((name) => name !== workName && name !== "lost+found");
+  if (entries.length === 0) return null;
+  throw new Error(
+    `${directory} is not empty (${entries.slice(0, 3).join(", ")}) and a restore never replaces files: ` +
+      (result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
+  );
+}
+
+/** The account that MySQL runs as on this host. */
+async function ownerFor({ directory, result, host: { variables } }: RestoreOptions): Promise<Owner> {
+  const paths = [...result === "datadir" ? [directory] : [], variables.get("datadir") ?? ""];
+  for (const path of Deno.uid() === 0 ? paths : []) {
+    const owner = path === "" ? null : await realDirectories.owner(path);
+    if (owner !== null && owner.uid !== 0) return owner;
+  }
+  return await realDirectories.ownerNamed(variables.get("user"));
+}
+
+async function checkHost(run: Run, { backup, logBytes }: Plan, state: RestoreState | null): Promise<void> {
+  const { host, directory, result } = run;
+  const needed = backup.bytes + logBytes + Math.min(logBytes, 2 * batchBytesMax) + spareBytes;
+  if (state === null) await realDirectories.removeTree(run.work);
+  const free = await realDirectories.freeBytes(directory);
+  const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;
+  const problems = [
+    whyNotRestorable(backup, (await versionOf(host.mysqld)).text),
+    ...result === "datadir" ? fixedProblems({ of: "the backup", settings: backup.settings }, host.variables) : [],
+    // The binary logs may be much larger than the data that they leave behind, so only the backup must fit.
+    state === null && free < needed - logBytes
+      ? `${directory} has ${megabytes(free)} free and the restore needs up to ${megabytes(needed)}`
+      : null,
+  ].filter((problem) => problem !== null);
+  if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
+}
+
+async function download(run: Run, plan: Plan): Promise<RestoreState> {
+  const { repository, work, owner, reporter, signal } = run;
+  const { backup, history } = plan;
+  const state = await writeState(work, {
+    repository: repository.id,
+    request: describeRequest(run),
+    history,
+    backup: backup.name,
+    gtids: formatLine(plan.gtids),
+    phase: "downloading",
+  });
+  reporter.say(`Downloading the backup ${backup.name}`);
+  let bytesDone = 0;
+  await downloadBackup(repository, {
+    name: backup.name,
+    into: work,
+    onPart: (bytes) => {
+      signal.throwIfAborted();
+      reporter.progress("download", bytesDone += bytes, backup.storedBytes);
+    },
+  });
+  await realDirectories.removeFile(`${work}/${manifestName}`);
+  await realDirectories.give(`${work}/${dataName}`, owner);
+  await syncDirectory(`${work}/${dataName}`, { deep: true });
+  return await writeState(work, { ...state, phase: "replaying" });
+}
+
+/** Returns the running server. After a failure it is stopped, and its data stays for the next run. */
+async function replayInto(run: Run, plan: Plan): Promise<TemporaryServer> {
+  const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
+  const isolation = await host.isolate({ workFolder: work, owner, sharesKeys: false });
+  const options = [...isolation.options, ...fixedOptions(plan.backup.settings, host.variables)];
+  const { mysqld } = host;
+  const server = await TemporaryServer.start({ mysqld, directory: work, owner, options, memoryBytes, signal });
+  try {
+    await completeGtids(server, plan);
+    reporter.say(`Replaying ${plural(plan.transactions, "transaction")}`);
+    const progress = (bytesDone: number) => reporter.progress("replay", bytesDone, plan.logBytes);
+    await replay({ repository, plan, server, signal, progress });
+    return server;
+  } catch (error) {
+    await stopServerIn(work);
+    throw error;
+  }
+}
+
+/** An xtrabackup copy may hold transactions that only its binary log records, which this server does not read. */
+async function completeGtids(server: TemporaryServer, { backup }: Plan): Promise<void> {
+  await using connection = await server.connect();
+  const executed = await executedOn(connection);
+  if (backup.method === "clone" || contains(executed, backup.gtids)) return;
+  const appends = has(server.version, "SET PERSIST");
+  if (!appends) await connection.query(dialectOf(server.version).resetBinaryLogs, limits);
+  const set = appends ? `+${formatLine(subtract(backup.gtids, executed))}` : formatLine(backup.gtids);
+  await connection.query(`SET GLOBAL gtid_purged = ${quoteString(set)}`, limits);
+}
+
+/** The server starts read-only, with a new identity and a new binary log. */
+async function prepareFirstStart({ work, owner }: Run, { version }: TemporaryServer): Promise<void> {
+  const data = `${work}/${dataName}`;
+  for (const name of await realDirectories.list(data) ?? []) {
+    const stale = /^auto\.cnf$|\.index$|\.\d{6,}$/.test(name);
+    if (stale && (await Deno.lstat(`${data}/${name}`)).isFile) await Deno.remove(`${data}/${name}`);
+  }
+  const settings = persistedSettings(null, { version, timestampMs: Date.now() });
+  if (settings !== null) await realDirectories.write(`${data}/mysqld-auto.cnf`, settings, owner);
+  await syncDirectory(data, { deep: true });
+}
+
+async function moveIntoPlace({ work, directory, owner }: Run): Promise<null> {
+  const data = `${work}/${dataName}`;
+  for (const name of await realDirectories.list(data) ?? []) await realDirectories.move(name, data, directory);
+  if (Deno.uid() === 0) await Deno.chown(directory, owner.uid, owner.gid);
+  await Deno.chmod(directory, 0o750);
+  await syncDirectory(directory, { deep: false });
+  await realDirectories.removeTree(work);
+  return null;
+}

@@ -1,0 +1,61 @@
+/** Moves full backups into and out of a repository. The stored tar file holds an ordinary backup directory. */
+import { dataName, decodeManifest, manifestName } from "../local/manifest.ts";
+import { removeDirectory } from "./expire.ts";
+import { type BackupRecord, backupSchema, keys } from "./records.ts";
+import type { Repository } from "./repository.ts";
+import { type Chunks, throughProgram } from "./streams.ts";
+
+export interface Upload {
+  /** A backup that `takeBackup` has verified. */
+  readonly path: string;
+  readonly name: string;
+  readonly history: number;
+  readonly progress: (bytesDone: number, bytesTotal: number) => void;
+}
+
+/** Null if the repository already has a backup of this name, which makes a scheduled backup unique. */
+export async function uploadBackup(
+  repository: Repository,
+  { path, name, history, progress }: Upload,
+): Promise<BackupRecord | null> {
+  const manifest = decodeManifest(await Deno.readTextFile(`${path}/${manifestName}`));
+  const directory = `${name}.${crypto.randomUUID().slice(0, 8)}`;
+  const discard = () => removeDirectory(repository, keys.backupDirectory({ directory }));
+  async function* tar(): Chunks {
+    let bytesDone = 0;
+    const command = ["tar", "--create", "--blocking-factor=128", "--file=-", "--directory", path];
+    for await (const chunk of throughProgram([...command, manifestName, dataName])) {
+      progress(Math.min(manifest.bytes, bytesDone += chunk.length), manifest.bytes);
+      yield chunk;
+    }
+  }
+  const parts = await repository.upload(keys.backupData({ directory }), tar()).catch(
+    async (error) => {
+      // This frees a full repository at once. If it fails too, retention removes the parts later.
+      await discard().catch(() => {});
+      throw error;
+    },
+  );
+  const { gtids, source, method, serverVersion, bytes, settings = null } = manifest;
+  const takenAt = Date.parse(manifest.endedAt);
+  const origin = { source, method, serverVersion, settings };
+  const record = { name, history, directory, gtids, takenAt, ...origin, bytes, parts };
+  if (await repository.writeOnce(keys.backup(name), record)) return record;
+  await discard();
+  return null;
+}
+
+/** Unpacks a backup into an existing directory, as `manifest.json` and `data/`. */
+export async function downloadBackup(
+  repository: Repository,
+  { name, into, onPart }: {
+    readonly name: string;
+    readonly into: string;
+    readonly onPart: (storedBytes: number) => void;
+  },
+): Promise<void> {
+  const backup = await repository.require(backupSchema, keys.backup(name));
+  const tar = repository.download(keys.backupData(backup), backup.parts, onPart);
+  const command = ["tar", "--extract", "--no-same-owner", "--blocking-factor=128", "--read-full-records"];
+  await Array.fromAsync(throughProgram([...command, "--file=-", "--directory", into], tar));
+}

@@ -1,0 +1,85 @@
+/** A repository in a directory, normally a network file system that every member mounts. */
+import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
+
+export class DirectoryStore implements Store {
+  readonly #root: string;
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  get(key: string): Promise<Bytes | null> {
+    return unlessMissing(Deno.readFile(`${this.#root}/${key}`));
+  }
+
+  async put(key: string, content: Bytes, { ifAbsent = false }: PutOptions = {}): Promise<boolean> {
+    // Without this check, an unmounted repository would continue on the local disk.
+    const required = key === markerKey ? this.#root : `${this.#root}/${markerKey}`;
+    if (await unlessMissing(Deno.stat(required)) === null) {
+      throw new Error(`${required} does not exist: create or mount the repository's directory`);
+    }
+    const path = `${this.#root}/${key}`;
+    const directory = parentOf(path);
+    await makeDirectory(directory);
+    const partial = `${directory}/.partial-${crypto.randomUUID()}`;
+    try {
+      await Deno.writeFile(partial, content, { mode: 0o600, createNew: true });
+      await sync(partial);
+      // Unlike a rename, a link fails if the name exists, also on NFS.
+      await (ifAbsent ? Deno.link(partial, path) : Deno.rename(partial, path));
+      await sync(directory);
+      return true;
+    } catch (error) {
+      if (error instanceof Deno.errors.AlreadyExists) return false;
+      throw error;
+    } finally {
+      await unlessMissing(Deno.remove(partial));
+    }
+  }
+
+  async *list(prefix: string): AsyncIterable<StoredObject> {
+    const entries = await unlessMissing(Array.fromAsync(Deno.readDir(`${this.#root}/${prefix}`)));
+    for (const { name, isDirectory } of entries ?? []) {
+      const key = `${prefix}${name}`;
+      if (isDirectory) {
+        yield* this.list(`${key}/`);
+        continue;
+      }
+      const file = await unlessMissing(Deno.stat(`${this.#root}/${key}`));
+      if (file !== null) yield { key, bytes: file.size, modifiedAt: file.mtime?.getTime() ?? 0 };
+    }
+  }
+
+  async remove(key: string): Promise<void> {
+    const path = `${this.#root}/${key}`;
+    await unlessMissing(Deno.remove(path));
+    // Succeeds only for the last object of a directory.
+    if (key.includes("/")) await Deno.remove(parentOf(path)).catch(() => {});
+  }
+}
+
+async function makeDirectory(path: string): Promise<void> {
+  if (await unlessMissing(Deno.stat(path)) !== null) return;
+  await makeDirectory(parentOf(path));
+  await Deno.mkdir(path, { recursive: true, mode: 0o700 });
+  await sync(parentOf(path));
+}
+
+async function sync(path: string): Promise<void> {
+  using file = await Deno.open(path);
+  await file.sync();
+}
+
+function parentOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/"));
+}
+
+/** Null instead of a "not found" error. */
+export async function unlessMissing<T>(work: Promise<T>): Promise<T | null> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * The JSON records of a repository, and the keys of all objects. Data counts only once a record lists it, so
+ * an interrupted upload is never mistaken for a backup. Times are milliseconds since 1970.
+ *
+ *     repository.json                           format version, encryption key
+ *     catalog/histories/000001.json
+ *     catalog/backups/NAME.json                 backups/NAME.RANDOM/data.tar.zst[.age].000000 ...
+ *     catalog/binlog/000001/SEGMENT.json        binlog/000001/SEGMENT/000.zst[.age].000000 ...
+ *     catalog/drills/NAME.json
+ */
+import { createHash } from "node:crypto";
+import * as v from "valibot";
+import { copyMethodNames } from "../copy_method.ts";
+import { settingsSchema } from "../fixed_settings.ts";
+import type { Bytes } from "./store.ts";
+
+export const formatVersion = 1;
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const time = v.pipe(v.number(), v.finite());
+const name = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
+const parts = v.array(v.object({ bytes: count, sha256: v.string() }));
+
+export const markerSchema = v.object({
+  format: count,
+  id: v.string(),
+  /** The public key of the age identity; null without encryption. */
+  recipient: v.nullable(v.string()),
+});
+
+export const historyReasons = ["first", "restore", "forced_failover", "lost_transactions"] as const;
+
+/** One line of history. A new one starts when the cluster continues from an earlier state of its data. */
+export const historySchema = v.object({
+  number: count,
+  cluster: v.string(),
+  /** The term of the cluster's last forced failover; 0 if there was none. */
+  forcedTerm: count,
+  parent: v.nullable(count),
+  /** The transactions shared with the parent, or those that existed before archiving began. */
+  start: v.string(),
+  reason: v.picklist(historyReasons),
+  createdAt: time,
+});
+
+/** A piece is a complete binary log: the header of its source file and whole transactions. */
+const pieceSchema = v.object({ gtids: v.string(), firstAt: time, lastAt: time, bytes: count, parts });
+
+/** A segment lists pieces that follow each other without a gap. Only one process ever writes it. */
+export const segmentSchema = v.object({
+  name,
+  history: count,
+  /** All transactions that precede the first piece. */
+  before: v.string(),
+  pieces: v.array(pieceSchema),
+});
+
+export const backupSchema = v.object({
+  name,
+  history: count,
+  /** Its directory below backups/. */
+  directory: name,
+  gtids: v.string(),
+  /** The end of the copy. The data is from this time or slightly earlier. */
+  takenAt: time,
+  source: v.string(),
+  method: v.picklist(copyMethodNames),
+  serverVersion: v.string(),
+  settings: v.nullable(settingsSchema),
+  /** Uncompressed. */
+  bytes: count,
+  parts,
+});
+
+export const drillSchema = v.object({
+  endedAt: time,
+  node: v.string(),
+  ok: v.boolean(),
+  seconds: v.number(),
+  message: v.string(),
+});
+
+export type Marker = Readonly<v.InferOutput<typeof markerSchema>>;
+export type History = Readonly<v.InferOutput<typeof historySchema>>;
+export type Piece = Readonly<v.InferOutput<typeof pieceSchema>>;
+export type Part = Piece["parts"][number];
+export type SegmentRecord = Readonly<v.InferOutput<typeof segmentSchema>>;
+export type BackupRecord = Readonly<v.InferOutput<typeof backupSchema>>;
+export type Drill = Readonly<v.InferOutput<typeof drillSchema>>;
+
+type SegmentName = Pick<SegmentRecord, "history" | "name">;
+
+export const keys = {
+  history: (number: number) => `catalog/histories/${padded(number)}.json`,
+  backup: (name: string) => `catalog/backups/${name}.json`,
+  segment: ({ history, name }: SegmentName) => `catalog/binlog/${padded(history)}/${name}.json`,
+  drill: (name: string) => `catalog/drills/${name}.json`,
+  backupDirectory: ({ directory }: Pick<BackupRecord, "directory">) => `backups/${directory}/`,
+  segmentDirectory: ({ history, name }: SegmentName) => `binlog/${padded(history)}/${name}/`,
+  backupData: (backup: Pick<BackupRecord, "directory">): string =>
+    `${keys.backupDirectory(backup)}data.tar`,
+  piece: (segment: SegmentName, index: number): string =>
+    `${keys.segmentDirectory(segment)}${padded(index, 3)}`,
+};
+
+export function padded(number: number | bigint, digits = 6): string {
+  return String(number).padStart(digits, "0");
+}
+
+export function sha256Of(content: Uint8Array | string): string {
+  return createHash("sha256").update(content).digest("hex");
+}
+
+/** An object whose content is wrong or absent, as opposed to a repository that cannot be reached. */
+export class DamagedObject extends Error {
+  override readonly name = "DamagedObject";
+
+  constructor(readonly key: string, problem: string) {
+    super(`The repository object ${key} ${problem}`);
+  }
+}
+
+export function encodeRecord(record: object): Bytes {
+  const checksum = sha256Of(JSON.stringify(record));
+  return new TextEncoder().encode(`${JSON.stringify({ ...record, checksum })}\n`);
+}
+
+export function decodeRecord<Schema extends v.GenericSchema>(
+  schema: Schema,
+  key: string,
+  content: Uint8Array,
+): v.InferOutput<Schema> {
+  try {
+    const { checksum, ...record } = JSON.parse(new TextDecoder().decode(content));
+    if (checksum === sha256Of(JSON.stringify(record))) return v.parse(schema, record);
+  } catch {
+    // Reported below, like a wrong checksum.
+  }
+  throw new DamagedObject(key, "is damaged: its checksum or structure is wrong");
+}

@@ -1,0 +1,76 @@
+/** The settings of a repository. They hold paths and commands, never a secret. */
+
+export interface S3Location {
+  readonly kind: "s3";
+  readonly endpoint: string;
+  readonly region: string;
+  readonly bucket: string;
+  /** Empty, or ends with a slash. */
+  readonly prefix: string;
+  readonly credentials: { readonly file: string } | { readonly command: string };
+}
+
+export type Location = { readonly kind: "directory"; readonly path: string } | S3Location;
+
+export interface RepositorySettings {
+  readonly location: Location;
+  /** An age identity file; null stores the data unencrypted. */
+  readonly keyFile: string | null;
+  /** 0 is unlimited. */
+  readonly bytesPerSecond: number;
+}
+
+/** The settings as they are written in the configuration or on the command line. Empty means unset. */
+export interface RepositoryOptions {
+  readonly url: string;
+  readonly s3Endpoint: string;
+  readonly s3Region: string;
+  readonly s3CredentialsFile: string;
+  readonly s3CredentialsCommand: string;
+  readonly keyFile: string;
+  readonly bandwidthMegabytes: number;
+}
+
+const s3Url = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})((?:\/[\w-][\w.-]*)*)\/?$/;
+
+/** The first problem of the options, as the key that has it and its fix; null if there is none. */
+export function optionsProblem(
+  options: RepositoryOptions,
+): { readonly key: string; readonly fix: string } | null {
+  const { url, s3Endpoint, s3CredentialsFile, s3CredentialsCommand } = options;
+  if (/^\/[^/]/.test(url)) return null;
+  if (!s3Url.test(url)) {
+    return { key: "url", fix: "must be an absolute directory or s3://BUCKET/PREFIX" };
+  }
+  const endpoint = URL.parse(s3Endpoint);
+  if (endpoint === null || !/^https?:$/.test(endpoint.protocol) || endpoint.username !== "") {
+    return { key: "s3-endpoint", fix: "must be a URL such as https://s3.example.com" };
+  }
+  return (s3CredentialsFile === "") === (s3CredentialsCommand === "")
+    ? { key: "s3-credentials-file", fix: "or s3-credentials-command must be set, but not both" }
+    : null;
+}
+
+export function settingsOf(options: RepositoryOptions): RepositorySettings {
+  const problem = optionsProblem(options);
+  if (problem !== null) throw new Error(`Invalid repository: ${problem.key} ${problem.fix}`);
+  const [, bucket, path = ""] = s3Url.exec(options.url) ?? [];
+  const { s3CredentialsFile: file, s3CredentialsCommand: command } = options;
+  return {
+    location: bucket === undefined ? { kind: "directory", path: options.url.replace(/\/+$/, "") } : {
+      kind: "s3",
+      endpoint: options.s3Endpoint.replace(/\/+$/, ""),
+      region: options.s3Region,
+      bucket,
+      prefix: path === "" ? "" : `${path.slice(1)}/`,
+      credentials: file === "" ? { command } : { file },
+    },
+    keyFile: options.keyFile === "" ? null : options.keyFile,
+    bytesPerSecond: options.bandwidthMegabytes * 2 ** 20,
+  };
+}
+
+export function describeLocation(location: Location): string {
+  if (location.kind === "directory") return location.path;
+  return `s3://${location.bucket}/${location.prefix}`.replace(/\/$/, "");
+}

@@ -1,0 +1,118 @@
+/** Streaming steps with bounded memory: zstd, external programs, fixed-size parts and read-ahead. */
+import { Buffer } from "node:buffer";
+import type { Transform } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
+import type { Bytes } from "./store.ts";
+
+export type Chunks = AsyncIterable<Uint8Array>;
+
+const chunkSize = 2 ** 18;
+
+export function compress(input: Chunks): Chunks {
+  const params = { [constants.ZSTD_c_checksumFlag]: 1 };
+  return transform(createZstdCompress({ chunkSize, params }), input);
+}
+
+export function decompress(input: Chunks): Chunks {
+  return transform(createZstdDecompress({ chunkSize }), input);
+}
+
+async function* transform(stream: Transform, input: Chunks): Chunks {
+  const fed = pipeline(input, stream);
+  // A failure destroys the stream, so the loop below reports it.
+  fed.catch(() => {});
+  yield* stream;
+  await fed;
+}
+
+/** The output of a program. Throws if the program or its input fails, and ends the program when abandoned. */
+export async function* throughProgram(command: readonly string[], input?: Chunks): Chunks {
+  const child = spawn(command, input !== undefined);
+  const errors = new Response(child.stderr).text();
+  const fed = input === undefined ? Promise.resolve() : feed(child, input);
+  fed.catch(() => {});
+  let finished = false;
+  try {
+    yield* child.stdout;
+    finished = true;
+  } finally {
+    if (!finished) stop(child);
+    await Promise.all([child.status, errors]);
+  }
+  // A failed input also fails the program, and is the better explanation.
+  await fed;
+  if ((await child.status).success) return;
+  const [reason = ""] = (await errors).trim().split("\n");
+  throw new Error(`${command[0]} failed: ${reason || "it was terminated"}`);
+}
+
+function spawn([program = "", ...args]: readonly string[], reads: boolean): Deno.ChildProcess {
+  try {
+    const stdin = reads ? "piped" : "null";
+    return new Deno.Command(program, { args, stdin, stdout: "piped", stderr: "piped" }).spawn();
+  } catch (error) {
+    if (!(error instanceof Deno.errors.NotFound)) throw error;
+    throw new Error(`${program} is not installed: install the package ${program.split("-")[0]}`);
+  }
+}
+
+async function feed(child: Deno.ChildProcess, input: Chunks): Promise<void> {
+  const writer = child.stdin.getWriter();
+  try {
+    for await (const chunk of input) {
+      // A program that closes its input early reports the reason in its exit status.
+      if (!await writer.write(chunk).then(() => true, () => false)) return;
+    }
+  } catch (error) {
+    stop(child);
+    throw error;
+  } finally {
+    await writer.close().catch(() => {});
+  }
+}
+
+function stop(child: Deno.ChildProcess): void {
+  try {
+    child.kill("SIGKILL");
+  } catch {
+    // It has already exited.
+  }
+}
+
+/** Regroups a stream into parts of `size` bytes; the last one may be shorter. */
+export async function* inParts(input: Chunks, size: number): AsyncIterable<Bytes> {
+  let held: Uint8Array[] = [];
+  let bytes = 0;
+  for await (let chunk of input) {
+    while (bytes + chunk.length >= size) {
+      const rest = chunk.subarray(size - bytes);
+      yield Buffer.concat([...held, chunk.subarray(0, size - bytes)]);
+      [held, bytes, chunk] = [[], 0, rest];
+    }
+    held.push(chunk);
+    bytes += chunk.length;
+  }
+  if (bytes > 0) yield Buffer.concat(held);
+}
+
+/** Runs `work` on up to `width` items at a time, and yields the results in order. */
+export async function* mapAhead<Item, Result>(
+  items: Iterable<Item> | AsyncIterable<Item>,
+  width: number,
+  work: (item: Item, index: number) => Promise<Result>,
+): AsyncGenerator<Result> {
+  const running: Promise<Result>[] = [];
+  let index = 0;
+  try {
+    for await (const item of items) {
+      const result = work(item, index++);
+      result.catch(() => {});
+      running.push(result);
+      if (running.length >= width) yield await running.shift()!;
+    }
+    while (running.length > 0) yield await running.shift()!;
+  } finally {
+    await Promise.allSettled(running);
+  }
+}

@@ -1,0 +1,96 @@
+/** Runs `xenon backup`. Reading commands go straight to the repository, so they work when the cluster is gone. */
+import type { RepositoryStatus } from "../../agent/backup/wire_backup.ts";
+import { callAgent } from "../../agent/cluster/agents.ts";
+import { findTransactions } from "../../backup/archive/find.ts";
+import { withDamage } from "../../backup/repository/catalog.ts";
+import { findDamage, readCatalog, verifyObjects } from "../../backup/repository/catalog_reader.ts";
+import { Repository } from "../../backup/repository/repository.ts";
+import { plural } from "../../lib/plural.ts";
+import { refusedBy, unreachableAgent } from "../calls/gather.ts";
+import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
+import { CommandError, type Outcome, success } from "../exit.ts";
+import { shownBytes } from "../jobs/lines.ts";
+import { followJob } from "../jobs/run.ts";
+import type { CommonOptions } from "../options.ts";
+import { printFacts } from "../output/facts.ts";
+import type { Surroundings } from "../ports.ts";
+import { resolveWhen } from "../when.ts";
+import type { BackupCommand, FindRequest } from "./command.ts";
+import { optionalConfig, settingsFor } from "./open_repository.ts";
+import { findFacts, listFacts } from "./show.ts";
+
+export async function runBackup(command: BackupCommand, around: Surroundings): Promise<Outcome> {
+  if (!("flags" in command)) return await startJob(command, around);
+  const { world } = around;
+  const config = await optionalConfig(world, command.common);
+  const settings = settingsFor(command.flags, config);
+  const repository = await Repository.open(settings, { catalogOnly: command.kind !== "find" });
+  if (command.kind === "verify") return await verify(repository, around);
+  const listed = await readCatalog(repository);
+  const damage = await findDamage(repository, listed);
+  const catalog = withDamage(listed, damage);
+  const look = { form: command.form, world };
+  if (command.kind === "find") {
+    const segments = catalog.segments.toSorted((a, b) => a.history - b.history || (a.name < b.name ? -1 : 1));
+    const matches = await findTransactions(repository, segments, searchOf(command, world.date()));
+    return printFacts(findFacts(matches, command.limit), look);
+  }
+  const { location } = repository;
+  const status = config === null ? null : await statusOfAgent(command.common, around);
+  const facts = listFacts({ location, catalog, damage, status: status?.location === location ? status : null });
+  // The lines below the table matter most, and the layout for narrow terminals would drop them.
+  return printFacts(facts, { ...look, form: look.form === "usual" ? "table" : look.form });
+}
+
+function searchOf({ table, text, since, until, limit }: FindRequest, now: number) {
+  return {
+    table,
+    text,
+    limit,
+    since: since === null ? 0 : resolveWhen(since, now),
+    until: until === null ? Infinity : resolveWhen(until, now),
+  };
+}
+
+async function statusOfAgent(common: CommonOptions, around: Surroundings): Promise<RepositoryStatus | null> {
+  const cluster = await openCluster(common, around).catch(() => null);
+  if (cluster === null) return null;
+  const deadlineMs = factsDeadlineMs(common);
+  const answer = await callAgent(cluster, cluster.local, { method: "backup.status", params: {}, deadlineMs });
+  return answer.kind === "answered" ? answer.result.repository : null;
+}
+
+async function startJob({ kind, common }: BackupCommand, around: Surroundings): Promise<Outcome> {
+  const cluster = await openCluster(common, around);
+  const answer = await callAgent(cluster, cluster.local, {
+    method: "backup.start",
+    params: { kind: kind === "drill" ? "drill" : "backup" },
+    deadlineMs: changeDeadlineMs(common),
+  });
+  if (answer.kind === "silent") throw unreachableAgent(cluster.local, answer);
+  if (answer.kind === "refused") {
+    if (answer.denied) throw refusedBy(cluster.local, answer.because);
+    throw new CommandError(answer.because, { next: "see xenon backup list" });
+  }
+  const { node, job } = answer.result;
+  around.world.say(`Started job ${job} on ${node}`);
+  return await followJob({ ...cluster, local: node }, { number: job, around, deadlineMs: factsDeadlineMs(common) });
+}
+
+async function verify(repository: Repository, { programs }: Surroundings): Promise<Outcome> {
+  using screen = await programs.openScreen();
+  const catalog = await readCatalog(repository);
+  const total = [...catalog.backups, ...catalog.segments].reduce((sum, one) => sum + one.storedBytes, 0);
+  let [objects, bytesDone, damaged] = [0, 0, 0];
+  for await (const { bytes, problem } of verifyObjects(repository, catalog)) {
+    if (screen.detached) throw new CommandError("The verification was interrupted", { next: "run it again" });
+    objects++;
+    if (problem !== null) screen.line(problem);
+    if (problem !== null) damaged++;
+    screen.progress(`Verified ${shownBytes(bytesDone += bytes)} of ${shownBytes(total)}`);
+  }
+  if (damaged === 0) return success(`Verified ${plural(objects, "object")} (${shownBytes(bytesDone)}): all intact\n`);
+  throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
+    next: "take a new backup with xenon backup now",
+  });
+}

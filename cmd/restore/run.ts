@@ -1,0 +1,107 @@
+/** Runs `xenon restore` in this process. It needs no agent and contacts no cluster member. */
+import { resolve } from "node:path";
+import { workDirectoryOf } from "../../agent/backup/repository_keys.ts";
+import { restoreHost, temporaryServerMemoryBytes } from "../../agent/backup/worker_tasks.ts";
+import type { Config } from "../../agent/config/config_shape.ts";
+import { advance, type Meter, shown } from "../../agent/jobs/job_meter.ts";
+import { readServerPlace } from "../../agent/process/server.ts";
+import { planRestore } from "../../backup/recovery/plan.ts";
+import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
+import { type RestoreHost, type RestoreReporter, runRestore } from "../../backup/recovery/run_restore.ts";
+import { Repository } from "../../backup/repository/repository.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { readVariables } from "../../mysql/server/server_place.ts";
+import { optionalConfig, settingsFor } from "../backup/open_repository.ts";
+import { findMysqld } from "../demo/find_mysqld.ts";
+import { CommandError, type Outcome, success } from "../exit.ts";
+import { progressLine } from "../jobs/lines.ts";
+import type { Screen, Surroundings, World } from "../ports.ts";
+import type { RestoreCommand } from "./command.ts";
+import { datadirLines, planLines, serverLines } from "./show.ts";
+
+const defaultWorkDirectory = "/var/lib/xenon-work";
+const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+export async function runRestoreCommand(command: RestoreCommand, around: Surroundings): Promise<Outcome> {
+  const { world, programs } = around;
+  const { request, datadir } = command;
+  const config = await optionalConfig(world, command.common);
+  const usual = `${config === null ? defaultWorkDirectory : workDirectoryOf(config)}/restore`;
+  const directory = resolve(world.workingFolder, datadir ?? command.directory ?? usual);
+  if (request === null) return await stop(directory);
+  const settings = settingsFor(command.flags, config);
+  // An unreachable repository fails at once. Later requests are retried for two minutes.
+  const checked = await Repository.open(settings);
+  if (command.dryRun) return success(`${planLines(await planRestore(checked, request)).join("\n")}\n`);
+  const host = await hostFor(command, config, world);
+  using screen = await programs.openScreen();
+  using interrupt = abortOnSignals();
+  const { signal } = interrupt;
+  try {
+    const clientFile = await runRestore({
+      repository: await Repository.open(settings, { patient: true, signal }),
+      request,
+      result: datadir === undefined ? "server" : "datadir",
+      directory,
+      host,
+      memoryBytes: memoryFor(command),
+      signal,
+      reporter: reporterOn(screen, world),
+    });
+    const lines = clientFile === null
+      ? datadirLines(directory)
+      : serverLines(clientFile, directory === usual ? null : directory);
+    return success(`${lines.join("\n")}\n`);
+  } catch (error) {
+    const state = await readState(`${directory}/${workName}`).catch(() => null);
+    const next = state?.phase === "replaying"
+      ? "repeat the command that started the restore to continue it"
+      : "see xenon backup list and xenon restore --help";
+    throw new CommandError(messageOf(signal.aborted ? signal.reason : error), { next });
+  }
+}
+
+async function stop(directory: string): Promise<Outcome> {
+  if (await removeRestore(directory)) return success(`Removed the restore in ${directory}\n`);
+  throw new CommandError(`There is no restore in ${directory}`, { next: "name its directory with --dir" });
+}
+
+async function hostFor({ mysqld }: RestoreCommand, config: Config | null, world: World): Promise<RestoreHost> {
+  // Another installation than the configured one must not get that one's plugins and paths.
+  const place = config === null || mysqld !== undefined ? null : await readServerPlace(config);
+  const program = place?.mysqld ?? await findMysqld(mysqld, world);
+  const words = place === null ? [] : [`--defaults-file=${place.defaultsFile}`];
+  return restoreHost(program, await readVariables({ mysqld: program, words }));
+}
+
+/** Beside production the server stays small. An empty host has memory to spare. */
+function memoryFor({ bufferPoolMegabytes, datadir }: RestoreCommand): number {
+  if (bufferPoolMegabytes !== undefined) return bufferPoolMegabytes * 2 ** 20;
+  const spare = Math.min(Deno.systemMemoryInfo().available / 4, 8 * 2 ** 30);
+  return Math.max(temporaryServerMemoryBytes, datadir === undefined ? 0 : Math.floor(spare));
+}
+
+function reporterOn(screen: Screen, world: World): RestoreReporter {
+  let meter: Meter | null = null;
+  return {
+    planned: (plan) => planLines(plan).forEach((line) => screen.line(line)),
+    say: (line) => {
+      meter = null;
+      screen.line(line);
+    },
+    progress: (step, bytesDone, bytesTotal) => {
+      meter = advance(meter, { bytesDone, bytesTotal }, world.now());
+      screen.progress(progressLine({ step, progress: shown(meter, Math.round(bytesDone)) }));
+    },
+  };
+}
+
+function abortOnSignals(): Disposable & { readonly signal: AbortSignal } {
+  const controller = new AbortController();
+  const listener = () => controller.abort(new Error("The restore was interrupted"));
+  for (const name of stopSignals) Deno.addSignalListener(name, listener);
+  return {
+    signal: controller.signal,
+    [Symbol.dispose]: () => stopSignals.forEach((name) => Deno.removeSignalListener(name, listener)),
+  };
+}
