@@ -2,6 +2,7 @@
  * The parsed form of a command line. Each command group defines its part in `cmd/GROUP/command.ts`.
  */
 import type { AgentCommand } from "./agent/command.ts";
+import type { BackupCommand } from "./backup/command.ts";
 import type { ClusterCommand } from "./cluster/command.ts";
 import type { CompletionCommand } from "./completion/command.ts";
 import type { ConfigCommand } from "./config/command.ts";
@@ -14,6 +15,7 @@ import type { InitCommand } from "./init/command.ts";
 import type { MysqlCommand } from "./mysql/command.ts";
 import type { PerfCommand } from "./perf.ts";
 import type { RaftCommand } from "./raft/command.ts";
+import type { RestoreCommand } from "./restore/command.ts";
 import type { TopCommand } from "./top/command.ts";
 import type { VersionCommand } from "./version.ts";
 import type { WebhookCommand } from "./webhook/command.ts";
@@ -23,6 +25,7 @@ import type { XenonCommand } from "./xenon.ts";
 /** `group` is the first argument of the command line and selects the runner. */
 export type Command =
   | AgentCommand
+  | BackupCommand
   | ClusterCommand
   | CompletionCommand
   | ConfigCommand
@@ -35,6 +38,7 @@ export type Command =
   | MysqlCommand
   | PerfCommand
   | RaftCommand
+  | RestoreCommand
   | TopCommand
   | VersionCommand
   | WebhookCommand

@@ -6,6 +6,8 @@ import type { Config } from "../agent/config/config_shape.ts";
 import type { HostFacts } from "../agent/checks/host_facts.ts";
 import type { ListedAddress } from "../agent/vip/vip_commands.ts";
 import type { Answer, Cluster, KnownMembers, Question } from "../agent/cluster/agents.ts";
+import type { BackupCommand } from "./backup/command.ts";
+import type { RestoreCommand } from "./restore/command.ts";
 import type { Outcome } from "./exit.ts";
 import type { Stacks } from "./mysql/stacks.ts";
 
@@ -40,6 +42,8 @@ export interface Programs {
   openDoctor(): Promise<Doctor>;
   /** Runs the demo and returns the exit code. */
   runDemo(options: DemoOptions, world: World): Promise<number>;
+  /** Runs a command that works on the backup repository itself. */
+  runRepositoryCommand(command: BackupCommand | RestoreCommand, around: Surroundings): Promise<Outcome>;
 }
 
 /** The state of a stopped agent. The agent cannot start until this is disposed of. */

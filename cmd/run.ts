@@ -53,6 +53,9 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
       return ended(await programs.runAgent(await findConfig(world, command.common.config), world));
     case "demo":
       return ended(await programs.runDemo(command, world));
+    case "backup":
+    case "restore":
+      return await programs.runRepositoryCommand(command, around);
     case "cluster":
       return await runCluster(command, around);
     case "top":

@@ -38,6 +38,7 @@ function programsOf(cluster = createFakeCluster({})) {
     },
     openScreen: () => Promise.resolve(createFakeScreen()),
     openPages: () => Promise.resolve(createFakePages(1)),
+    runRepositoryCommand: () => Promise.reject(new Error("no repository")),
     runDemo: (options: DemoOptions) => {
       started.push(`demo ${options.writers}`);
       return Promise.resolve(7);

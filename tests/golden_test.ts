@@ -41,6 +41,7 @@ async function printed(
       openScreen: () => Promise.resolve(createFakeScreen()),
       openPages: () => Promise.resolve(createFakePages(1)),
       runDemo: () => Promise.resolve(1),
+      runRepositoryCommand: () => Promise.reject(new Error("no repository")),
     },
   });
   const { result } = await cluster.finish(outcome);

@@ -12,6 +12,7 @@ const lineWidthMax = 120;
 const pureLibraries = new Set([
   "valibot",
   "smol-toml",
+  "croner",
   "commander",
   "@commander-js/extra-typings",
   "node:assert/strict",

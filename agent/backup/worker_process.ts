@@ -27,7 +27,7 @@ export class WorkerProcess implements AsyncDisposable {
   #usable = true;
 
   constructor(settings: RepositorySettings) {
-    const [program = "", ...args] = [...ownProgram(), "backup", "worker"];
+    const [program = "", ...args] = [...ownProgram(), "__backup-worker"];
     this.#settings = settings;
     // The worker must not report to systemd in the agent's name.
     const io = { stdin: "piped", stdout: "piped", stderr: "piped" } as const;

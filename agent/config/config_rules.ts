@@ -2,6 +2,7 @@
  * Checks that involve several keys. The most important one: a primary that loses its quorum must be
  * fenced before another node can be elected.
  */
+import { repositoryRules } from "../backup/repository_keys.ts";
 import { displayName, findSetting } from "./config_schema.ts";
 import { type Config, defaultTiming, type Values } from "./config_shape.ts";
 import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
@@ -27,7 +28,7 @@ export interface RuleInput {
 
 type Findings = Iterable<RuleFinding>;
 
-const rules = [timing, virtualIp, texts, logins, secrets, agents, webhooks, sysvars];
+const rules = [timing, virtualIp, texts, logins, secrets, agents, webhooks, sysvars, repositoryRules];
 
 export function checkRules(input: RuleInput): readonly RuleFinding[] {
   return rules.flatMap((rule) => [...rule(input)]);

@@ -12,6 +12,7 @@ import * as gtid from "../adoption/wire_gtid.ts";
 import * as release from "../adoption/wire_release.ts";
 import { nodeReplicationSchema } from "../adoption/wire_replication.ts";
 import { stepResultSchema, stepSchema } from "../adoption/wire_steps.ts";
+import * as backup from "../backup/wire_backup.ts";
 import { checkupSchema, proofSchema } from "../checks/wire_checkup.ts";
 import * as errant from "../errant/wire_errant.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
@@ -103,6 +104,9 @@ export const methods = {
   "mysql.setGlobal": admin(mysql.setGlobalParams, report),
   "user.list": read(none, mysql.accountsSchema),
   "user.change": { ...admin(mysql.accountChangeParams, report), confidential: true },
+
+  "backup.status": read(none, backup.backupStatusSchema),
+  "backup.start": change(backup.startParamsSchema, backup.startedSchema),
 
   "jobs.list": read(none, jobs.jobListSchema),
   "jobs.read": read(jobs.readParams, jobs.jobPageSchema),

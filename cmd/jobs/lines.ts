@@ -33,7 +33,7 @@ export function progressLine({ progress }: JobSummary): string | null {
   return `${formatBytes(bytesDone)}${share}${rate}${left}`;
 }
 
-function formatBytes(bytes: number): string {
+export function formatBytes(bytes: number): string {
   const units = ["B", "kB", "MB", "GB", "TB"];
   let value = bytes;
   let unit = 0;

@@ -12,6 +12,10 @@ import { openScreen } from "./screen.ts";
 
 /** Prints the outcome and returns the exit code. */
 export async function runHere(words: readonly string[], version: string): Promise<number> {
+  // The agent starts its backup worker with this hidden command.
+  if (words[0] === "__backup-worker") {
+    return await (await import("../../agent/backup/worker_main.ts")).runWorker();
+  }
   const outcome = await run(words, {
     world: createWorld(version),
     programs: {
@@ -26,6 +30,10 @@ export async function runHere(words: readonly string[], version: string): Promis
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
+      runRepositoryCommand: async (command, around) =>
+        command.group === "backup"
+          ? await (await import("../backup/run.ts")).runBackup(command, around)
+          : await (await import("../restore/run.ts")).runRestoreCommand(command, around),
       runDemo: async (options, world) =>
         await (await import("../demo/run.ts")).runDemo(options, world),
     },

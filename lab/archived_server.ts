@@ -1,0 +1,138 @@
+/** A single MySQL server whose archiving and backups the caller drives, without agents. For tests and benchmarks. */
+import { restoreHost } from "../agent/backup/worker_tasks.ts";
+import { Archiver, type RoundResult } from "../backup/archive/archiver.ts";
+import { backupName } from "../backup/local/directory.ts";
+import { encodeManifest } from "../backup/local/manifest.ts";
+import type { RestoreHost } from "../backup/recovery/run_restore.ts";
+import { uploadBackup } from "../backup/repository/backups.ts";
+import { type Damage, noDamage } from "../backup/repository/catalog.ts";
+import type { Repository } from "../backup/repository/repository.ts";
+import { describeResult, run, succeeded } from "../lib/process.ts";
+import { Connection, type Row } from "../mysql/client/client.ts";
+import { readVariables } from "../mysql/server/server_place.ts";
+import {
+  connectAsRoot,
+  type CreateSandbox,
+  createSandbox,
+  findFreePorts,
+  openForWrites,
+  removeSandbox,
+  type Sandbox,
+  startSandbox,
+} from "./sandbox.ts";
+
+const limits = { deadlineMs: 600_000 };
+export const labCluster = "00000000-0000-4000-8000-000000000001";
+
+export interface RoundOptions {
+  /** The default is everything that the server has executed. */
+  readonly committed?: string;
+  readonly cluster?: string;
+  readonly forcedTerm?: number;
+  readonly damage?: Damage;
+}
+
+export class ArchivedServer implements AsyncDisposable {
+  readonly sandbox: Sandbox;
+  readonly #archivers = new Map<Repository, Archiver>();
+  static #lastBackupAt = 0;
+
+  private constructor(sandbox: Sandbox) {
+    this.sandbox = sandbox;
+  }
+
+  /** `prepare` may replace the data directory before the first start. */
+  static async start(
+    options: Pick<CreateSandbox, "mysqld" | "cacheFolder" | "serverId" | "extraLines">,
+    prepare?: (dataDirectory: string) => Promise<void>,
+  ): Promise<ArchivedServer> {
+    const folder = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
+    const sandbox = await createSandbox({ ...options, folder, port: findFreePorts(1)[0]! });
+    const server = new ArchivedServer(sandbox);
+    try {
+      await prepare?.(sandbox.dataFolder);
+      await server.#start();
+      return server;
+    } catch (error) {
+      await removeSandbox(sandbox);
+      throw error;
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return removeSandbox(this.sandbox);
+  }
+
+  /** Runs the statements in one session, and returns the rows of the last one. */
+  async sql(...statements: readonly string[]): Promise<readonly Row[]> {
+    await using connection = await connectAsRoot(this.sandbox, limits.deadlineMs);
+    let rows: readonly Row[] = [];
+    for (const statement of statements) rows = await connection.query(statement, limits);
+    return rows;
+  }
+
+  async executed(): Promise<string> {
+    return String((await this.sql("SELECT @@GLOBAL.gtid_executed AS value"))[0]?.["value"]);
+  }
+
+  async localLog() {
+    const [executed, logs] = [await this.executed(), await this.sql("SHOW BINARY LOGS")];
+    const [row] = await this.sql("SELECT @@GLOBAL.gtid_purged AS value");
+    const paths = logs.map((log) => `${this.sandbox.dataFolder}/${log["Log_name"]}`);
+    return { paths, executed, purged: String(row?.["value"]) };
+  }
+
+  /** Archives until nothing is left, as the leader's agent would. */
+  async archive(repository: Repository, options: RoundOptions = {}): Promise<RoundResult> {
+    const archiver = this.#archivers.get(repository) ?? new Archiver(repository);
+    this.#archivers.set(repository, archiver);
+    const log = await this.localLog();
+    const round = { cluster: labCluster, forcedTerm: 0, committed: log.executed, damage: noDamage, ...options };
+    while (true) {
+      const result = await archiver.round({ ...round, log, refresh: true });
+      if (result !== null && !result.behind) return result;
+    }
+  }
+
+  /** Copies the stopped server, which works with every MySQL series. Returns the name of the backup. */
+  async backUp(repository: Repository, history = 1): Promise<string> {
+    const { folder, dataFolder, server, version } = this.sandbox;
+    const gtids = await this.executed();
+    await server.shutdown({ termMs: limits.deadlineMs });
+    const path = `${folder}/backup`;
+    await Deno.mkdir(path);
+    const copied = await run(["cp", "-a", dataFolder, `${path}/data`], limits);
+    if (!succeeded(copied)) throw new Error(describeResult(copied));
+    for await (const { name } of Deno.readDir(`${path}/data`)) {
+      if (/^binlog\.|-relay-bin\.|auto\.cnf$/.test(name)) await Deno.remove(`${path}/data/${name}`);
+    }
+    const now = new Date().toISOString();
+    const origin = { method: "clone", serverVersion: version.text, source: "lab" } as const;
+    const content = { bytes: 0, folders: [], files: [] };
+    const manifest = { format: 1, ...origin, gtids, startedAt: now, endedAt: now, ...content } as const;
+    await Deno.writeTextFile(`${path}/manifest.json`, encodeManifest(manifest));
+    ArchivedServer.#lastBackupAt = Math.max(Date.now(), ArchivedServer.#lastBackupAt + 1_000);
+    const name = backupName(new Date(ArchivedServer.#lastBackupAt));
+    await uploadBackup(repository, { path, name, history, progress: () => {} });
+    await Deno.remove(path, { recursive: true });
+    await this.#start();
+    return name;
+  }
+
+  async #start(): Promise<void> {
+    await startSandbox(this.sandbox, limits);
+    await openForWrites(this.sandbox);
+  }
+}
+
+export async function labRestoreHost(mysqld: string): Promise<RestoreHost> {
+  return restoreHost(mysqld, await readVariables({ mysqld, words: ["--no-defaults"] }));
+}
+
+/** Connects to the temporary server of a restore with the option file that it printed. */
+export async function connectToRestored(clientFile: string): Promise<Connection> {
+  const text = await Deno.readTextFile(clientFile);
+  const value = (name: string) => new RegExp(`^${name}="?([^"\\n]*)`, "m").exec(text)?.[1] ?? "";
+  const login = { user: value("user"), password: value("password"), socketPath: value("socket") };
+  return await Connection.connect({ ...login, connectMs: 10_000 });
+}

@@ -1,0 +1,104 @@
+/** A real S3 server for tests and benchmarks: SeaweedFS on loopback, with authentication and without telemetry. */
+import { AwsClient } from "aws4fetch";
+import type { RepositoryOptions } from "../backup/repository/settings.ts";
+import { run, succeeded } from "../lib/process.ts";
+import { AgentProcess } from "./agent_process.ts";
+import { poll } from "./lab.ts";
+import { findFreePorts } from "./sandbox.ts";
+
+const script = new URL("../packaging/fetch_seaweedfs.sh", import.meta.url).pathname;
+const bucket = "backups";
+const startMs = 120_000;
+
+/** The path of the program, or why it is not available. */
+export async function findSeaweedfs(): Promise<{ readonly program: string; readonly missing: string | null }> {
+  const result = await run([script], { deadlineMs: 600_000 });
+  return { program: result.stdoutTail.trim(), missing: succeeded(result) ? null : result.stderrTail.trim() };
+}
+
+export class S3Server implements AsyncDisposable {
+  readonly directory = Deno.makeTempDirSync({ prefix: "xenon-s3-" });
+  readonly credentialsFile = `${this.directory}/credentials`;
+  readonly keys = { accessKeyId: "xenon", secretAccessKey: crypto.randomUUID() };
+  readonly #ports = findFreePorts(8);
+  readonly endpoint = `http://127.0.0.1:${this.#ports[0]}`;
+  #process: AgentProcess | null = null;
+
+  static async start(program: string): Promise<S3Server> {
+    const server = new S3Server();
+    try {
+      await server.#start(program);
+      return server;
+    } catch (error) {
+      await server[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  options(prefix: string): RepositoryOptions {
+    return {
+      url: `s3://${bucket}/${prefix}`,
+      s3Endpoint: this.endpoint,
+      s3Region: "us-east-1",
+      s3CredentialsFile: this.credentialsFile,
+      s3CredentialsCommand: "",
+      keyFile: "",
+      bandwidthMegabytes: 0,
+    };
+  }
+
+  /** SIGSTOP makes it accept connections and never answer; SIGCONT ends the outage. */
+  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+    this.#process?.signal(signal);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#process?.signal("SIGKILL");
+    await this.#process?.waitGone(startMs);
+    await Deno.remove(this.directory, { recursive: true });
+  }
+
+  async #start(program: string): Promise<void> {
+    const { directory, keys: { accessKeyId: accessKey, secretAccessKey: secretKey } } = this;
+    const credentials = `[default]\naws_access_key_id = ${accessKey}\naws_secret_access_key = ${secretKey}\n`;
+    await Deno.writeTextFile(this.credentialsFile, credentials, { mode: 0o600 });
+    const identity = { name: "xenon", credentials: [{ accessKey, secretKey }], actions: ["Admin"] };
+    await Deno.writeTextFile(`${directory}/s3.json`, JSON.stringify({ identities: [identity] }));
+    const ports = ["s3", "master", "volume", "filer"].flatMap((name) => [`${name}.port`, `${name}.port.grpc`]);
+    this.#process = await AgentProcess.start([
+      program,
+      "-logtostderr",
+      "server",
+      `-dir=${directory}`,
+      "-ip=127.0.0.1",
+      "-ip.bind=127.0.0.1",
+      "-master.telemetry=false",
+      "-master.peers=none",
+      "-master.volumeSizeLimitMB=4096",
+      "-volume.max=100",
+      "-s3",
+      `-s3.config=${directory}/s3.json`,
+      "-s3.port.iceberg=0",
+      `-s3.localSocket=${directory}/s3.sock`,
+      `-filer.localSocket=${directory}/filer.sock`,
+      ...ports.map((name, index) => `-${name}=${this.#ports[index]}`),
+    ], { outputFile: `${directory}/log` });
+    // The server listens before it can store anything.
+    const ready = await poll(startMs, async () => {
+      if (!this.#process?.alive) return false;
+      await this.#put(bucket, null);
+      return await this.#put(`${bucket}/ready`, "x".repeat(4_096)) || null;
+    });
+    if (ready === true) return;
+    const log = await Deno.readTextFile(`${directory}/log`);
+    throw new Deno.errors.TimedOut(`SeaweedFS did not start: ${log.slice(-1_000)}`);
+  }
+
+  async #put(path: string, body: string | null): Promise<boolean> {
+    const client = new AwsClient({ ...this.keys, service: "s3", region: "us-east-1", retries: 0 });
+    const request = { method: "PUT", body, signal: AbortSignal.timeout(10_000) };
+    const response = await client.fetch(`${this.endpoint}/${path}`, request).catch(() => null);
+    await response?.body?.cancel();
+    return response?.ok ?? false;
+  }
+}
