@@ -10,6 +10,7 @@ import {
 } from "@commander-js/extra-typings";
 import type { Command, Parsed } from "./command.ts";
 import { addAgent } from "./agent/command.ts";
+import { addBackup } from "./backup/command.ts";
 import { addCluster } from "./cluster/command.ts";
 import { addCompletion } from "./completion/command.ts";
 import { addConfig } from "./config/command.ts";
@@ -22,6 +23,7 @@ import { addInit } from "./init/command.ts";
 import { addMysql } from "./mysql/command.ts";
 import { addPerf } from "./perf.ts";
 import { addRaft } from "./raft/command.ts";
+import { addRestore } from "./restore/command.ts";
 import { addTop } from "./top/command.ts";
 import { addVersion } from "./version.ts";
 import { addWebhook } from "./webhook/command.ts";
@@ -83,6 +85,8 @@ const groups: readonly ((tree: Tree, found: Found<Command>) => void)[] = [
   addHistory,
   addErrant,
   addMysql,
+  addBackup,
+  addRestore,
   addJobs,
   addRaft,
   addXenon,

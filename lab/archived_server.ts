@@ -9,7 +9,7 @@ import { type Damage, noDamage } from "../backup/repository/catalog.ts";
 import type { Repository } from "../backup/repository/repository.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { Connection, type Row } from "../mysql/client/client.ts";
-import { readVariables } from "../mysql/server/server_place.ts";
+import { readVariables } from "../mysql/server/server_location.ts";
 import {
   connectAsRoot,
   type CreateSandbox,

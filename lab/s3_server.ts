@@ -25,6 +25,8 @@ export class S3Server implements AsyncDisposable {
   #process: AgentProcess | null = null;
 
   static async start(program: string): Promise<S3Server> {
+    // S3 requests honour http_proxy, here and in child processes.
+    for (const name of ["no_proxy", "NO_PROXY"]) Deno.env.set(name, "127.0.0.1");
     const server = new S3Server();
     try {
       await server.#start(program);

@@ -12,6 +12,8 @@ export DEBIAN_FRONTEND=noninteractive
 
 # Columns: the program, whether it works unpacked, and candidate packages (the first available one is used).
 programs='
+age        unpack  age
+zstd       unpack  zstd
 arping     unpack  iputils-arping
 ip         unpack  iproute2
 ss         unpack  iproute2

@@ -67,7 +67,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     `them any more, accept the loss with "xenon cluster failover --to ${self} --allow-data-loss"`,
   acknowledged_only_here: ({ transactions }) =>
     `only this server has ${transactions}, which clients saw committed: keep its data, and see ` +
-    "docs/snapshots.md",
+    "docs/backup.md",
   transactions_extra: ({ transactions }) =>
     `the server has ${transactions}, which the primary lacks`,
   transactions_skipped: ({ transactions }) =>

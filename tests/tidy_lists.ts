@@ -94,6 +94,7 @@ export const impureFiles: readonly string[] = [
   "cmd/restore/run.ts",
   "cmd/demo/find_mysqld.ts",
   "cmd/demo/live_view.ts",
+  "cmd/demo/recovery_act.ts",
   "cmd/demo/run.ts",
   "cmd/real/",
   "lab/",

@@ -1,6 +1,6 @@
 /** The GTID set that is safe to archive: what the leader has committed, and no failover can take back. */
 import { quorum } from "../../raft/quorum.ts";
-import { takesWrites } from "../../raft/stage.ts";
+import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
 import { gtidPositions } from "../positions.ts";
 import type { LeaderPosition } from "./leader_archive.ts";
@@ -8,7 +8,7 @@ import type { LeaderPosition } from "./leader_archive.ts";
 /** Null unless this node leads and has opened its server. */
 export function leaderPosition(state: State): LeaderPosition | null {
   const { membership, term } = state.durable;
-  if (!takesWrites(state) || membership === null) return null;
+  if (!acceptsWrites(state) || membership === null) return null;
   const { cluster, override } = membership;
   // Without semi-sync there is no verified record. A failover that loses writes then starts a new history.
   const committed = quorum(membership).k === 0 ? state.server.held : state.durable.committed;

@@ -8,7 +8,7 @@ import { takeBackup } from "../../backup/local/take_backup.ts";
 import { type Clock, waitUnless } from "../../lib/clock.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { versionOf } from "../../mysql/server/server.ts";
-import { has } from "../../mysql/since.ts";
+import { has } from "../../mysql/capabilities.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { JobKind, JobTask } from "../jobs/jobs.ts";
 import { repositorySettings, workDirectoryOf } from "./repository_keys.ts";

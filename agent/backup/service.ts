@@ -10,6 +10,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { emptySet, formatLine, type GtidSet, intersect, isEmpty, parse, subtract, union } from "../../mysql/gtid.ts";
+import type { Finding } from "../checks/registry.ts";
 import type { Config } from "../config/config_shape.ts";
 import { read, writeDurably } from "../host/files.ts";
 import type { Log, Peers } from "../ports.ts";
@@ -19,8 +20,8 @@ import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
 import { repositorySettings } from "./repository_keys.ts";
 import { Scheduler } from "./scheduler.ts";
-import { type BackupWarning, backupWarnings } from "./warnings.ts";
-import type { BackupStatus, Overview, RepositoryJobKind, RepositoryStatus, Started } from "./wire_backup.ts";
+import { backupWarnings } from "./warnings.ts";
+import type { BackupStatus, Overview, RepositoryJobKind, RepositoryStatus, RepositorySummary, Started } from "./wire_backup.ts";
 import { runInWorker } from "./worker_process.ts";
 
 export interface ServiceOptions {
@@ -34,6 +35,8 @@ export interface ServiceOptions {
   readonly position: () => LeaderPosition | null;
   readonly localLog: () => Promise<LocalLog>;
   readonly members: () => Promise<readonly DonorCandidate[]>;
+  /** Replaces the health warnings about the repository. */
+  readonly report: (findings: readonly Finding[]) => void;
 }
 
 interface Leadership {
@@ -61,7 +64,6 @@ export class BackupService implements AsyncDisposable {
   #access = { key: "", nextAt: 0, error: null as string | null };
   #filled: GtidSet = emptySet;
   #seenLocation: string | null = null;
-  #logged = new Set<string>();
 
   constructor(options: ServiceOptions) {
     this.#options = options;
@@ -102,10 +104,17 @@ export class BackupService implements AsyncDisposable {
     return { repository, committed: position.committed, accessError: null };
   }
 
-  /** Problems of the whole cluster are reported by the leader only. */
-  warnings(): readonly BackupWarning[] {
-    const { archiveIntervalMs } = this.#options.config.repository;
-    return backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs });
+  /** For the node's status; null without a repository. */
+  summary(): RepositorySummary | null {
+    const { repository } = this.status();
+    if (repository === null) return null;
+    const { overview, lagSeconds } = repository;
+    const drill = overview?.lastDrill ?? null;
+    return {
+      lagSeconds,
+      lastBackupAt: overview?.backups.findLast(({ damaged }) => !damaged)?.takenAt ?? null,
+      lastDrill: drill === null ? null : { endedAt: drill.endedAt, ok: drill.ok, seconds: drill.seconds },
+    };
   }
 
   /** Null without a repository. */
@@ -153,12 +162,15 @@ export class BackupService implements AsyncDisposable {
     const own = settings === null ? null : position();
     const key = own === null ? "" : JSON.stringify([own.cluster, own.term, settings]);
     if (this.#leadership !== null && this.#leadership.key !== key) this.#resign();
-    if (settings === null) return void (this.#copied = null);
+    if (settings === null) {
+      this.#copied = null;
+      return this.#report();
+    }
     const startedAt = clock.now();
     let soon = false;
     if (own === null) await this.#copyStatus();
     else soon = await (this.#leadership ??= this.#lead(key, settings)).archive.round(own);
-    this.#logChanges();
+    this.#report();
     const { overview, location } = this.status().repository ?? {};
     if (overview && location !== undefined) await this.#remember(location);
     if (soon) return 0;
@@ -179,7 +191,7 @@ export class BackupService implements AsyncDisposable {
       const { archive, scheduler } = this.#leadership;
       // The round that is running may be stuck on the repository.
       if (this.#options.position() === null) return this.#resign();
-      this.#logChanges();
+      this.#report();
       if (archive.current !== null) await scheduler.round(archive.current);
       return;
     }
@@ -297,13 +309,9 @@ export class BackupService implements AsyncDisposable {
     return `${this.#options.config.raft.metaFolder}/repository-location`;
   }
 
-  #logChanges(): void {
-    const warnings = this.warnings();
-    const { log } = this.#options;
-    for (const { name, message } of warnings) {
-      if (!this.#logged.has(name)) log.write("warning", message, { check: name });
-    }
-    this.#logged = new Set(warnings.map(({ name }) => name));
+  #report(): void {
+    const { config: { repository: { archiveIntervalMs } }, report } = this.#options;
+    report(backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs }));
   }
 }
 

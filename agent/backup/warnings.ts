@@ -1,21 +1,20 @@
 /** What is wrong with point-in-time recovery. None of it affects commits or failovers. */
 import { describeReason } from "../../backup/archive/choose_history.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
+import type { CheckName, Finding } from "../checks/registry.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "./wire_backup.ts";
 
-export type BackupWarningName =
-  | "repository_unusable"
-  | "repository_damaged"
-  | "archive_lagging"
-  | "archive_gap"
-  | "archive_new_history"
-  | "backup_overdue"
-  | "restore_drill_failed";
+export const backupCheckNames = [
+  "repository_unusable",
+  "repository_damaged",
+  "archive_lagging",
+  "archive_gap",
+  "archive_new_history",
+  "backup_overdue",
+  "restore_drill_failed",
+] as const satisfies readonly CheckName[];
 
-export interface BackupWarning {
-  readonly name: BackupWarningName;
-  readonly message: string;
-}
+type BackupWarningName = typeof backupCheckNames[number];
 
 /** Lag beyond the interval that is not yet worth a warning. */
 const lagToleranceMs = 25_000;
@@ -24,28 +23,29 @@ const backupToleranceMs = 6 * 3_600_000;
 const newHistoryMs = 3_600_000;
 const shownMax = 200;
 
+/** The leader reports for the cluster. Other nodes report only their own access. */
 export function backupWarnings(
   { repository, committed, accessError }: BackupStatus,
   { now, archiveIntervalMs }: { readonly now: number; readonly archiveIntervalMs: number },
-): readonly BackupWarning[] {
+): readonly Finding[] {
   if (repository === null) return [];
   if (committed === null) {
-    const message = `this node cannot use the backup repository: ${accessError}`;
-    return accessError === null ? [] : [{ name: "repository_unusable", message }];
+    const sentence = `this node cannot use the backup repository: ${accessError}`;
+    return accessError === null ? [] : [{ name: "repository_unusable", sentence, countsAt: Infinity }];
   }
   const { error, lagSeconds, overview, location } = repository;
-  const lagging = 1_000 * (lagSeconds ?? 0) > archiveIntervalMs + lagToleranceMs;
+  const limitSeconds = Math.round((archiveIntervalMs + lagToleranceMs) / 1_000);
   const found: readonly (readonly [BackupWarningName, string | false | null])[] = [
     ["repository_unusable", error !== null && `binary logs are not being archived: ${error}`],
     [
       "archive_lagging",
-      lagging && `the binary log archive is ${Math.round(lagSeconds ?? 0)} s behind: ` +
+      (lagSeconds ?? 0) > limitSeconds && `the binary log archive is more than ${limitSeconds} s behind: ` +
         `check the connection to ${location} and repository.bandwidth-mb`,
     ],
     ["backup_overdue", overdue(repository, now)],
     ...overview === null ? [] : ofContents(overview, now),
   ];
-  return found.flatMap(([name, message]) => message ? [{ name, message }] : []);
+  return found.flatMap(([name, sentence]) => sentence ? [{ name, sentence, countsAt: Infinity }] : []);
 }
 
 function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number): string | null {

@@ -71,6 +71,15 @@ export const backupStatusSchema = v.object({
 
 export type BackupStatus = Readonly<v.InferOutput<typeof backupStatusSchema>>;
 
+/** The part that every node status carries. */
+export const repositorySummarySchema = v.object({
+  lagSeconds: v.nullable(v.number()),
+  lastBackupAt: v.nullable(time),
+  lastDrill: v.nullable(v.object({ endedAt: time, ok: v.boolean(), seconds: v.number() })),
+});
+
+export type RepositorySummary = Readonly<v.InferOutput<typeof repositorySummarySchema>>;
+
 export const startParamsSchema = v.object({ kind: v.optional(jobKindSchema, "backup") });
 export const startedSchema = v.object({ node: v.string(), job: v.number() });
 export type Started = Readonly<v.InferOutput<typeof startedSchema>>;

@@ -68,6 +68,14 @@ export const checks = {
   member_unreached: ["error", "A member cannot reach another member's agent or MySQL"],
   copy_way: ["warning", "A member cannot send data to another over ssh"],
   agent_older: ["note", "A member's agent is too old to check its host"],
+  // Point-in-time recovery.
+  repository_unusable: ["warning", "A node cannot use the backup repository"],
+  repository_damaged: ["warning", "Repository objects are missing"],
+  archive_lagging: ["warning", "The binary log archive is behind"],
+  archive_gap: ["warning", "Transactions were purged before being archived"],
+  archive_new_history: ["warning", "A restore or forced failover started a new history"],
+  backup_overdue: ["warning", "A backup failed or is late"],
+  restore_drill_failed: ["warning", "The last restore drill failed"],
 } as const satisfies Record<string, readonly [Severity, string]>;
 
 export type CheckName = keyof typeof checks;

@@ -3,6 +3,7 @@
  * them, and reports the node's status. It reaches the outside world only through ports.
  */
 import { messageOf } from "../../lib/message_of.ts";
+import type { Finding } from "../checks/registry.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
@@ -85,6 +86,11 @@ export class Node {
     return state.role === "follower" && state.server.inStep && state.durable.uncertain === null;
   }
 
+  /** Replaces the health warnings from a source outside the node. */
+  reportFindings(source: string, findings: readonly Finding[]): void {
+    this.#parts.health.found(source, findings);
+  }
+
   /** Polls MySQL now. */
   hurry(): void {
     this.#parts.watch.hurry();
@@ -130,6 +136,7 @@ export class Node {
       troubles: health.troubles,
       memory: store.current.memory,
       jobs: jobs(),
+      repository: this.#options.repository?.() ?? null,
       uptimeSeconds: Math.floor((now - this.#startedAt) / 1_000),
       stateUptimeSeconds: Math.floor((now - this.#roleSince) / 1_000),
       agentVersion: settings.agentVersion,

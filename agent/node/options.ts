@@ -3,6 +3,7 @@ import type { Config } from "../../raft/types.ts";
 import type { AdoptingServer } from "../adoption/steps.ts";
 import type { Part } from "../history/part.ts";
 import type { ConfigTraits } from "../members/traits.ts";
+import type { RepositorySummary } from "../backup/wire_backup.ts";
 import type { PurgeSettings } from "../operations/operations.ts";
 import type {
   Administration,
@@ -41,6 +42,8 @@ export interface NodeOptions {
   readonly vip: VirtualIp;
   readonly log: Log;
   readonly jobs: () => JobView;
+  /** The state of the backup repository; null if none is configured. */
+  readonly repository?: () => RepositorySummary | null;
   readonly history: {
     readonly chronicle: HistoryRecorder;
     /** The recorded leadership changes. */

@@ -11,6 +11,7 @@ import type { Config } from "../../raft/types.ts";
 import { notesOf } from "../status/notes.ts";
 import type { Administration, Clock, Database, Log, Peers, Server } from "../ports.ts";
 import { holdMethods } from "./holds.ts";
+import type { ArchiveHold } from "../../backup/archive/purge_hold.ts";
 import { BinlogPurger } from "./purge.ts";
 import { ServerCommands } from "./server_commands.ts";
 import { leaderOf } from "../status/snapshot.ts";
@@ -30,6 +31,8 @@ export interface PurgeSettings {
   readonly enabled: boolean;
   readonly intervalMs: number;
   readonly retentionMs: number;
+  /** Null or absent without a backup repository. */
+  readonly archiveHold?: ArchiveHold | null;
 }
 
 export interface OperationsOptions {
@@ -137,6 +140,7 @@ export class Operations {
       self: config.id,
       intervalMs: () => purge().intervalMs,
       retentionMs: () => purge().retentionMs,
+      archiveHold: () => purge().archiveHold ?? null,
       leftToMysql: () =>
         state().durable.membership?.adoptedPrimary !== undefined &&
         store.current.memory.purge !== true,

@@ -8,6 +8,7 @@
  *
  * Files within the minimum retention stay for readers outside the cluster, unless the disk is short of space.
  */
+import { type ArchiveHold, releasable } from "../../backup/archive/purge_hold.ts";
 import { plural } from "../../lib/plural.ts";
 import { planRetention, type Retention } from "../../mysql/plans/plan_retention.ts";
 import {
@@ -28,6 +29,7 @@ export interface PurgeOptions {
   readonly retentionMs: () => number;
   /** Retention is left to MySQL's own expiry settings: nothing is purged, however full the disk. */
   readonly leftToMysql: () => boolean;
+  readonly archiveHold?: () => ArchiveHold | null;
   readonly date: () => number;
   /** How long one member may take to answer. */
   readonly requestMs: () => number;
@@ -142,7 +144,13 @@ export class BinlogPurger {
     const asked = await this.#ask(members, own);
     if (asked.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
-    const { expired, removable } = await this.#retention(logs);
+    const { expired, removable: unheld, forSpace } = await this.#retention(logs);
+    const { archived, released } = releasable(logs, this.#options.archiveHold?.() ?? null);
+    // Free disk space matters more than a complete archive.
+    const removable = Math.min(unheld, Math.max(released, forSpace));
+    if (removable === 0 && Math.min(unheld, logs.length - 2) > 0) {
+      return this.#keep("they are not archived in the backup repository yet");
+    }
     const plan = planPurge({
       // The plan always keeps the last two files that it is given.
       logs: logs.slice(0, removable + 2),
@@ -169,25 +177,31 @@ export class BinlogPurger {
     await administration.purge(to);
     const bytes = logs.slice(0, due).reduce((sum, file) => sum + file.bytes, 0);
     log.write("info", `Removed ${due} binary logs before ${to}: no member needs them`, { bytes });
+    if (due > archived) {
+      const reason = "repository.hold-limit-mb was exceeded or the disk was short of space";
+      log.write("warning", `Purged binary logs that were not archived, because ${reason}`, {});
+    }
     if (due <= expired) return;
     this.#purgedEarlyAt = this.#options.clock.now();
     log.write("warning", `${plural(due - expired, "file")} too early: ${purgedEarly}`, {});
   }
 
-  async #retention(logs: readonly BinaryLog[]): Promise<Retention> {
+  async #retention(logs: readonly BinaryLog[]): Promise<Retention & { readonly forSpace: number }> {
     const { date, retentionMs, administration } = this.#options;
     const now = date();
     this.#closedAt = new Map(
       logs.slice(0, -1).map(({ name }) => [name, this.#closedAt.get(name) ?? now]),
     );
-    return planRetention({
+    const facts = {
       logs: logs.map(({ name, bytes, writtenAt = this.#closedAt.get(name) ?? now }) => ({
         bytes,
         ageMs: Math.max(0, now - writtenAt),
       })),
       retentionMs: retentionMs(),
       disk: await administration.binaryLogDisk(),
-    });
+    };
+    const forSpace = planRetention({ ...facts, retentionMs: Infinity }).removable;
+    return { ...planRetention(facts), forSpace };
   }
 
   #keep(because: string | null, silent: string | null = null): void {

@@ -11,6 +11,7 @@ import type { CopyMethod } from "../../backup/copy_method.ts";
 import { fixedOptions } from "../../backup/fixed_settings.ts";
 import { Receiving } from "../../backup/xtrabackup/receiving.ts";
 import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
+import type { BackupOptions } from "../../backup/local/request.ts";
 import { restore } from "../../backup/local/restore.ts";
 import { removeOldSends } from "../../backup/xtrabackup/cleanup.ts";
 import { Sending } from "../../backup/xtrabackup/sending.ts";
@@ -72,35 +73,40 @@ export function createXtrabackup(
 /** The backup and restore jobs, which use the same ports as a rebuild. */
 export function backupKinds(
   config: FileConfig,
-  { mysqld }: ServerPlace,
+  place: ServerPlace,
   ports: () => RebuildOptions,
 ): Readonly<Record<string, JobKind>> {
-  const serverVersion = async () => {
-    const { major, minor, patch } = await versionOf(mysqld);
-    return `${major}.${minor}.${patch}`;
-  };
   return {
-    backup: backupKind((task) =>
-      takeBackup({
-        ...ports(),
-        retention: config.backup,
-        serverVersion,
-        now: () => new Date(),
-        startOnce: async ({ owner, settings, ...copy }) => {
-          const variables = await ports().host.variables();
-          const request = { workFolder: copy.workFolder, owner, sharesKeys: false };
-          const isolation = await isolateScratch(variables, request);
-          const options = [...isolation.options, ...fixedOptions(settings, variables)];
-          const memoryBytes = checkMemoryBytes;
-          return await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
-        },
-      }, task)
-    ),
+    backup: backupKind((task) => takeBackup(backupOptions(config, place, ports()), task)),
     restore: restoreKind((task) =>
-      restore({
-        ...ports(),
-        serverVersion,
-      }, task)
+      restore({ ...ports(), serverVersion: () => serverVersion(place) }, task)
     ),
   };
+}
+
+export function backupOptions(
+  config: FileConfig,
+  place: ServerPlace,
+  ports: RebuildOptions,
+): BackupOptions {
+  const { mysqld } = place;
+  return {
+    ...ports,
+    retention: config.backup,
+    serverVersion: () => serverVersion(place),
+    now: () => new Date(),
+    startOnce: async ({ owner, settings, ...copy }) => {
+      const variables = await ports.host.variables();
+      const request = { workFolder: copy.workFolder, owner, sharesKeys: false };
+      const isolation = await isolateScratch(variables, request);
+      const options = [...isolation.options, ...fixedOptions(settings, variables)];
+      const memoryBytes = checkMemoryBytes;
+      return await startOnce({ ...copy, mysqld, options, uid: owner.uid, memoryBytes });
+    },
+  };
+}
+
+async function serverVersion({ mysqld }: ServerPlace): Promise<string> {
+  const { major, minor, patch } = await versionOf(mysqld);
+  return `${major}.${minor}.${patch}`;
 }

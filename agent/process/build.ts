@@ -29,7 +29,9 @@ import { openCertificates } from "./certificates.ts";
 import { createSender } from "./backups.ts";
 import { databaseSettings, purgeSettings } from "./database.ts";
 import { type OpenHistory, openHistory } from "./history.ts";
-import { copyAccount, type JobParts, openJobs } from "./jobs.ts";
+import { copyAccount, type JobParts, openJobs, rebuildOptions } from "./jobs.ts";
+import { openRepository } from "./repository.ts";
+import type { BackupService } from "../backup/service.ts";
 
 /** A switchover that is not ready after this time is aborted. */
 const handoverMs = 5_000;
@@ -51,6 +53,7 @@ interface Built {
   readonly options: NodeOptions;
   readonly jobs: Jobs;
   readonly jobParts: JobParts;
+  readonly backups: BackupService;
   readonly history: OpenHistory;
   /** RPC methods in addition to the node's own. */
   readonly methods: RpcMethods;
@@ -79,7 +82,11 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     warn: (sentence) => logger.write("warning", sentence, {}),
   });
   const jobParts = { ...parts, log: logger, peers, server, place, endpoint: account };
-  const jobs = await openJobs(jobParts);
+  const { service: backups, kinds } = openRepository(jobParts, {
+    ask: (sql) => database.cloning.ask(sql),
+    ports: () => rebuildOptions(jobParts),
+  });
+  const jobs = await openJobs(jobParts, kinds);
   const sender = resources.use(await createSender({ ...parts, log: logger, place }));
   const history = await openHistory({ ...parts, log: logger, peers });
   resources.defer(() => history.close());
@@ -93,10 +100,10 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     const state = parts.node()?.state;
     return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
   });
-  const methods = { ...copyMethods(parts, database, peers), ...history.methods };
+  const methods = { ...copyMethods(parts, database, peers), ...history.methods, ...backups.methods() };
   const options: NodeOptions = {
     config: protocolConfig(config),
-    settings: nodeSettings(parts),
+    settings: nodeSettings(parts, backups),
     mysql: {
       database,
       server: serverPort(server),
@@ -119,17 +126,18 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     log: logger,
     jobs: () => ({ ...jobs.view, ...sender.busy ? { word: "BACKUPING" } : {} }),
     history,
+    repository: () => backups.summary(),
   };
-  return { options, jobs, jobParts, history, methods: { ...methods, ...sender.methods() } };
+  return { options, jobs, jobParts, backups, history, methods: { ...methods, ...sender.methods() } };
 }
 
-function nodeSettings({ config, version, traits }: Parts): NodeSettings {
+function nodeSettings({ config, version, traits }: Parts, backups: BackupService): NodeSettings {
   return {
     agentVersion: version,
     mysqlEndpoint: formatEndpoint({ ...config.server.endpoint, port: config.mysql.port }),
     fenceMs: config.raft.fenceMs,
     traits,
-    purge: () => purgeSettings(config),
+    purge: () => ({ ...purgeSettings(config), archiveHold: backups.purgeHold() }),
     hungMs: () => config.mysql.hungMs,
     stillMs: () => config.mysql.stillMs,
     cooldownMs: () => config.raft.cooldownMs,

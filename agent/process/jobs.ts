@@ -2,7 +2,7 @@
 import type { Config as FileConfig } from "../config/config_shape.ts";
 import { type CloneAccount, cloneAccount, createCopyCalls } from "../jobs/copy_calls.ts";
 import { JobJournal } from "../jobs/job_journal.ts";
-import { Jobs } from "../jobs/jobs.ts";
+import { type JobKind, Jobs } from "../jobs/jobs.ts";
 import type { Node } from "../node/node.ts";
 import type { Clock, Log, Peers } from "../ports.ts";
 import { list, read, remove, writeDurably } from "../host/files.ts";
@@ -42,7 +42,7 @@ export interface JobParts {
 const packagedFolder = "/var/lib/mysql";
 
 /** Opens the journal and registers every job kind. No job runs before `resume`. */
-export async function openJobs(parts: JobParts): Promise<Jobs> {
+export async function openJobs(parts: JobParts, more: Readonly<Record<string, JobKind>>): Promise<Jobs> {
   return await Jobs.open({
     journal: new JobJournal({ read, writeDurably, list, remove }, parts.config.raft.metaFolder),
     clock: parts.clock,
@@ -51,6 +51,7 @@ export async function openJobs(parts: JobParts): Promise<Jobs> {
     kinds: {
       rebuild: rebuildKind(() => rebuildOptions(parts)),
       ...backupKinds(parts.config, parts.place, () => rebuildOptions(parts)),
+      ...more,
     },
   });
 }
@@ -86,7 +87,7 @@ export function copyAccount({ rpcSecret, replicationPassword }: LoadedSecrets): 
   return cloneAccount(rpcSecret ?? replicationPassword);
 }
 
-function rebuildOptions(parts: JobParts): RebuildOptions {
+export function rebuildOptions(parts: JobParts): RebuildOptions {
   const { config, clock, peers, server, place, endpoint } = parts;
   const { backup, mysql } = config;
   const tools = createRebuildTools({

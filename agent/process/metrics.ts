@@ -1,5 +1,7 @@
 /** Collects this agent's metrics for `/metrics`. */
 import process from "node:process";
+import { backupMetrics } from "../backup/metrics.ts";
+import type { BackupService } from "../backup/service.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import { ChangeCounts, lastChangeMetrics } from "../metrics/change_metrics.ts";
 import { counter, expose, gauge, type Metric } from "../metrics/exposition.ts";
@@ -16,6 +18,7 @@ export interface MetricSources {
   readonly node: Node;
   readonly clock: Clock;
   readonly jobs: Pick<Jobs, "list">;
+  readonly backups: Pick<BackupService, "status">;
   readonly history: Pick<OpenHistory, "changes">;
   readonly vip: Pick<VirtualIp, "address" | "holds">;
   readonly certificates?: Pick<Certificates, "known">;
@@ -29,7 +32,7 @@ export interface OpenMetrics extends Disposable {
 
 /** Uses only values in memory, so a scrape never waits for MySQL or the disk. */
 export function openMetrics(
-  { node, clock, jobs, history, vip, certificates }: MetricSources,
+  { node, clock, jobs, backups, history, vip, certificates }: MetricSources,
 ): OpenMetrics {
   const counts = new ChangeCounts();
   const delay = new LoopDelay(clock);
@@ -45,6 +48,7 @@ export function openMetrics(
         counts.metric,
         ...lastChangeMetrics(changes),
         ...jobMetrics(jobs.list({ dryRuns: false })),
+        ...backupMetrics(backups.status()),
         delay.metric,
         ...processMetrics(),
       ]);

@@ -77,7 +77,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const built = await build(parts, resources);
     const release = await Release.open({ ...built, config, secrets });
     node = new Node(release.options);
-    const { jobs, history, options: { vip, mysql } } = built;
+    const { jobs, backups, history, options: { vip, mysql } } = built;
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path: found.path, config, secrets, logger });
@@ -91,12 +91,13 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...checkupMethods(config),
     });
     const { certificates } = mysql;
-    const metrics = resources.use(openMetrics({ node, clock, jobs, history, vip, certificates }));
+    const metrics = resources.use(openMetrics({ node, clock, jobs, backups, history, vip, certificates }));
     const pages = endpointsOf(release.shown(node), metrics.text);
     const listener = await listen({ node, methods, pages, config, secrets, clock, logger, ring });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();
+    resources.use(backups).start();
     resources.defer(startRejoin(built.jobParts, jobs));
     return await runUntilSignal(node, { logger, manager, reload });
   } catch (error) {

@@ -37,6 +37,7 @@ export interface SnapshotContext {
   readonly troubles: readonly Finding[];
   readonly memory: Pick<NodeMemory, "errant" | "stopped" | "switchover" | "readers">;
   readonly jobs: JobView;
+  readonly repository?: NonNullable<NodeStatus["repository"]> | null;
   readonly uptimeSeconds: number;
   readonly stateUptimeSeconds: number;
   readonly agentVersion: string;
@@ -91,6 +92,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
       ...fix && { fix },
     })),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
+    ...context.repository && { repository: context.repository },
     mysqld: {
       running: context.serverRuns ? "RUNNING" : "NOTRUNNING",
       monitor: context.monitor && context.jobs.apart === null ? "ON" : "OFF",

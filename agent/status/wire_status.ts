@@ -3,6 +3,7 @@
  * public. Optional keys are missing from older agents.
  */
 import * as v from "valibot";
+import { repositorySummarySchema } from "../backup/wire_backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "../rpc/wire_rpc.ts";
 import { readerSchema } from "./readers.ts";
 
@@ -151,6 +152,8 @@ export const nodeStatusSchema = v.object({
   troubles: v.optional(troubles, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** Absent without a backup repository. */
+  repository: v.exactOptional(repositorySummarySchema),
   mysqld: v.object({
     running: v.picklist(mysqldStates),
     monitor: v.picklist(["ON", "OFF"]),

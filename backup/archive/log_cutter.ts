@@ -32,7 +32,7 @@ export class LogCutter {
   /**
    * The first run of `wanted` transactions; null if the log has none of them.
    *
-   * @param paths the files of SHOW BINARY LOGS, oldest first.
+   * @param paths the files that the server's index lists, oldest first.
    * @param wanted only transactions that the server has executed, because those are complete in the file.
    */
   next(paths: readonly string[], wanted: GtidSet): Cut | null {

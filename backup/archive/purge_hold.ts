@@ -15,7 +15,9 @@ export interface Releasable {
   readonly released: number;
 }
 
-export function releasable(logs: readonly BinaryLog[], hold: ArchiveHold): Releasable {
+/** Without a repository, `hold` is null and nothing is held. */
+export function releasable(logs: readonly BinaryLog[], hold: ArchiveHold | null): Releasable {
+  if (hold === null) return { archived: logs.length, released: logs.length };
   const covered = parse(hold.covered ?? "");
   let archived = 0;
   // The content of a file is known from the set of previous GTIDs in the next one.

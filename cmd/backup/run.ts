@@ -9,7 +9,7 @@ import { plural } from "../../lib/plural.ts";
 import { refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { shownBytes } from "../jobs/lines.ts";
+import { formatBytes } from "../jobs/lines.ts";
 import { followJob } from "../jobs/run.ts";
 import type { CommonOptions } from "../options.ts";
 import { printFacts } from "../output/facts.ts";
@@ -87,9 +87,9 @@ async function verify(repository: Repository, { programs }: Surroundings): Promi
     objects++;
     if (problem !== null) screen.line(problem);
     if (problem !== null) damaged++;
-    screen.progress(`Verified ${shownBytes(bytesDone += bytes)} of ${shownBytes(total)}`);
+    screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
   }
-  if (damaged === 0) return success(`Verified ${plural(objects, "object")} (${shownBytes(bytesDone)}): all intact\n`);
+  if (damaged === 0) return success(`Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`);
   throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
     next: "take a new backup with xenon backup now",
   });

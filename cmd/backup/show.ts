@@ -6,7 +6,7 @@ import type { Match } from "../../backup/archive/find.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
 import { type Catalog, type Damage, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
 import { formatLine } from "../../mysql/gtid.ts";
-import { shownBytes } from "../jobs/lines.ts";
+import { formatBytes } from "../jobs/lines.ts";
 import type { Facts } from "../output/facts.ts";
 
 export interface Listing {
@@ -45,8 +45,8 @@ export function listFacts({ location, catalog, damage, status }: Listing): Facts
         formatTime(backup.takenAt),
         String(backup.history),
         backup.source,
-        shownBytes(backup.bytes),
-        shownBytes(backup.storedBytes),
+        formatBytes(backup.bytes),
+        formatBytes(backup.storedBytes),
         backup.damaged ? "DAMAGED" : "ok",
       ]),
     },

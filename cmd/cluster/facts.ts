@@ -1,4 +1,5 @@
 /** Output of the read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
+import { repositoryLine } from "../backup/status_line.ts";
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
@@ -44,6 +45,7 @@ export function statusFacts(gathered: Gathered): Facts {
       pause,
       cooldown: gathered.view.cooldown ?? null,
       switchover: gathered.view.switchover ?? null,
+      ...gathered.view.repository && { repository: gathered.view.repository },
       verdict: verdictOf(gathered),
     },
   };
@@ -123,6 +125,7 @@ function summary({ nodes, view }: Gathered): string {
     ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],
     ...nodes.map((node) => `${node.id}: ${sentenceOf(node)}`),
     ...nodes.flatMap(readerLines),
+    ...view.repository ? [repositoryLine(view.repository)] : [],
   ]
     .map((line) => `${line}\n`).join("");
 }

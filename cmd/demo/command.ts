@@ -10,7 +10,7 @@ const writersMax = 64;
 
 export function addDemo(tree: Tree, found: Found<DemoCommand>): void {
   tree.command("demo")
-    .description("Run a local three-node cluster through two failovers")
+    .description("Run a local three-node cluster through two failovers and a restore")
     .option("--keep", "Leave the cluster running afterwards", false)
     .option("--mysqld <path>", "Path of the mysqld to use")
     .option("--writers <n>", "Number of concurrent writers", wholeNumber(1, writersMax), 4)

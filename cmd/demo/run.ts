@@ -1,6 +1,7 @@
 /**
  * `xenon demo`: starts three MySQL servers with their agents on this machine, kills the primary
- * twice under write load, and checks that every acknowledged write is on every server.
+ * twice under write load, and checks that every acknowledged write is on every server. Then it drops
+ * the table and restores it.
  */
 import { type Failover, failOver, watchReturn } from "../../lab/failover.ts";
 import { findMysqld, programOf, templateFolder } from "./find_mysqld.ts";
@@ -11,6 +12,10 @@ import { LiveView } from "./live_view.ts";
 import { Locator } from "../../lab/locator.ts";
 import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
 import { Workload } from "../../lab/workload.ts";
+import { killOrphans } from "../../backup/orphan_processes.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import { dropAndRecover, untilFirstBackup, withRepository } from "./recovery_act.ts";
 import { exitCodes } from "../exit.ts";
 import type { DemoOptions, World } from "../ports.ts";
 import { pause } from "../../lib/real_clock.ts";
@@ -22,22 +27,25 @@ const nodeDownMs = 2_000;
 
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Returns the exit code: 1 if a write was lost, a replica fell behind or a failover failed. */
+/** Returns the exit code: 1 if a write was lost, a replica fell behind or a failover or the restore failed. */
 export async function runDemo(options: DemoOptions, world: World): Promise<number> {
   const mysqld = await findMysqld(options.mysqld, world);
   const view = new LiveView();
   const program = programOf(world);
-  const lab = new Lab({
+  // Older servers need XtraBackup and ssh for a backup.
+  const recovers = has(await versionOf(mysqld), "the plugin clone");
+  const lab: Lab = new Lab({
     mysqld,
     cacheFolder: templateFolder(world),
     program,
     timing: "default",
+    edit: (config) => recovers ? withRepository(config, `${lab.folder}/repository`) : config,
     say: (sentence) => view.say(sentence),
   });
   const interrupt = listenForStop();
   let kept = false;
   try {
-    const scenario = runScenario(lab, { view, writers: options.writers });
+    const scenario = runScenario(lab, { view, writers: options.writers, recovers });
     // After a signal the scenario fails, because its servers are stopped below.
     scenario.catch(() => {});
     const ended = await Promise.race([scenario, interrupt.signalled]);
@@ -50,20 +58,29 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
   } finally {
     await view[Symbol.asyncDispose]();
     if (kept) printKeptCluster(lab, { view, program });
-    else await lab.close();
+    else await close(lab);
     interrupt.stopListening();
   }
+}
+
+/** After a signal, the temporary server of a backup or restore may still be running. */
+async function close(lab: Lab): Promise<void> {
+  const are = (words: readonly string[]) => words.some((word) => word.includes(`${lab.folder}/`));
+  await killOrphans({ are, doing: `use ${lab.folder}`, endMs: 30_000 }).finally(() => lab.close());
 }
 
 interface ScenarioOptions {
   readonly view: LiveView;
   readonly writers: number;
+  readonly recovers: boolean;
 }
 
-async function runScenario(lab: Lab, { view, writers }: ScenarioOptions): Promise<number> {
+async function runScenario(lab: Lab, { view, writers, recovers }: ScenarioOptions): Promise<number> {
+  const say = (sentence: string) => view.say(sentence);
   await lab.open();
   await lab.waitWhole(20_000);
   await lab.warm();
+  if (recovers) await untilFirstBackup(lab, say);
   await view.table(lab);
   const ledger = new Ledger();
   const failovers: Failover[] = [];
@@ -83,7 +100,11 @@ async function runScenario(lab: Lab, { view, writers }: ScenarioOptions): Promis
   }
   await view.table(lab);
   view.say("Writers stopped; checking every acknowledged write on every server");
-  return reportResult(await verifyWrites(lab, ledger), failovers, view);
+  const verdict = await verifyWrites(lab, ledger);
+  if (!recovers) say("Skipping the restore of a dropped table, which needs MySQL 8.0.17 or later here");
+  const recovered = !recovers || await dropAndRecover(lab, say);
+  const code = reportResult(verdict, failovers, view);
+  return recovered ? code : exitCodes.failed;
 }
 
 /** First fault: the primary's mysqld crashes while its agent keeps running. */

@@ -1,4 +1,5 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
+import { backupCheckNames } from "../../agent/backup/warnings.ts";
 import { compareCheckups, isTiming, type Member } from "../../agent/checks/members.ts";
 import { type Finding, lastChoices, passed } from "../../agent/checks/registry.ts";
 import type { Checkup } from "../../agent/checks/wire_checkup.ts";
@@ -93,7 +94,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
 function healthWarnings(node: NodeAnswer, covered: readonly string[]): readonly Finding<string>[] {
   if (node.kind === "missing") return [];
   return adviceFor(node).filter(({ name }) => !covered.includes(name)).map(({ name, sentence }) => {
-    return { severity: lastChoices.has(name) ? "warning" : "error", name, sentence };
+    return { severity: lastChoices.has(name) || backupCheckNames.some((one) => one === name) ? "warning" : "error", name, sentence };
   });
 }
 

@@ -10,7 +10,7 @@ import { readState, removeRestore, workName } from "../../backup/recovery/restor
 import { type RestoreHost, type RestoreReporter, runRestore } from "../../backup/recovery/run_restore.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { readVariables } from "../../mysql/server/server_place.ts";
+import { readVariables } from "../../mysql/server/server_location.ts";
 import { optionalConfig, settingsFor } from "../backup/open_repository.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
@@ -89,9 +89,9 @@ function reporterOn(screen: Screen, world: World): RestoreReporter {
       meter = null;
       screen.line(line);
     },
-    progress: (step, bytesDone, bytesTotal) => {
+    progress: (_step, bytesDone, bytesTotal) => {
       meter = advance(meter, { bytesDone, bytesTotal }, world.now());
-      screen.progress(progressLine({ step, progress: shown(meter, Math.round(bytesDone)) }));
+      screen.progress(progressLine({ progress: shown(meter, Math.round(bytesDone)) }));
     },
   };
 }

@@ -3,13 +3,13 @@ import type { Plan, ShownTransaction } from "../../backup/recovery/plan.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
 import { plural } from "../../lib/plural.ts";
 import { formatLine } from "../../mysql/gtid.ts";
-import { shownBytes } from "../jobs/lines.ts";
+import { formatBytes } from "../jobs/lines.ts";
 
 export function planLines({ backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids }: Plan): string[] {
   const shown = ({ at, gtid, statement }: ShownTransaction) => `${formatTime(at)}  ${gtid}  ${statement}`;
   return [
-    `Backup:          ${backup.name} (${shownBytes(backup.bytes)}, MySQL ${backup.serverVersion})`,
-    `Replay:          ${plural(transactions, "transaction")} (${shownBytes(logBytes)}) of history ${history}`,
+    `Backup:          ${backup.name} (${formatBytes(backup.bytes)}, MySQL ${backup.serverVersion})`,
+    `Replay:          ${plural(transactions, "transaction")} (${formatBytes(logBytes)}) of history ${history}`,
     `Last kept:       ${lastKept === null ? "the last transaction of the backup" : shown(lastKept)}`,
     `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
     `Resulting GTIDs: ${formatLine(gtids)}`,

@@ -312,3 +312,60 @@ tests:
             exp_annotations:
               summary: "The newest backup of orders is 3d 0h 0m 0s old"
               description: "Run on a host with enough disk space: xenon mysql backup"
+
+  - name: a lagging, damaged archive with an overdue backup and a failed drill, beside a healthy one
+    interval: 1m
+    input_series:
+      - series: 'xenon_archive_lag_seconds{cluster="orders", instance="a:8801"}'
+        values: "120+0x8"
+      - series: 'xenon_repository_intact{cluster="orders", instance="a:8801"}'
+        values: "0+0x8"
+      - series: 'xenon_backup_due_timestamp_seconds{cluster="orders", instance="a:8801"}'
+        values: "-86040+0x8"
+      - series: 'xenon_drill_success{cluster="orders", instance="a:8801"}'
+        values: "0+0x8"
+      - series: 'xenon_archive_lag_seconds{cluster="stock", instance="a:8801"}'
+        values: "3+0x8"
+      - series: 'xenon_repository_intact{cluster="stock", instance="a:8801"}'
+        values: "1+0x8"
+      - series: 'xenon_backup_due_timestamp_seconds{cluster="stock", instance="a:8801"}'
+        values: "0+0x8"
+      - series: 'xenon_drill_success{cluster="stock", instance="a:8801"}'
+        values: "1+0x8"
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: XenonArchiveBehind
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              cluster: orders
+            exp_annotations:
+              summary: "The binary log archive is 2m 0s behind"
+              description: "Run xenon backup list"
+      - eval_time: 6m
+        alertname: XenonRepositoryDamaged
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              cluster: orders
+            exp_annotations:
+              summary: "The backup repository has a gap or lacks objects"
+              description: "Run xenon backup list"
+      - eval_time: 6m
+        alertname: XenonBackupOverdue
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              cluster: orders
+            exp_annotations:
+              summary: "A scheduled backup is 1d 0h 0m 0s overdue"
+              description: "Run xenon backup list"
+      - eval_time: 6m
+        alertname: XenonDrillFailed
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              cluster: orders
+            exp_annotations:
+              summary: "The last restore drill failed"
+              description: "Run xenon backup list"

@@ -158,7 +158,8 @@ groups:
   - name: xenon-jobs
     rules:
       - alert: XenonJobFailed
-        expr: xenon_job_failed == 1
+        # Scheduled jobs are retried on other members, and have their own alerts.
+        expr: xenon_job_failed{kind!~"repository-backup|restore-drill"} == 1
         labels:
           severity: warning
         annotations:
@@ -173,3 +174,40 @@ groups:
         annotations:
           summary: "The newest backup{{ with $labels.cluster }} of {{ . }}{{ end }} is {{ humanizeDuration $value }} old"
           description: "Run on a host with enough disk space: xenon mysql backup"
+
+  # Every member exports the leader's last report, so these rules take one value per cluster.
+  - name: xenon-recovery
+    rules:
+      - alert: XenonArchiveBehind
+        expr: min by (cluster) (xenon_archive_lag_seconds) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The binary log archive is {{ humanizeDuration $value }} behind"
+          description: "Run xenon backup list"
+
+      - alert: XenonRepositoryDamaged
+        expr: max by (cluster) (xenon_repository_intact) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The backup repository has a gap or lacks objects"
+          description: "Run xenon backup list"
+
+      - alert: XenonBackupOverdue
+        expr: time() - max by (cluster) (xenon_backup_due_timestamp_seconds) > 6 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "A scheduled backup is {{ humanizeDuration $value }} overdue"
+          description: "Run xenon backup list"
+
+      - alert: XenonDrillFailed
+        expr: max by (cluster) (xenon_drill_success) == 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The last restore drill failed"
+          description: "Run xenon backup list"

@@ -21,6 +21,7 @@ export const gate: readonly string[] = [
   "proof",
   "rebuild",
   "backup",
+  "recovery",
   "adoption",
   "upgrade",
   "ordinary",
@@ -50,7 +51,7 @@ export const exclusive: readonly string[] = ["load"].map(livePath);
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|frozen_disk|crash_gap)/],
-  ["copies", /^(backup|copy|rebuild|restore|stream|xtrabackup)/],
+  ["copies", /^(backup|copy|rebuild|recovery|restore|stream|xtrabackup)/],
   ["series", /^(series|upgrade|adoption_series)/],
   ["packages", /^(package|npm|single_file|compile)/],
 ];

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { formatTime, parseSingleGtid, parseZonedTime } from "./target.ts";
+
+Deno.test("every form of a zone gives the same time", () => {
+  for (const time of ["15:58Z", "15:58:00 UTC", "17:58+02:00", "10:58:00-0500", "17:58 Europe/Berlin", "17:58+02"]) {
+    assert.equal(parseZonedTime(`2026-07-31 ${time}`), Date.UTC(2026, 6, 31, 15, 58), time);
+  }
+});
+
+Deno.test("a time that has no zone, does not exist or is ambiguous is refused", () => {
+  const times = [
+    "2026-07-31 15:58:33",
+    "2026-02-30 10:00Z",
+    "2026-07-31 10:00 Mars/Olympus",
+    "2026-07-31 10:00 CET",
+    "2026-03-29 02:30 Europe/Berlin",
+    "2026-10-25 02:30 Europe/Berlin",
+  ];
+  for (const time of times) assert.equal(parseZonedTime(time), null, time);
+});
+
+Deno.test("a printed commit time is read back exactly", () => {
+  fc.assert(fc.property(fc.integer({ min: 1.6e15, max: 2.5e15 }), (micros) => {
+    assert.equal(parseZonedTime(formatTime(micros / 1_000)), micros / 1_000);
+  }));
+});
+
+Deno.test("--before takes exactly one GTID", () => {
+  const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
+  assert.equal(parseSingleGtid(`${uuid.toUpperCase()}:tag:7`), `${uuid}:tag:7`);
+  for (const text of [`${uuid}:1-2`, uuid, "", "7"]) assert.equal(parseSingleGtid(text), null);
+});

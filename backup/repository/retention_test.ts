@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { parse } from "../../mysql/gtid.ts";
+import { type Catalog, lineageOf, rangesOf } from "./catalog.ts";
+import { backup, catalog, day, history, otherUuid, segment, upTo } from "./fake_catalog.ts";
+import { expiredIn } from "./retention.ts";
+
+function expired(all: Catalog, [keepCount, keepDays]: readonly [number, number], own = all.histories.at(-1)!) {
+  return expiredIn(all, { history: own, policy: { keepCount, keepDays }, now: 40 * day }).map(({ name }) => name);
+}
+
+const steady = catalog({
+  backups: [backup(10), backup(20), backup(30)],
+  segments: [segment(2, 9), segment(10, 19), segment(20, 29), segment(30, 40)],
+});
+
+Deno.test("binary logs expire with the last backup that needs them", () => {
+  assert.deepEqual(expired(steady, [2, 0]), ["b10", "s2-9", "s10-19"]);
+  assert.deepEqual(expired(steady, [0, 0]), []);
+});
+
+Deno.test("keep-days keeps the backup before its oldest point", () => {
+  assert.deepEqual(expired(steady, [1, 15]), ["b10", "s2-9", "s10-19"]);
+  assert.deepEqual(expired(steady, [0, 1]), ["b20", "b10", "s2-9", "s10-19", "s20-29"]);
+});
+
+Deno.test("a damaged backup does not count, and nothing expires without a usable one", () => {
+  const damaged = backup(30, { damaged: true });
+  assert.deepEqual(expired({ ...steady, backups: [backup(20), damaged] }, [1, 0]), ["s2-9", "s10-19"]);
+  assert.deepEqual(expired({ ...steady, backups: [damaged] }, [1, 0]), []);
+});
+
+Deno.test("a new history keeps its parent's backup until it has its own", () => {
+  const fork = history(2, { cluster: "new", parent: 1, start: upTo(25), createdAt: 41 * day });
+  const all = { ...steady, histories: [history(1), fork] };
+  assert.deepEqual(expired(all, [1, 0]), ["b10", "s2-9", "s10-19"]);
+});
+
+Deno.test("a restored copy deletes nothing of a cluster that still runs, nor the reverse", () => {
+  const fork = history(2, { cluster: "copy", parent: 1, start: upTo(25), createdAt: 32 * day });
+  const gtids = parse(`${upTo(25)},${otherUuid}:1`);
+  const backups = [...steady.backups, backup(33, { history: 2, gtids })];
+  const all = { ...steady, histories: [history(1), fork], backups };
+  assert.deepEqual(expired(all, [1, 0]), []);
+  assert.ok(!expired(all, [1, 0], history(1)).includes("b33"));
+});
+
+Deno.test("every point of the last keep-days stays recoverable", () => {
+  const days = fc.uniqueArray(fc.integer({ min: 2, max: 39 }), { minLength: 1 });
+  fc.assert(fc.property(days, days, fc.tuple(fc.nat(3), fc.integer({ min: 1, max: 45 })), (taken, cuts, policy) => {
+    const ends = [1, ...cuts.sort((a, b) => a - b), 40];
+    const segments = ends.slice(1).map((last, index) => segment(ends[index]! + 1, last));
+    const all = catalog({ backups: taken.map((last) => backup(last)), segments });
+    const gone = expired(all, policy);
+    const kept = <T extends { name: string }>(items: readonly T[]) => items.filter(({ name }) => !gone.includes(name));
+    const rest = catalog({ backups: kept(all.backups), segments: kept(segments) });
+    const [range, ...more] = rangesOf(lineageOf(rest, history(1)));
+    assert.deepEqual([range?.to, more], [40 * day, []]);
+    assert.ok(range!.from <= Math.max(40 - policy[1], Math.min(...taken)) * day);
+    assert.ok(rest.backups.length >= Math.min(policy[0], taken.length));
+  }));
+});

@@ -1,0 +1,86 @@
+/** The last act of the demo: drop the writers' table, and get it back with the commands that an operator would type. */
+import { connectToRestored } from "../../lab/archived_server.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
+import { tableName } from "../../lab/workload.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import type { Connection } from "../../mysql/client/client.ts";
+
+type Say = (sentence: string) => void;
+
+const limits = { deadlineMs: 180_000 };
+const rowsPerInsert = 5_000;
+
+/** Adds a repository to the configuration of a node. */
+export function withRepository(config: string, directory: string): string {
+  Deno.mkdirSync(directory, { recursive: true });
+  return `${config}[repository]\nurl = ${JSON.stringify(directory)}\narchive-interval = 1000\n` +
+    'schedule = ""\ndrill-schedule = ""\n';
+}
+
+export async function untilFirstBackup(lab: Lab, say: Say): Promise<void> {
+  say("A replica takes the first backup; the primary's agent archives the binary log from now on");
+  const taken = await poll(limits.deadlineMs, async () => {
+    const status = await (await lab.leader())?.status();
+    const failure = status?.troubles.find(({ name }) => name === "backup_overdue");
+    if (failure !== undefined) throw new Error(failure.sentence);
+    return status?.repository?.lastBackupAt ?? null;
+  });
+  if (taken === undefined) throw new Error("The first backup did not finish in time");
+}
+
+/** True if the table has the same rows afterwards. */
+export async function dropAndRecover(lab: Lab, say: Say): Promise<boolean> {
+  const primary = await lab.waitForLeader(limits.deadlineMs);
+  if (primary === null) return false;
+  const xenon = (...words: string[]) => runShown(lab, primary, { words, say });
+  await using production = await primary.root(limits.deadlineMs);
+  const before = await numbersOn(production);
+  say(`Now a mistake: DROP TABLE ${tableName}, with ${before.length} rows. Every replica repeats it`);
+  await production.query(`DROP TABLE ${tableName}`, limits);
+  const search = ["backup", "find", "--table", tableName, "--text", "drop"];
+  // The archive trails by up to a second.
+  const gtid = await poll(limits.deadlineMs, async () => {
+    const { stdoutTail } = await lab.xenon(primary, search);
+    return /xenon restore --before (\S+)/.exec(stdoutTail)?.[1] ?? null;
+  });
+  await xenon(...search);
+  const printed = await xenon("restore", "--before", gtid ?? "");
+  {
+    await using restored = await connectToRestored(/--defaults-file=(\S+)/.exec(printed)?.[1] ?? "");
+    await copyTable(restored, production);
+  }
+  await xenon("restore", "--stop");
+  const after = await numbersOn(production);
+  say(`Copied the table back to the primary: ${after.length} of ${before.length} rows`);
+  return after.join() === before.join();
+}
+
+async function runShown(
+  lab: Lab,
+  node: LabNode,
+  { words, say }: { readonly words: readonly string[]; readonly say: Say },
+): Promise<string> {
+  say(`$ xenon ${words.join(" ")}`);
+  const result = await lab.xenon(node, words, limits);
+  if (!succeeded(result)) throw new Error(describeResult(result));
+  for (const line of result.stdoutTail.trimEnd().split("\n")) say(`  ${line}`);
+  return result.stdoutTail;
+}
+
+/** Uses SQL instead of mysqldump, which this machine may not have. */
+async function copyTable(from: Connection, to: Connection): Promise<void> {
+  const [definition] = await from.query(`SHOW CREATE TABLE ${tableName}`, limits);
+  await to.query(`USE ${tableName.split(".")[0]}`, limits);
+  await to.query(String(definition?.["Create Table"]), limits);
+  const numbers = await numbersOn(from);
+  for (let start = 0; start < numbers.length; start += rowsPerInsert) {
+    const values = numbers.slice(start, start + rowsPerInsert).map((number) => `(${number})`);
+    await to.query(`INSERT INTO ${tableName} VALUES ${values.join()}`, limits);
+  }
+}
+
+async function numbersOn(connection: Connection): Promise<readonly number[]> {
+  const rows = await connection.query(`SELECT number FROM ${tableName} ORDER BY number`, limits);
+  return rows.map(({ number }) => Number(number));
+}
