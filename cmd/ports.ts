@@ -43,7 +43,10 @@ export interface Programs {
   /** Runs the demo and returns the exit code. */
   runDemo(options: DemoOptions, world: World): Promise<number>;
   /** Runs a command that works on the backup repository itself. */
-  runRepositoryCommand(command: BackupCommand | RestoreCommand, around: Surroundings): Promise<Outcome>;
+  runRepositoryCommand(
+    command: BackupCommand | RestoreCommand,
+    around: Surroundings,
+  ): Promise<Outcome>;
 }
 
 /** The state of a stopped agent. The agent cannot start until this is disposed of. */

@@ -87,7 +87,13 @@ export class ArchivedServer implements AsyncDisposable {
     const archiver = this.#archivers.get(repository) ?? new Archiver(repository);
     this.#archivers.set(repository, archiver);
     const log = await this.localLog();
-    const round = { cluster: labCluster, forcedTerm: 0, committed: log.executed, damage: noDamage, ...options };
+    const round = {
+      cluster: labCluster,
+      forcedTerm: 0,
+      committed: log.executed,
+      damage: noDamage,
+      ...options,
+    };
     while (true) {
       const result = await archiver.round({ ...round, log, refresh: true });
       if (result !== null && !result.behind) return result;
@@ -109,7 +115,14 @@ export class ArchivedServer implements AsyncDisposable {
     const now = new Date().toISOString();
     const origin = { method: "clone", serverVersion: version.text, source: "lab" } as const;
     const content = { bytes: 0, folders: [], files: [] };
-    const manifest = { format: 1, ...origin, gtids, startedAt: now, endedAt: now, ...content } as const;
+    const manifest = {
+      format: 1,
+      ...origin,
+      gtids,
+      startedAt: now,
+      endedAt: now,
+      ...content,
+    } as const;
     await Deno.writeTextFile(`${path}/manifest.json`, encodeManifest(manifest));
     ArchivedServer.#lastBackupAt = Math.max(Date.now(), ArchivedServer.#lastBackupAt + 1_000);
     const name = backupName(new Date(ArchivedServer.#lastBackupAt));

@@ -11,9 +11,14 @@ const bucket = "backups";
 const startMs = 120_000;
 
 /** The path of the program, or why it is not available. */
-export async function findSeaweedfs(): Promise<{ readonly program: string; readonly missing: string | null }> {
+export async function findSeaweedfs(): Promise<
+  { readonly program: string; readonly missing: string | null }
+> {
   const result = await run([script], { deadlineMs: 600_000 });
-  return { program: result.stdoutTail.trim(), missing: succeeded(result) ? null : result.stderrTail.trim() };
+  return {
+    program: result.stdoutTail.trim(),
+    missing: succeeded(result) ? null : result.stderrTail.trim(),
+  };
 }
 
 export class S3Server implements AsyncDisposable {
@@ -62,11 +67,14 @@ export class S3Server implements AsyncDisposable {
 
   async #start(program: string): Promise<void> {
     const { directory, keys: { accessKeyId: accessKey, secretAccessKey: secretKey } } = this;
-    const credentials = `[default]\naws_access_key_id = ${accessKey}\naws_secret_access_key = ${secretKey}\n`;
+    const credentials =
+      `[default]\naws_access_key_id = ${accessKey}\naws_secret_access_key = ${secretKey}\n`;
     await Deno.writeTextFile(this.credentialsFile, credentials, { mode: 0o600 });
     const identity = { name: "xenon", credentials: [{ accessKey, secretKey }], actions: ["Admin"] };
     await Deno.writeTextFile(`${directory}/s3.json`, JSON.stringify({ identities: [identity] }));
-    const ports = ["s3", "master", "volume", "filer"].flatMap((name) => [`${name}.port`, `${name}.port.grpc`]);
+    const ports = ["s3", "master", "volume", "filer"].flatMap((
+      name,
+    ) => [`${name}.port`, `${name}.port.grpc`]);
     this.#process = await AgentProcess.start([
       program,
       "-logtostderr",

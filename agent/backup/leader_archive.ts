@@ -80,11 +80,18 @@ export class LeaderArchive implements AsyncDisposable {
     const startedAt = performance.now();
     const { made, seen } = this.#changes;
     // While a gap exists, another member may be filling it.
-    const refresh = made !== seen || this.overview?.gap !== "" || startedAt - this.#refreshedAt > refreshEveryMs;
+    const refresh = made !== seen || this.overview?.gap !== "" ||
+      startedAt - this.#refreshedAt > refreshEveryMs;
     this.lagSeconds(position);
     try {
       const log = await this.#options.localLog();
-      const round = { ...position, log, damage: this.#damage, refresh, create: await this.#options.mayCreate() };
+      const round = {
+        ...position,
+        log,
+        damage: this.#damage,
+        refresh,
+        create: await this.#options.mayCreate(),
+      };
       const options = { signal: this.#abort.signal, silenceMs: roundSilenceMs };
       const result = await this.#usableWorker().call("archive", round, options);
       this.error = null;
@@ -121,14 +128,21 @@ export class LeaderArchive implements AsyncDisposable {
     const { signal } = this.#abort;
     this.#maintainAt = performance.now() + maintainEveryMs;
     const params = { repository: id, history: history.number, policy: policy() };
-    this.#maintaining = runInWorker(settings, { task: "maintain", params }, { signal, silenceMs: maintainSilenceMs })
+    this.#maintaining = runInWorker(settings, { task: "maintain", params }, {
+      signal,
+      silenceMs: maintainSilenceMs,
+    })
       .then(({ damage, expired }) => {
         this.#damage = damage;
         this.#changes.made++;
-        if (expired.length > 0) log.write("info", `Deleted expired backups: ${expired.join(", ")}`, {});
+        if (expired.length > 0) {
+          log.write("info", `Deleted expired backups: ${expired.join(", ")}`, {});
+        }
       }, (error) => {
         this.#maintainAt = Math.min(this.#maintainAt, performance.now() + refreshEveryMs);
-        if (!signal.aborted) log.write("warning", `Cannot apply the backup retention: ${messageOf(error)}`, {});
+        if (!signal.aborted) {
+          log.write("warning", `Cannot apply the backup retention: ${messageOf(error)}`, {});
+        }
       }).finally(() => this.#maintaining = null);
   }
 }

@@ -6,7 +6,8 @@ export function backupMetrics({ repository, accessError }: BackupStatus): readon
   const overview = repository?.overview ?? null;
   const drill = overview?.lastDrill ?? null;
   const backup = overview?.backups.findLast(({ damaged }) => !damaged);
-  const seconds = (at: number | null | undefined) => typeof at === "number" ? Math.round(at / 1_000) : null;
+  const seconds = (at: number | null | undefined) =>
+    typeof at === "number" ? Math.round(at / 1_000) : null;
   return [
     gauge(
       "xenon_repository_usable",
@@ -23,15 +24,31 @@ export function backupMetrics({ repository, accessError }: BackupStatus): readon
       "Age of the oldest committed transaction that is not archived.",
       repository?.lagSeconds ?? null,
     ),
-    gauge("xenon_archive_history", "Number of the current history.", overview?.history.number ?? null),
-    gauge("xenon_backup_timestamp_seconds", "When the newest backup was taken.", seconds(backup?.takenAt)),
+    gauge(
+      "xenon_archive_history",
+      "Number of the current history.",
+      overview?.history.number ?? null,
+    ),
+    gauge(
+      "xenon_backup_timestamp_seconds",
+      "When the newest backup was taken.",
+      seconds(backup?.takenAt),
+    ),
     gauge(
       "xenon_backup_due_timestamp_seconds",
       "When a backup that is still missing was due.",
       seconds(repository?.backupDueAt),
     ),
     gauge("xenon_drill_success", "1 if the last restore drill succeeded.", drill?.ok ?? null),
-    gauge("xenon_drill_timestamp_seconds", "When the last restore drill ended.", seconds(drill?.endedAt)),
-    gauge("xenon_drill_duration_seconds", "Duration of the last restore drill.", drill?.seconds ?? null),
+    gauge(
+      "xenon_drill_timestamp_seconds",
+      "When the last restore drill ended.",
+      seconds(drill?.endedAt),
+    ),
+    gauge(
+      "xenon_drill_duration_seconds",
+      "Duration of the last restore drill.",
+      drill?.seconds ?? null,
+    ),
   ];
 }

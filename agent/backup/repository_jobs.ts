@@ -42,7 +42,11 @@ export function repositoryJobs(options: RepositoryJobOptions): Readonly<Record<s
   return { [jobNames.backup]: kind(backUp), [jobNames.drill]: kind(drill) };
 }
 
-async function backUp(options: RepositoryJobOptions, task: JobTask, params: JobParams): Promise<string> {
+async function backUp(
+  options: RepositoryJobOptions,
+  task: JobTask,
+  params: JobParams,
+): Promise<string> {
   const settings = settingsIn(options.config);
   const staging = `${await workDirectory(options.config)}/.xenon-backup`;
   try {
@@ -57,18 +61,30 @@ async function backUp(options: RepositoryJobOptions, task: JobTask, params: JobP
     const leader = { ...options, task, history: params.history };
     // A copy that is older than the request might not close a gap in the archive.
     let target: string | undefined;
-    await untilLeader(leader, "This server did not catch up with the primary", async (committed) =>
-      contains(parse(await options.executed()), parse(target ??= committed)));
+    await untilLeader(
+      leader,
+      "This server did not catch up with the primary",
+      async (committed) => contains(parse(await options.executed()), parse(target ??= committed)),
+    );
     await realDirectories.removeTree(staging);
     await copy(options, task, staging);
     const path = `${staging}/${backupsIn(await realDirectories.list(staging) ?? []).at(-1)}`;
     const { gtids } = decodeManifest(await Deno.readTextFile(`${path}/${manifestName}`));
-    await untilLeader(leader, "The copy has transactions that the primary has not committed", (committed) =>
-      contains(parse(committed), parse(gtids)));
+    await untilLeader(
+      leader,
+      "The copy has transactions that the primary has not committed",
+      (committed) => contains(parse(committed), parse(gtids)),
+    );
     await task.remember({ step: "upload", memo: null });
     task.say("Uploading the verified copy");
-    const bytes = await runInWorker(settings, { task: "upload", params: { ...params, path } }, following(task));
-    return bytes === null ? exists : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
+    const bytes = await runInWorker(
+      settings,
+      { task: "upload", params: { ...params, path } },
+      following(task),
+    );
+    return bytes === null
+      ? exists
+      : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
   } finally {
     if (!task.agentEnds()) await realDirectories.removeTree(staging);
   }
@@ -107,7 +123,11 @@ async function untilLeader(
   throw new Error(`${failure} within ${leaderWaitMs / 60_000} minutes`);
 }
 
-async function drill(options: RepositoryJobOptions, task: JobTask, params: JobParams): Promise<string> {
+async function drill(
+  options: RepositoryJobOptions,
+  task: JobTask,
+  params: JobParams,
+): Promise<string> {
   const { config, mysqld } = options;
   const settings = settingsIn(config);
   const directory = `${await workDirectory(config)}/drill`;
@@ -116,13 +136,19 @@ async function drill(options: RepositoryJobOptions, task: JobTask, params: JobPa
     await task.remember({ step: "restore", memo: null });
     const variables = Object.fromEntries(await options.backupOptions().host.variables());
     const drill = { ...params, node: config.server.id, directory, mysqld, variables };
-    const { ok, message, seconds } = await runInWorker(settings, { task: "drill", params: drill }, following(task));
+    const { ok, message, seconds } = await runInWorker(
+      settings,
+      { task: "drill", params: drill },
+      following(task),
+    );
     if (!ok) throw new Error(message);
     return `The drill ${message} in ${seconds} s`;
   } catch (error) {
     // A worker that was killed leaves its server running.
     const cleanup = { signal: AbortSignal.timeout(probeMs), silenceMs: probeMs };
-    if (!task.agentEnds()) await runInWorker(settings, { task: "removeDrill", params: { directory } }, cleanup);
+    if (!task.agentEnds()) {
+      await runInWorker(settings, { task: "removeDrill", params: { directory } }, cleanup);
+    }
     throw error;
   }
 }
@@ -147,6 +173,9 @@ async function workDirectory(config: Config): Promise<string> {
     await Deno.mkdir(path, { recursive: true, mode: 0o755 });
     return await Deno.realPath(path);
   } catch (cause) {
-    throw new Error(`Cannot create ${path}: create it for the agent's account, or set repository.work-dir`, { cause });
+    throw new Error(
+      `Cannot create ${path}: create it for the agent's account, or set repository.work-dir`,
+      { cause },
+    );
   }
 }

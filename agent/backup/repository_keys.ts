@@ -1,5 +1,9 @@
 /** The configuration section [repository]. */
-import { optionsProblem, type RepositorySettings, settingsOf } from "../../backup/repository/settings.ts";
+import {
+  optionsProblem,
+  type RepositorySettings,
+  settingsOf,
+} from "../../backup/repository/settings.ts";
 import { count, ms, path, text } from "../config/config_key.ts";
 import type { RuleFinding, RuleInput } from "../config/config_rules.ts";
 import type { Config } from "../config/config_shape.ts";
@@ -42,7 +46,8 @@ export function repositorySettings({ repository }: Config): RepositorySettings |
 
 /** Beside the state directory, because MySQL's account cannot enter that one. */
 export function workDirectoryOf({ repository, raft }: Config): string {
-  return repository.workDirectory.replace(/\/+$/, "") || `${raft.metaFolder.replace(/\/+$/, "")}-work`;
+  return repository.workDirectory.replace(/\/+$/, "") ||
+    `${raft.metaFolder.replace(/\/+$/, "")}-work`;
 }
 
 export function* repositoryRules({ config: { repository } }: RuleInput): Iterable<RuleFinding> {
@@ -59,7 +64,9 @@ export function* repositoryRules({ config: { repository } }: RuleInput): Iterabl
   if (scheduleProblem({ cron: "0 0 * * *", timeZone }) !== null || timeZone === "") {
     return yield problem("time-zone", 'must be a time zone such as "UTC" or "Europe/Berlin"');
   }
-  for (const [name, value] of [["schedule", schedule], ["drill-schedule", drillSchedule]] as const) {
+  for (
+    const [name, value] of [["schedule", schedule], ["drill-schedule", drillSchedule]] as const
+  ) {
     const reason = scheduleProblem({ cron: value, timeZone });
     if (reason !== null) yield problem(name, `must be ${cron}: ${reason}`);
   }

@@ -19,7 +19,11 @@ Deno.test("a daily backup runs once on each day of a clock change", () => {
   for (const start of ["2026-03-28T12:00Z", "2026-10-24T12:00Z"]) {
     const runs: number[] = [];
     for (let now = Date.parse(start); now < Date.parse(start) + 86_400_000; now += 300_000) {
-      const at = dueRun({ cron: "30 2 * * *", timeZone: "Europe/Berlin" }, runs.at(-1) ?? Date.parse(start), now);
+      const at = dueRun(
+        { cron: "30 2 * * *", timeZone: "Europe/Berlin" },
+        runs.at(-1) ?? Date.parse(start),
+        now,
+      );
       if (at !== null) runs.push(at);
     }
     assert.equal(runs.length, 1, `${start}: ${runs.map((at) => new Date(at).toISOString())}`);
@@ -31,5 +35,7 @@ Deno.test("invalid schedules are explained", () => {
     assert.notEqual(scheduleProblem({ cron, timeZone: "UTC" }), null, cron);
   }
   assert.notEqual(scheduleProblem({ cron: "0 2 * * *", timeZone: "Berlin" }), null);
-  for (const cron of ["", "@daily", "0 */6 * * 1-5"]) assert.equal(scheduleProblem({ cron, timeZone: "UTC" }), null);
+  for (const cron of ["", "@daily", "0 */6 * * 1-5"]) {
+    assert.equal(scheduleProblem({ cron, timeZone: "UTC" }), null);
+  }
 });

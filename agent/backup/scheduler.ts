@@ -63,12 +63,17 @@ export class Scheduler {
     const [backup, drill] = kinds.map((kind) => this.#failures.get(kind));
     const running = this.#running;
     // A drill that could not even record its result.
-    const unrecorded = drill !== undefined && drill.at - unreachableMs > (overview?.lastDrill?.endedAt ?? 0)
-      ? { endedAt: drill.at, node: drill.node, ok: false, seconds: 0, message: drill.message }
-      : null;
+    const unrecorded =
+      drill !== undefined && drill.at - unreachableMs > (overview?.lastDrill?.endedAt ?? 0)
+        ? { endedAt: drill.at, node: drill.node, ok: false, seconds: 0, message: drill.message }
+        : null;
     return {
-      overview: overview === null ? null : { ...overview, lastDrill: unrecorded ?? overview.lastDrill },
-      running: running === null ? null : { node: running.node, kind: running.kind, job: running.job },
+      overview: overview === null
+        ? null
+        : { ...overview, lastDrill: unrecorded ?? overview.lastDrill },
+      running: running === null
+        ? null
+        : { node: running.node, kind: running.kind, job: running.job },
       lastBackupError: backup === undefined ? null : `${backup.node}: ${backup.message}`,
       nextBackupAt: nextRun(schedules().backup, date()),
       backupDueAt: overview === null ? null : nextDue(schedules().backup, overview, date()),
@@ -133,7 +138,9 @@ export class Scheduler {
   /** Takes over a job that the previous leader started. */
   async #adopt(members: readonly DonorCandidate[]): Promise<void> {
     await Promise.all(members.map(async ({ id: node, seen }) => {
-      const job = seen === null ? undefined : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
+      const job = seen === null
+        ? undefined
+        : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
       const kind = kinds.find((one) => jobNames[one] === job?.kind);
       if (job === undefined || kind === undefined) return;
       this.#running = { node, kind, job: job.number, name: null, heardAt: this.#options.date() };
@@ -143,7 +150,9 @@ export class Scheduler {
   /** The replicas take turns after a failure. The primary is used only if no replica is healthy. */
   #choose(members: readonly DonorCandidate[]): string {
     const request = { self: "", from: null };
-    const untried = members.filter(({ id, seen }) => !this.#failedNodes.has(id) && seen?.role !== "LEADER");
+    const untried = members.filter(({ id, seen }) =>
+      !this.#failedNodes.has(id) && seen?.role !== "LEADER"
+    );
     let choice = chooseDonor(untried, request);
     if (choice.kind === "none") {
       this.#failedNodes.clear();
@@ -161,7 +170,9 @@ export class Scheduler {
     const now = this.#options.date();
     const job = jobs?.find(({ number }) => number === running.job);
     if (job?.state === "running") this.#running = { ...running, heardAt: now };
-    if (job?.state === "running" || (jobs === null && now - running.heardAt < unreachableMs)) return;
+    if (job?.state === "running" || (jobs === null && now - running.heardAt < unreachableMs)) {
+      return;
+    }
     this.#running = null;
     const { kind, node, name } = running;
     // A job that an operator canceled is not retried until its next scheduled time.
@@ -191,6 +202,8 @@ export function ownBackups({ backups, history }: Pick<Overview, "backups" | "his
 /** The first scheduled time after the newest backup, if it has passed. */
 function nextDue(schedule: Schedule, overview: Overview, now: number): number | null {
   const newest = ownBackups(overview).findLast(({ damaged }) => !damaged);
-  const due = newest === undefined ? overview.history.createdAt : nextRun(schedule, timeOfName(newest.name));
+  const due = newest === undefined
+    ? overview.history.createdAt
+    : nextRun(schedule, timeOfName(newest.name));
   return due !== null && due <= now ? due : null;
 }

@@ -19,14 +19,22 @@ class Cluster {
     const timeZone = "UTC";
     return this.scheduler = new Scheduler({
       date: () => this.now,
-      schedules: () => ({ backup: { cron: "0 2 * * *", timeZone }, drill: { cron: this.drills, timeZone } }),
+      schedules: () => ({
+        backup: { cron: "0 2 * * *", timeZone },
+        drill: { cron: this.drills, timeZone },
+      }),
       members: () => Promise.resolve(["a", "b", "c"].map((id) => this.#member(id))),
       jobsOf: (node) => {
-        const all = this.jobs.map((job, index) => ({ ...job, number: index + 1, sentence: "no space" }));
+        const all = this.jobs.map((job, index) => ({
+          ...job,
+          number: index + 1,
+          sentence: "no space",
+        }));
         const own = all.filter((job) => job.node === node) as unknown as JobSummary[];
         return Promise.resolve(this.down.has(node) ? null : own);
       },
-      submit: (node, kind, { name }) => Promise.resolve(this.jobs.push({ node, kind, name, state: "running" })),
+      submit: (node, kind, { name }) =>
+        Promise.resolve(this.jobs.push({ node, kind, name, state: "running" })),
       ended: () => {},
     });
   }
@@ -56,8 +64,19 @@ class Cluster {
   }
 
   #member(id: string): DonorCandidate {
-    const healthy = { alive: true, replicates: true, secondsBehind: 0, backup: "NONE", version: "", executed: "" };
-    const seen = { ...healthy, role: id === "a" ? "LEADER" : "FOLLOWER", mysql: { host: id, port: 1 } };
+    const healthy = {
+      alive: true,
+      replicates: true,
+      secondsBehind: 0,
+      backup: "NONE",
+      version: "",
+      executed: "",
+    };
+    const seen = {
+      ...healthy,
+      role: id === "a" ? "LEADER" : "FOLLOWER",
+      mysql: { host: id, port: 1 },
+    };
     return { id, seen: this.down.has(id) ? null : seen };
   }
 }
@@ -113,7 +132,10 @@ Deno.test("an empty history and a lasting gap start a backup outside the schedul
 Deno.test("a drill that is due waits for the backup, and runs once", async () => {
   const cluster = Object.assign(new Cluster(), { drills: "0 2 * * *" });
   await cluster.pass(60);
-  await assert.rejects(cluster.scheduler.start("drill", cluster.overview, cluster.now), /already running on b/);
+  await assert.rejects(
+    cluster.scheduler.start("drill", cluster.overview, cluster.now),
+    /already running on b/,
+  );
   for (const _ of [1, 2]) {
     cluster.end("done");
     await cluster.pass(60);

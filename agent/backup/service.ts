@@ -9,7 +9,16 @@ import { describeLocation, type RepositorySettings } from "../../backup/reposito
 import type { Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { Periodic } from "../../lib/periodic.ts";
-import { emptySet, formatLine, type GtidSet, intersect, isEmpty, parse, subtract, union } from "../../mysql/gtid.ts";
+import {
+  emptySet,
+  formatLine,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  parse,
+  subtract,
+  union,
+} from "../../mysql/gtid.ts";
 import type { Finding } from "../checks/registry.ts";
 import type { Config } from "../config/config_shape.ts";
 import { read, writeDurably } from "../host/files.ts";
@@ -21,7 +30,14 @@ import { LeaderArchive, type LeaderPosition } from "./leader_archive.ts";
 import { repositorySettings } from "./repository_keys.ts";
 import { Scheduler } from "./scheduler.ts";
 import { backupWarnings } from "./warnings.ts";
-import type { BackupStatus, Overview, RepositoryJobKind, RepositoryStatus, RepositorySummary, Started } from "./wire_backup.ts";
+import type {
+  BackupStatus,
+  Overview,
+  RepositoryJobKind,
+  RepositoryStatus,
+  RepositorySummary,
+  Started,
+} from "./wire_backup.ts";
 import { runInWorker } from "./worker_process.ts";
 
 export interface ServiceOptions {
@@ -70,7 +86,9 @@ export class BackupService implements AsyncDisposable {
     const { clock, config, log } = options;
     const intervalMs = () => config.repository.archiveIntervalMs;
     const onError = (error: unknown) => {
-      if (!this.#abort.signal.aborted) log.write("warning", `Backup repository: ${messageOf(error)}`, {});
+      if (!this.#abort.signal.aborted) {
+        log.write("warning", `Backup repository: ${messageOf(error)}`, {});
+      }
     };
     this.#rounds = new Periodic({ clock, intervalMs, onError, run: () => this.#round() });
     this.#duties = new Periodic({ clock, intervalMs, onError, run: () => this.#duty() });
@@ -96,11 +114,20 @@ export class BackupService implements AsyncDisposable {
     const position = this.#options.position();
     const leadership = this.#leadership;
     if (position === null || leadership === null) {
-      return { repository: this.#copiedStatus(location), committed: null, accessError: this.#access.error };
+      return {
+        repository: this.#copiedStatus(location),
+        committed: null,
+        accessError: this.#access.error,
+      };
     }
     const { archive, scheduler } = leadership;
     const lagSeconds = archive.lagSeconds(position);
-    const repository = { location, lagSeconds, error: archive.error, ...scheduler.status(archive.overview) };
+    const repository = {
+      location,
+      lagSeconds,
+      error: archive.error,
+      ...scheduler.status(archive.overview),
+    };
     return { repository, committed: position.committed, accessError: null };
   }
 
@@ -113,7 +140,9 @@ export class BackupService implements AsyncDisposable {
     return {
       lagSeconds,
       lastBackupAt: overview?.backups.findLast(({ damaged }) => !damaged)?.takenAt ?? null,
-      lastDrill: drill === null ? null : { endedAt: drill.endedAt, ok: drill.ok, seconds: drill.seconds },
+      lastDrill: drill === null
+        ? null
+        : { endedAt: drill.endedAt, ok: drill.ok, seconds: drill.seconds },
     };
   }
 
@@ -129,7 +158,11 @@ export class BackupService implements AsyncDisposable {
     const { leader, peers, config } = this.#options;
     if (leader() === config.server.id) return this.status();
     if (leader() === "") return null;
-    const answer = await callPeer(peers, leader(), { method: "backup.status", params: {}, deadlineMs: callMs });
+    const answer = await callPeer(peers, leader(), {
+      method: "backup.status",
+      params: {},
+      deadlineMs: callMs,
+    });
     return "ok" in answer ? answer.ok : null;
   }
 
@@ -144,7 +177,11 @@ export class BackupService implements AsyncDisposable {
     const { config, leader, peers } = this.#options;
     if (repositorySettings(config) === null) throw new Error(notConfigured);
     if (leader() !== "" && leader() !== config.server.id) {
-      const answer = await callPeer(peers, leader(), { method: "backup.start", params: { kind }, deadlineMs: startMs });
+      const answer = await callPeer(peers, leader(), {
+        method: "backup.start",
+        params: { kind },
+        deadlineMs: startMs,
+      });
       if ("ok" in answer) return answer.ok;
       throw new Error(answer.failed.because);
     }
@@ -223,11 +260,19 @@ export class BackupService implements AsyncDisposable {
       }),
       members,
       jobsOf: async (node) => {
-        const answer = await callPeer(peers, node, { method: "jobs.list", params: {}, deadlineMs: callMs });
+        const answer = await callPeer(peers, node, {
+          method: "jobs.list",
+          params: {},
+          deadlineMs: callMs,
+        });
         return "ok" in answer ? answer.ok.jobs : null;
       },
       submit: async (node, kind, wish) => {
-        const answer = await callPeer(peers, node, { method: "jobs.submit", params: { kind, wish }, deadlineMs: 2 * callMs });
+        const answer = await callPeer(peers, node, {
+          method: "jobs.submit",
+          params: { kind, wish },
+          deadlineMs: 2 * callMs,
+        });
         if ("ok" in answer) return answer.ok.number;
         throw new Error(answer.failed.because);
       },
@@ -255,7 +300,9 @@ export class BackupService implements AsyncDisposable {
         "give all members the same [repository] section";
       this.#access = { key: "", nextAt: 0, error };
       this.#copied = null;
-    } else if (committed !== null) this.#copied = { status: repository, at: this.#options.clock.now() };
+    } else if (committed !== null) {
+      this.#copied = { status: repository, at: this.#options.clock.now() };
+    }
   }
 
   #copiedStatus(location: string): RepositoryStatus {
@@ -273,9 +320,17 @@ export class BackupService implements AsyncDisposable {
     const key = JSON.stringify([settings, id]);
     if (key === this.#access.key && clock.now() < this.#access.nextAt) return;
     const options = { signal: this.#abort.signal, silenceMs: 4 * probeAgainMs };
-    const error = await runInWorker(settings, { task: "probe", params: { repository: id } }, options)
+    const error = await runInWorker(
+      settings,
+      { task: "probe", params: { repository: id } },
+      options,
+    )
       .then(() => null, messageOf);
-    this.#access = { key, error, nextAt: clock.now() + (error === null ? probeEveryMs : probeAgainMs) };
+    this.#access = {
+      key,
+      error,
+      nextAt: clock.now() + (error === null ? probeEveryMs : probeAgainMs),
+    };
   }
 
   async #fill(settings: RepositorySettings, overview: Overview): Promise<void> {
@@ -286,11 +341,26 @@ export class BackupService implements AsyncDisposable {
     const wanted = subtract(intersect(parse(overview.wanted), logged), this.#filled);
     if (isEmpty(wanted)) return;
     const { id: repository, history, purged: preceding } = overview;
-    const params = { repository, history: history.number, wanted: formatLine(wanted), preceding, log };
-    const done = parse(await runInWorker(settings, { task: "fill", params }, { signal: this.#abort.signal, silenceMs }));
+    const params = {
+      repository,
+      history: history.number,
+      wanted: formatLine(wanted),
+      preceding,
+      log,
+    };
+    const done = parse(
+      await runInWorker(settings, { task: "fill", params }, {
+        signal: this.#abort.signal,
+        silenceMs,
+      }),
+    );
     this.#filled = union(this.#filled, isEmpty(done) ? wanted : done);
     if (isEmpty(done)) return;
-    this.#options.log.write("info", `Archived ${formatLine(done)}, which the primary's binary log lacks`, {});
+    this.#options.log.write(
+      "info",
+      `Archived ${formatLine(done)}, which the primary's binary log lacks`,
+      {},
+    );
     this.#duties.runNow();
   }
 
@@ -315,7 +385,8 @@ export class BackupService implements AsyncDisposable {
   }
 }
 
-export const notConfigured = "No backup repository is configured: set url in [repository] on every member";
+export const notConfigured =
+  "No backup repository is configured: set url in [repository] on every member";
 
 const unknownStatus = {
   overview: null,

@@ -31,7 +31,9 @@ export function backupWarnings(
   if (repository === null) return [];
   if (committed === null) {
     const sentence = `this node cannot use the backup repository: ${accessError}`;
-    return accessError === null ? [] : [{ name: "repository_unusable", sentence, countsAt: Infinity }];
+    return accessError === null
+      ? []
+      : [{ name: "repository_unusable", sentence, countsAt: Infinity }];
   }
   const { error, lagSeconds, overview, location } = repository;
   const limitSeconds = Math.round((archiveIntervalMs + lagToleranceMs) / 1_000);
@@ -39,13 +41,16 @@ export function backupWarnings(
     ["repository_unusable", error !== null && `binary logs are not being archived: ${error}`],
     [
       "archive_lagging",
-      (lagSeconds ?? 0) > limitSeconds && `the binary log archive is more than ${limitSeconds} s behind: ` +
+      (lagSeconds ?? 0) > limitSeconds &&
+      `the binary log archive is more than ${limitSeconds} s behind: ` +
         `check the connection to ${location} and repository.bandwidth-mb`,
     ],
     ["backup_overdue", overdue(repository, now)],
     ...overview === null ? [] : ofContents(overview, now),
   ];
-  return found.flatMap(([name, sentence]) => sentence ? [{ name, sentence, countsAt: Infinity }] : []);
+  return found.flatMap(([name, sentence]) =>
+    sentence ? [{ name, sentence, countsAt: Infinity }] : []
+  );
 }
 
 function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number): string | null {
@@ -53,7 +58,9 @@ function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number
     return `the last backup failed on ${lastBackupError}. Fix that and run: xenon backup now`;
   }
   if (backupDueAt === null || now - backupDueAt < backupToleranceMs) return null;
-  return `the backup that was due at ${formatTime(backupDueAt)} is not finished: see xenon backup list`;
+  return `the backup that was due at ${
+    formatTime(backupDueAt)
+  } is not finished: see xenon backup list`;
 }
 
 function ofContents({ gap, missingObjects, history, lastDrill, backups }: Overview, now: number) {
@@ -62,7 +69,8 @@ function ofContents({ gap, missingObjects, history, lastDrill, backups }: Overvi
   return [
     [
       "archive_gap",
-      gap !== "" && `the archive lacks ${gap.slice(0, shownMax)}, so later points cannot be restored ` +
+      gap !== "" &&
+      `the archive lacks ${gap.slice(0, shownMax)}, so later points cannot be restored ` +
         "until the next backup. One starts automatically",
     ],
     [
@@ -74,7 +82,9 @@ function ofContents({ gap, missingObjects, history, lastDrill, backups }: Overvi
     [
       "archive_new_history",
       reason !== "first" && (!hasBackup || now - createdAt < newHistoryMs) &&
-      `history ${number} of the archive started at ${formatTime(createdAt)} ${describeReason(reason)}: ` +
+      `history ${number} of the archive started at ${formatTime(createdAt)} ${
+          describeReason(reason)
+        }: ` +
         "see xenon backup list",
     ],
     [

@@ -1,5 +1,5 @@
 /** The tasks of the backup worker, a child process that keeps compression and repository I/O out of the agent. */
-import { type ArchiveRound, Archiver, type LocalLog } from "../../backup/archive/archiver.ts";
+import { Archiver, type ArchiveRound, type LocalLog } from "../../backup/archive/archiver.ts";
 import { removeRestore } from "../../backup/recovery/restore_state.ts";
 import { type RestoreHost, runRestore } from "../../backup/recovery/run_restore.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
@@ -40,7 +40,11 @@ export class WorkerTasks {
   readonly #emit: (event: WorkerEvent) => void;
   #archiver: { readonly id: string; readonly archiver: Archiver } | null = null;
 
-  constructor(settings: RepositorySettings, signal: AbortSignal, emit: (event: WorkerEvent) => void) {
+  constructor(
+    settings: RepositorySettings,
+    signal: AbortSignal,
+    emit: (event: WorkerEvent) => void,
+  ) {
     this.#settings = settings;
     this.#signal = signal;
     this.#emit = emit;
@@ -49,7 +53,10 @@ export class WorkerTasks {
   /** `create` allows initialising an empty location. */
   async archive(round: ArchiveRound & { readonly create: boolean }) {
     if (this.#archiver === null) {
-      const repository = await Repository.open(this.#settings, { create: round.create, signal: this.#signal });
+      const repository = await Repository.open(this.#settings, {
+        create: round.create,
+        signal: this.#signal,
+      });
       this.#archiver = { id: repository.id, archiver: new Archiver(repository) };
     }
     const { id, archiver } = this.#archiver;
@@ -62,7 +69,11 @@ export class WorkerTasks {
   }
 
   async fill(
-    task: Omit<JobParams, "name"> & { readonly wanted: string; readonly preceding: string; readonly log: LocalLog },
+    task: Omit<JobParams, "name"> & {
+      readonly wanted: string;
+      readonly preceding: string;
+      readonly log: LocalLog;
+    },
   ): Promise<string> {
     return formatLine(await new Archiver(await this.#open(task.repository)).fill(task, task.log));
   }

@@ -28,7 +28,17 @@ export interface RuleInput {
 
 type Findings = Iterable<RuleFinding>;
 
-const rules = [timing, virtualIp, texts, logins, secrets, agents, webhooks, sysvars, repositoryRules];
+const rules = [
+  timing,
+  virtualIp,
+  texts,
+  logins,
+  secrets,
+  agents,
+  webhooks,
+  sysvars,
+  repositoryRules,
+];
 
 export function checkRules(input: RuleInput): readonly RuleFinding[] {
   return rules.flatMap((rule) => [...rule(input)]);

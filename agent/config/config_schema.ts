@@ -227,7 +227,18 @@ const log = {
 };
 
 /** The sections in file order. Each property of a section becomes a field of `Config`. */
-export const sections = { server, raft, mysql, replication, vip, backup, repository, rpc, webhooks, log };
+export const sections = {
+  server,
+  raft,
+  mysql,
+  replication,
+  vip,
+  backup,
+  repository,
+  rpc,
+  webhooks,
+  log,
+};
 
 /** Keys of radondb/xenon that are accepted and ignored, with the reason. */
 export const retiredKeys: Readonly<Record<string, string>> = {

@@ -90,17 +90,13 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
   const sender = resources.use(await createSender({ ...parts, log: logger, place }));
   const history = await openHistory({ ...parts, log: logger, peers });
   resources.defer(() => history.close());
-  const vip = createVip(parts);
-  const { durable } = store.current;
-  await vip.removeAtBoot(
-    !isManaged(durable) || mayResume(config.server.id as NodeId, durable, Date.now()),
-  );
-  resources.defer(() => {
-    if (!isManaged(store.current.durable)) return;
-    const state = parts.node()?.state;
-    return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
-  });
-  const methods = { ...copyMethods(parts, database, peers), ...history.methods, ...backups.methods() };
+  const vip = await openVip(parts, store, resources);
+  const methods = {
+    ...copyMethods(parts, database, peers),
+    ...history.methods,
+    ...backups.methods(),
+    ...sender.methods(),
+  };
   const options: NodeOptions = {
     config: protocolConfig(config),
     settings: nodeSettings(parts, backups),
@@ -128,7 +124,22 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     history,
     repository: () => backups.summary(),
   };
-  return { options, jobs, jobParts, backups, history, methods: { ...methods, ...sender.methods() } };
+  return { options, jobs, jobParts, backups, history, methods };
+}
+
+/** Removes a stale virtual IP now, and releases it when the agent stops. */
+async function openVip(parts: Parts, store: Store, resources: AsyncDisposableStack): Promise<VirtualIp> {
+  const vip = createVip(parts);
+  const { durable } = store.current;
+  await vip.removeAtBoot(
+    !isManaged(durable) || mayResume(parts.config.server.id as NodeId, durable, Date.now()),
+  );
+  resources.defer(() => {
+    if (!isManaged(store.current.durable)) return;
+    const state = parts.node()?.state;
+    return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
+  });
+  return vip;
 }
 
 function nodeSettings({ config, version, traits }: Parts, backups: BackupService): NodeSettings {

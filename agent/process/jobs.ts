@@ -42,7 +42,10 @@ export interface JobParts {
 const packagedFolder = "/var/lib/mysql";
 
 /** Opens the journal and registers every job kind. No job runs before `resume`. */
-export async function openJobs(parts: JobParts, more: Readonly<Record<string, JobKind>>): Promise<Jobs> {
+export async function openJobs(
+  parts: JobParts,
+  more: Readonly<Record<string, JobKind>>,
+): Promise<Jobs> {
   return await Jobs.open({
     journal: new JobJournal({ read, writeDurably, list, remove }, parts.config.raft.metaFolder),
     clock: parts.clock,

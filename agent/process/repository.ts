@@ -55,6 +55,10 @@ function localLogReader({ node }: JobParts, ask: Ask): () => Promise<LocalLog> {
     // The files are listed last, so they hold everything that was executed.
     const directory = text(known.row, "base").replace(/[^/]*$/, "");
     const entries = (await Deno.readTextFile(text(known.row, "list"))).split("\n").filter(Boolean);
-    return { paths: entries.map((entry) => `${directory}${entry.split("/").at(-1)}`), executed, purged };
+    return {
+      paths: entries.map((entry) => `${directory}${entry.split("/").at(-1)}`),
+      executed,
+      purged,
+    };
   };
 }

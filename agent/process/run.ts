@@ -4,7 +4,6 @@ import { RunningConfig } from "../config/running_config.ts";
 import type { Log } from "../ports.ts";
 import { Node } from "../node/node.ts";
 import { createClock } from "../../lib/real_clock.ts";
-import { read } from "../host/files.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { lockDirectory } from "../state/lock.ts";
 import { PasswordCache } from "../credentials/password_cache.ts";
@@ -91,7 +90,9 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...checkupMethods(config),
     });
     const { certificates } = mysql;
-    const metrics = resources.use(openMetrics({ node, clock, jobs, backups, history, vip, certificates }));
+    const metrics = resources.use(
+      openMetrics({ node, clock, jobs, backups, history, vip, certificates }),
+    );
     const pages = endpointsOf(release.shown(node), metrics.text);
     const listener = await listen({ node, methods, pages, config, secrets, clock, logger, ring });
     resources.defer(() => listener.close(closeMs));

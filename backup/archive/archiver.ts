@@ -83,10 +83,21 @@ export class Archiver {
     const covered = coveredBy(lineageOf(catalog(), history));
     const wanted = subtract(committed, covered);
     const { log } = round;
-    const { done, behind } = await this.#archive({ history: history.number, committed, wanted, log });
+    const { done, behind } = await this.#archive({
+      history: history.number,
+      committed,
+      wanted,
+      log,
+    });
     // A transaction that the server is still committing is neither executed nor lost.
     const left = intersect(subtract(wanted, done), parse(behind ? log.purged : log.executed));
-    return { catalog: catalog(), history, covered: union(covered, done), unavailable: left, behind };
+    return {
+      catalog: catalog(),
+      history,
+      covered: union(covered, done),
+      unavailable: left,
+      behind,
+    };
   }
 
   /**
@@ -167,7 +178,13 @@ export class Archiver {
     const key = keys.piece(segment, segment.pieces.length);
     const parts = await this.#repository.upload(key, contentOf(cut));
     const { firstAt, lastAt } = cut;
-    const piece = { gtids: formatLine(cut.gtids), firstAt, lastAt, bytes: cut.end - cut.start, parts };
+    const piece = {
+      gtids: formatLine(cut.gtids),
+      firstAt,
+      lastAt,
+      bytes: cut.end - cut.start,
+      parts,
+    };
     const record = { ...segment, pieces: [...segment.pieces, piece] };
     await this.#repository.write(keys.segment(record), record);
     this.#open = record;

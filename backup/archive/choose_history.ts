@@ -1,5 +1,13 @@
 /** Decides whether a cluster continues its history in the repository or starts a new one. */
-import { contains, count, formatLine, type GtidSet, intersect, isEmpty, union } from "../../mysql/gtid.ts";
+import {
+  contains,
+  count,
+  formatLine,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  union,
+} from "../../mysql/gtid.ts";
 import { type Catalog, coveredBy, lineageOf } from "../repository/catalog.ts";
 import type { History } from "../repository/records.ts";
 

@@ -6,7 +6,12 @@ import { chooseHistory } from "./choose_history.ts";
 const stored = catalog({ backups: [backup(3)], segments: [segment(2, 9)] });
 
 function choose(committed: string, more = {}, all = stored) {
-  const choice = chooseHistory(all, { cluster: "c", forcedTerm: 0, committed: parse(committed), ...more }, 0);
+  const choice = chooseHistory(all, {
+    cluster: "c",
+    forcedTerm: 0,
+    committed: parse(committed),
+    ...more,
+  }, 0);
   if (choice.kind === "foreign") return ["foreign"];
   return [choice.kind, choice.history.number, choice.history.reason, choice.history.start];
 }

@@ -4,7 +4,13 @@ import type { Segment } from "../repository/catalog.ts";
 import type { Repository } from "../repository/repository.ts";
 import { gtidOf, holds } from "./log_file.ts";
 import { openPieces, piecesOf } from "./pieces.ts";
-import { type Statement, statementsOf, summarize, touchesTable, unreadablePayload } from "./statements.ts";
+import {
+  type Statement,
+  statementsOf,
+  summarize,
+  touchesTable,
+  unreadablePayload,
+} from "./statements.ts";
 
 export interface Search {
   readonly table: string | null;
@@ -36,7 +42,9 @@ export async function findTransactions(
   const intact = segments.reduce((all, one) => one.damaged ? all : union(all, one.gtids), emptySet);
   for (const segment of segments.filter(inTime).toReversed()) {
     if (segment.damaged && contains(intact, segment.gtids)) continue;
-    const pieces = await Array.fromAsync(piecesOf(repository, [segment], subtract(segment.gtids, seen)));
+    const pieces = await Array.fromAsync(
+      piecesOf(repository, [segment], subtract(segment.gtids, seen)),
+    );
     seen = union(seen, segment.gtids);
     for await (const { piece, file } of openPieces(repository, pieces.filter(inTime).reverse())) {
       const found: Match[] = [];

@@ -121,9 +121,16 @@ export class LogFile implements Disposable {
     if (type === eventType.taggedGtid) {
       return { ...readTaggedGtid(body), start, at: taggedCommitMicros(body) / 1_000 };
     }
-    if (!this.#sameUuid(body)) this.#uuid = { bytes: body.slice(1, 17), text: readGtid(body).source };
+    if (!this.#sameUuid(body)) {
+      this.#uuid = { bytes: body.slice(1, 17), text: readGtid(body).source };
+    }
     const number = new DataView(body.buffer, body.byteOffset).getBigUint64(17, true);
-    return { source: this.#uuid.text, number, start, at: commitMicros(body) / 1_000 || seconds * 1_000 };
+    return {
+      source: this.#uuid.text,
+      number,
+      start,
+      at: commitMicros(body) / 1_000 || seconds * 1_000,
+    };
   }
 
   #sameUuid(body: Uint8Array): boolean {

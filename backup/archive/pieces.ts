@@ -35,7 +35,9 @@ export async function* piecesOf(
       const held = parse(piece.gtids);
       const gtids = intersect(intersect(held, segment.gtids), wanted);
       const whole = isEmpty(subtract(held, gtids));
-      if (!isEmpty(gtids)) yield { ...piece, key: keys.piece(segment, index), gtids, before, whole };
+      if (!isEmpty(gtids)) {
+        yield { ...piece, key: keys.piece(segment, index), gtids, before, whole };
+      }
       wanted = subtract(wanted, gtids);
       before = union(before, held);
     }

@@ -83,7 +83,9 @@ class Collector {
   addCompressed(body: Uint8Array): void {
     let events: Uint8Array;
     try {
-      events = zstdDecompressSync(body.subarray(payloadStart(body)), { maxOutputLength: payloadBytesMax });
+      events = zstdDecompressSync(body.subarray(payloadStart(body)), {
+        maxOutputLength: payloadBytesMax,
+      });
     } catch {
       return this.#keep({ text: unreadablePayload, table: null, database: "" });
     }

@@ -109,7 +109,10 @@ export function differences(
 }
 
 /** Why this server version cannot start on the backup, or null. */
-export function whyNotRestorable(manifest: Pick<Manifest, "serverVersion">, serverVersion: string): string | null {
+export function whyNotRestorable(
+  manifest: Pick<Manifest, "serverVersion">,
+  serverVersion: string,
+): string | null {
   const why = whyNotStartable(manifest.serverVersion, serverVersion);
   if (why !== "other") return why;
   return `the backup is from MySQL ${manifest.serverVersion}, but this host has ${serverVersion}: ` +

@@ -98,11 +98,17 @@ function isDataRecord(key: string): boolean {
 }
 
 function refusal(problem: string, lineage: Lineage, missing: readonly string[]): Error {
-  const ranges = rangesOf(lineage).map(({ from, to }) => `${formatTime(from)} to ${formatTime(to)}`);
+  const ranges = rangesOf(lineage).map(({ from, to }) =>
+    `${formatTime(from)} to ${formatTime(to)}`
+  );
   return new Error(
     `Cannot restore: ${problem}. ` +
-      (missing.length > 0 ? `Missing or damaged objects: ${missing.slice(0, 3).join(", ")}. ` : "") +
-      (ranges.length > 0 ? `Recoverable with --time: ${ranges.join(", ")}` : "Nothing is recoverable"),
+      (missing.length > 0
+        ? `Missing or damaged objects: ${missing.slice(0, 3).join(", ")}. `
+        : "") +
+      (ranges.length > 0
+        ? `Recoverable with --time: ${ranges.join(", ")}`
+        : "Nothing is recoverable"),
   );
 }
 
@@ -113,7 +119,9 @@ function historyFor(catalog: Catalog, { target, history: number }: PlanRequest):
   if (number !== null) {
     const named = histories.find((history) => history.number === number);
     if (named !== undefined) return named;
-    throw new Error(`Cannot restore: there is no history ${number}; the newest is ${newest.number}`);
+    throw new Error(
+      `Cannot restore: there is no history ${number}; the newest is ${newest.number}`,
+    );
   }
   if (target.kind === "before") {
     const segment = catalog.segments.findLast(({ gtids }) => contains(gtids, parse(target.gtid)));
@@ -145,7 +153,9 @@ async function resolve(
   const everything = (items: readonly { readonly gtids: GtidSet }[]) =>
     items.reduce((all, { gtids }) => union(all, gtids), emptySet);
   const logged = segments.reduce((all, { before }) => union(all, before), everything(segments));
-  if (target.kind === "latest") return union(union(logged, everything(backups)), parse(history.start));
+  if (target.kind === "latest") {
+    return union(union(logged, everything(backups)), parse(history.start));
+  }
   if (target.kind === "before") {
     const wanted = parse(target.gtid);
     for await (const piece of piecesOf(repository, intactFirst(segments), wanted)) {
@@ -157,7 +167,9 @@ async function resolve(
   // Damaged segments count here, because the pieces before the damage may be all that is needed.
   const hopeful = { ...lineage, segments: segments.map((one) => ({ ...one, damaged: false })) };
   const range = rangesOf(hopeful).find(({ from, to }) => from <= at && at <= to);
-  if (range === undefined) return `${formatTime(at)} is not covered; --latest restores the newest point`;
+  if (range === undefined) {
+    return `${formatTime(at)} is not covered; --latest restores the newest point`;
+  }
   if (at === range.to) return range.gtids;
   const later = segments.filter(({ lastAt }) => lastAt > at);
   for await (const piece of piecesOf(repository, later)) {
@@ -217,7 +229,9 @@ async function measure(
   for await (const { key, parts, bytes } of piecesOf(repository, segments, wanted)) {
     total += bytes;
     if (!doubtful.some((directory) => key.startsWith(directory))) continue;
-    const absent = parts.findIndex((part, index) => sizes.get(repository.partKey(key, index)) !== part.bytes);
+    const absent = parts.findIndex((part, index) =>
+      sizes.get(repository.partKey(key, index)) !== part.bytes
+    );
     if (absent >= 0) throw new DamagedObject(repository.partKey(key, absent), "is missing");
   }
   return total;

@@ -18,7 +18,13 @@ import type { Repository } from "../repository/repository.ts";
 import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
 import { batchBytesMax } from "./relay_batches.ts";
 import { executedOn, replay } from "./replay.ts";
-import { lockDirectory, readState, type RestoreState, workName, writeState } from "./restore_state.ts";
+import {
+  lockDirectory,
+  readState,
+  type RestoreState,
+  workName,
+  writeState,
+} from "./restore_state.ts";
 import { describeTarget } from "./target.ts";
 import { restoreAccount, stopServerIn, TemporaryServer } from "./temporary_server.ts";
 
@@ -61,7 +67,12 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await Deno.mkdir(options.directory, { recursive: true, mode: 0o755 });
   const directory = await Deno.realPath(options.directory);
   using _lock = await lockDirectory(directory);
-  const run = { ...options, directory, work: `${directory}/${workName}`, owner: await ownerFor(options) };
+  const run = {
+    ...options,
+    directory,
+    work: `${directory}/${workName}`,
+    owner: await ownerFor(options),
+  };
   let state = await resumable(run);
   if (state?.phase === "moving") return await moveIntoPlace(run);
   const plan = state === null
@@ -115,13 +126,17 @@ async function resumable(run: Run): Promise<RestoreState | null> {
     .filter((name) => name !== workName && name !== "lost+found");
   if (entries.length === 0) return null;
   throw new Error(
-    `${directory} is not empty (${entries.slice(0, 3).join(", ")}) and a restore never replaces files: ` +
+    `${directory} is not empty (${
+      entries.slice(0, 3).join(", ")
+    }) and a restore never replaces files: ` +
       (result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
   );
 }
 
 /** The account that MySQL runs as on this host. */
-async function ownerFor({ directory, result, host: { variables } }: RestoreOptions): Promise<Owner> {
+async function ownerFor(
+  { directory, result, host: { variables } }: RestoreOptions,
+): Promise<Owner> {
   const paths = [...result === "datadir" ? [directory] : [], variables.get("datadir") ?? ""];
   for (const path of Deno.uid() === 0 ? paths : []) {
     const owner = path === "" ? null : await realDirectories.owner(path);
@@ -130,7 +145,11 @@ async function ownerFor({ directory, result, host: { variables } }: RestoreOptio
   return await realDirectories.ownerNamed(variables.get("user"));
 }
 
-async function checkHost(run: Run, { backup, logBytes }: Plan, state: RestoreState | null): Promise<void> {
+async function checkHost(
+  run: Run,
+  { backup, logBytes }: Plan,
+  state: RestoreState | null,
+): Promise<void> {
   const { host, directory, result } = run;
   const needed = backup.bytes + logBytes + Math.min(logBytes, 2 * batchBytesMax) + spareBytes;
   if (state === null) await realDirectories.removeTree(run.work);
@@ -138,7 +157,9 @@ async function checkHost(run: Run, { backup, logBytes }: Plan, state: RestoreSta
   const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;
   const problems = [
     whyNotRestorable(backup, (await versionOf(host.mysqld)).text),
-    ...result === "datadir" ? fixedProblems({ of: "the backup", settings: backup.settings }, host.variables) : [],
+    ...result === "datadir"
+      ? fixedProblems({ of: "the backup", settings: backup.settings }, host.variables)
+      : [],
     // The binary logs may be much larger than the data that they leave behind, so only the backup must fit.
     state === null && free < needed - logBytes
       ? `${directory} has ${megabytes(free)} free and the restore needs up to ${megabytes(needed)}`
@@ -180,7 +201,14 @@ async function replayInto(run: Run, plan: Plan): Promise<TemporaryServer> {
   const isolation = await host.isolate({ workFolder: work, owner, sharesKeys: false });
   const options = [...isolation.options, ...fixedOptions(plan.backup.settings, host.variables)];
   const { mysqld } = host;
-  const server = await TemporaryServer.start({ mysqld, directory: work, owner, options, memoryBytes, signal });
+  const server = await TemporaryServer.start({
+    mysqld,
+    directory: work,
+    owner,
+    options,
+    memoryBytes,
+    signal,
+  });
   try {
     await completeGtids(server, plan);
     reporter.say(`Replaying ${plural(plan.transactions, "transaction")}`);
@@ -200,12 +228,17 @@ async function completeGtids(server: TemporaryServer, { backup }: Plan): Promise
   if (backup.method === "clone" || contains(executed, backup.gtids)) return;
   const appends = has(server.version, "SET PERSIST");
   if (!appends) await connection.query(dialectOf(server.version).resetBinaryLogs, limits);
-  const set = appends ? `+${formatLine(subtract(backup.gtids, executed))}` : formatLine(backup.gtids);
+  const set = appends
+    ? `+${formatLine(subtract(backup.gtids, executed))}`
+    : formatLine(backup.gtids);
   await connection.query(`SET GLOBAL gtid_purged = ${quoteString(set)}`, limits);
 }
 
 /** The server starts read-only, with a new identity and a new binary log. */
-async function prepareFirstStart({ work, owner }: Run, { version }: TemporaryServer): Promise<void> {
+async function prepareFirstStart(
+  { work, owner }: Run,
+  { version }: TemporaryServer,
+): Promise<void> {
   const data = `${work}/${dataName}`;
   for (const name of await realDirectories.list(data) ?? []) {
     const stale = /^auto\.cnf$|\.index$|\.\d{6,}$/.test(name);
@@ -218,7 +251,9 @@ async function prepareFirstStart({ work, owner }: Run, { version }: TemporarySer
 
 async function moveIntoPlace({ work, directory, owner }: Run): Promise<null> {
   const data = `${work}/${dataName}`;
-  for (const name of await realDirectories.list(data) ?? []) await realDirectories.move(name, data, directory);
+  for (const name of await realDirectories.list(data) ?? []) {
+    await realDirectories.move(name, data, directory);
+  }
   if (Deno.uid() === 0) await Deno.chown(directory, owner.uid, owner.gid);
   await Deno.chmod(directory, 0o750);
   await syncDirectory(directory, { deep: false });

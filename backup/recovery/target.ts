@@ -13,7 +13,8 @@ const timePattern =
 
 /** Null unless the text is a real date and time with a zone: an offset, Z, UTC or a name like Europe/Berlin. */
 export function parseZonedTime(text: string): number | null {
-  const [, date, minutes, seconds = "00", fraction = "", zone = ""] = timePattern.exec(text.trim()) ?? [];
+  const [, date, minutes, seconds = "00", fraction = "", zone = ""] =
+    timePattern.exec(text.trim()) ?? [];
   if (date === undefined) return null;
   try {
     // A local time that a clock change skips or repeats is rejected.

@@ -3,7 +3,16 @@ import fc from "fast-check";
 import { formatTime, parseSingleGtid, parseZonedTime } from "./target.ts";
 
 Deno.test("every form of a zone gives the same time", () => {
-  for (const time of ["15:58Z", "15:58:00 UTC", "17:58+02:00", "10:58:00-0500", "17:58 Europe/Berlin", "17:58+02"]) {
+  for (
+    const time of [
+      "15:58Z",
+      "15:58:00 UTC",
+      "17:58+02:00",
+      "10:58:00-0500",
+      "17:58 Europe/Berlin",
+      "17:58+02",
+    ]
+  ) {
     assert.equal(parseZonedTime(`2026-07-31 ${time}`), Date.UTC(2026, 6, 31, 15, 58), time);
   }
 });

@@ -56,6 +56,12 @@ export async function downloadBackup(
 ): Promise<void> {
   const backup = await repository.require(backupSchema, keys.backup(name));
   const tar = repository.download(keys.backupData(backup), backup.parts, onPart);
-  const command = ["tar", "--extract", "--no-same-owner", "--blocking-factor=128", "--read-full-records"];
+  const command = [
+    "tar",
+    "--extract",
+    "--no-same-owner",
+    "--blocking-factor=128",
+    "--read-full-records",
+  ];
   await Array.fromAsync(throughProgram([...command, "--file=-", "--directory", into], tar));
 }

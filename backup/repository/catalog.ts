@@ -97,7 +97,11 @@ export function lineageOf(catalog: Catalog, history: History): Lineage {
   const backups: Backup[] = [];
   const segments: Segment[] = [];
   let shared: GtidSet | null = null;
-  for (let line: History | undefined = history; line !== undefined; line = parentOf(catalog, line)) {
+  for (
+    let line: History | undefined = history;
+    line !== undefined;
+    line = parentOf(catalog, line)
+  ) {
     for (const backup of catalog.backups) {
       const fits = shared === null || contains(shared, backup.gtids);
       if (backup.history === line.number && fits && !backup.damaged) backups.push(backup);
@@ -111,7 +115,9 @@ export function lineageOf(catalog: Catalog, history: History): Lineage {
   }
   return {
     history,
-    backups: backups.sort((a, b) => Number(count(a.gtids) - count(b.gtids)) || a.takenAt - b.takenAt),
+    backups: backups.sort((a, b) =>
+      Number(count(a.gtids) - count(b.gtids)) || a.takenAt - b.takenAt
+    ),
     segments: segments.sort((a, b) => Number(count(a.before) - count(b.before))),
   };
 }

@@ -1,5 +1,12 @@
 /** Reads the catalog of a repository, and compares it with the objects that exist. */
-import { type Backup, backupOf, type Catalog, type Damage, type Segment, segmentOf } from "./catalog.ts";
+import {
+  type Backup,
+  backupOf,
+  type Catalog,
+  type Damage,
+  type Segment,
+  segmentOf,
+} from "./catalog.ts";
 import {
   backupSchema,
   DamagedObject,
@@ -49,7 +56,9 @@ export class CatalogReader {
     const repository = this.#repository;
     const [, kind, name = ""] = key.split("/");
     try {
-      if (kind === "histories") return { histories: present(await repository.read(historySchema, key)) };
+      if (kind === "histories") {
+        return { histories: present(await repository.read(historySchema, key)) };
+      }
       if (kind === "backups") {
         return { backups: present(await repository.read(backupSchema, key)).map(backupOf) };
       }

@@ -4,7 +4,9 @@ import { type Catalog, chainFrom, gapsOf, lineageOf, rangesOf } from "./catalog.
 import { backup, catalog, day, history, otherUuid, segment, upTo, uuid } from "./fake_catalog.ts";
 
 function ranges(all: Catalog, number = 1): readonly string[] {
-  return rangesOf(lineageOf(all, all.histories[number - 1]!)).map(({ from, to }) => `${from / day}-${to / day}`);
+  return rangesOf(lineageOf(all, all.histories[number - 1]!)).map(({ from, to }) =>
+    `${from / day}-${to / day}`
+  );
 }
 
 Deno.test("overlapping segments of several members form one range", () => {
@@ -13,7 +15,10 @@ Deno.test("overlapping segments of several members form one range", () => {
 });
 
 Deno.test("a gap ends a range, and the next backup starts another", () => {
-  const all = catalog({ backups: [backup(3), backup(9)], segments: [segment(2, 5), segment(8, 12)] });
+  const all = catalog({
+    backups: [backup(3), backup(9)],
+    segments: [segment(2, 5), segment(8, 12)],
+  });
   assert.deepEqual(ranges(all), ["3-5", "9-12"]);
   assert.equal(formatLine(gapsOf(lineageOf(all, history(1)))), `${uuid}:6-7`);
 });
@@ -34,10 +39,22 @@ Deno.test("a chain prefers an intact duplicate to a damaged segment", () => {
 
 Deno.test("a new history builds on its parent only up to the fork", () => {
   const fork = history(2, { parent: 1, start: upTo(6), createdAt: 20 * day });
-  const own = segment(7, 7, { name: "own", history: 2, gtids: parse(`${otherUuid}:1-4`), lastAt: 25 * day });
-  const all = catalog({ histories: [history(1), fork], backups: [backup(3), backup(8)], segments: [segment(2, 9), own] });
+  const own = segment(7, 7, {
+    name: "own",
+    history: 2,
+    gtids: parse(`${otherUuid}:1-4`),
+    lastAt: 25 * day,
+  });
+  const all = catalog({
+    histories: [history(1), fork],
+    backups: [backup(3), backup(8)],
+    segments: [segment(2, 9), own],
+  });
   const { backups, segments } = lineageOf(all, fork);
   assert.deepEqual(backups.map(({ name }) => name), ["b3"]);
-  assert.equal(formatLine(chainFrom(backups[0]!.gtids, segments).gtids), `${upTo(6)},${otherUuid}:1-4`);
+  assert.equal(
+    formatLine(chainFrom(backups[0]!.gtids, segments).gtids),
+    `${upTo(6)},${otherUuid}:1-4`,
+  );
   assert.deepEqual([ranges(all, 1), ranges(all, 2)], [["3-9"], ["20-25"]]);
 });

@@ -51,7 +51,11 @@ export async function removeDirectory({ store }: Repository, directory: string):
 /** Names that xenon gives to data directories. The location may hold other files, which are left alone. */
 const ownDirectory = /^(?:backups\/[\dTZ-]{20}\.|binlog\/\d{6}\/\d{15,}-)[0-9a-f]{8}\//;
 
-async function removeAbandoned(repository: Repository, catalog: Catalog, now: number): Promise<void> {
+async function removeAbandoned(
+  repository: Repository,
+  catalog: Catalog,
+  now: number,
+): Promise<void> {
   const listed = new Set([...catalog.backups, ...catalog.segments].map(directoryOf));
   const lastWrites = new Map<string, number>();
   for (const prefix of ["backups/", "binlog/"]) {

@@ -12,7 +12,13 @@ export function upTo(last: number): string {
 }
 
 export function history(number: number, more: Partial<History> = {}): History {
-  const first = { cluster: "c", forcedTerm: 0, parent: null, start: upTo(1), reason: "first" } as const;
+  const first = {
+    cluster: "c",
+    forcedTerm: 0,
+    parent: null,
+    start: upTo(1),
+    reason: "first",
+  } as const;
   return { number, ...first, createdAt: day, ...more };
 }
 
@@ -46,5 +52,12 @@ export function segment(first: number, last: number, more: Partial<Segment> = {}
 }
 
 export function catalog(parts: Partial<Catalog>): Catalog {
-  return { histories: [history(1)], backups: [], segments: [], drills: [], unreadable: [], ...parts };
+  return {
+    histories: [history(1)],
+    backups: [],
+    segments: [],
+    drills: [],
+    unreadable: [],
+    ...parts,
+  };
 }

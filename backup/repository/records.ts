@@ -44,7 +44,13 @@ export const historySchema = v.object({
 });
 
 /** A piece is a complete binary log: the header of its source file and whole transactions. */
-const pieceSchema = v.object({ gtids: v.string(), firstAt: time, lastAt: time, bytes: count, parts });
+const pieceSchema = v.object({
+  gtids: v.string(),
+  firstAt: time,
+  lastAt: time,
+  bytes: count,
+  parts,
+});
 
 /** A segment lists pieces that follow each other without a gap. Only one process ever writes it. */
 export const segmentSchema = v.object({

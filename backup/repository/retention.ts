@@ -38,7 +38,9 @@ export function expiredIn(
     // The oldest point to keep needs the last backup before it. Other clusters keep what they build on.
     const from = own.has(line.number) ? Math.max(cutoff, line.createdAt) : line.createdAt;
     const inWindow = policy.keepDays > 0 && (next?.createdAt ?? now) > cutoff;
-    const needed = own.has(line.number) ? inWindow : !backups.some((one) => one.history === line.number);
+    const needed = own.has(line.number)
+      ? inWindow
+      : !backups.some((one) => one.history === line.number);
     const base = backups.findLast(({ takenAt }) => takenAt <= from);
     if (needed && base !== undefined) kept.add(base);
   }

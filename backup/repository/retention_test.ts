@@ -5,8 +5,14 @@ import { type Catalog, lineageOf, rangesOf } from "./catalog.ts";
 import { backup, catalog, day, history, otherUuid, segment, upTo } from "./fake_catalog.ts";
 import { expiredIn } from "./retention.ts";
 
-function expired(all: Catalog, [keepCount, keepDays]: readonly [number, number], own = all.histories.at(-1)!) {
-  return expiredIn(all, { history: own, policy: { keepCount, keepDays }, now: 40 * day }).map(({ name }) => name);
+function expired(
+  all: Catalog,
+  [keepCount, keepDays]: readonly [number, number],
+  own = all.histories.at(-1)!,
+) {
+  return expiredIn(all, { history: own, policy: { keepCount, keepDays }, now: 40 * day }).map((
+    { name },
+  ) => name);
 }
 
 const steady = catalog({
@@ -26,7 +32,10 @@ Deno.test("keep-days keeps the backup before its oldest point", () => {
 
 Deno.test("a damaged backup does not count, and nothing expires without a usable one", () => {
   const damaged = backup(30, { damaged: true });
-  assert.deepEqual(expired({ ...steady, backups: [backup(20), damaged] }, [1, 0]), ["s2-9", "s10-19"]);
+  assert.deepEqual(expired({ ...steady, backups: [backup(20), damaged] }, [1, 0]), [
+    "s2-9",
+    "s10-19",
+  ]);
   assert.deepEqual(expired({ ...steady, backups: [damaged] }, [1, 0]), []);
 });
 
@@ -47,16 +56,24 @@ Deno.test("a restored copy deletes nothing of a cluster that still runs, nor the
 
 Deno.test("every point of the last keep-days stays recoverable", () => {
   const days = fc.uniqueArray(fc.integer({ min: 2, max: 39 }), { minLength: 1 });
-  fc.assert(fc.property(days, days, fc.tuple(fc.nat(3), fc.integer({ min: 1, max: 45 })), (taken, cuts, policy) => {
-    const ends = [1, ...cuts.sort((a, b) => a - b), 40];
-    const segments = ends.slice(1).map((last, index) => segment(ends[index]! + 1, last));
-    const all = catalog({ backups: taken.map((last) => backup(last)), segments });
-    const gone = expired(all, policy);
-    const kept = <T extends { name: string }>(items: readonly T[]) => items.filter(({ name }) => !gone.includes(name));
-    const rest = catalog({ backups: kept(all.backups), segments: kept(segments) });
-    const [range, ...more] = rangesOf(lineageOf(rest, history(1)));
-    assert.deepEqual([range?.to, more], [40 * day, []]);
-    assert.ok(range!.from <= Math.max(40 - policy[1], Math.min(...taken)) * day);
-    assert.ok(rest.backups.length >= Math.min(policy[0], taken.length));
-  }));
+  fc.assert(
+    fc.property(
+      days,
+      days,
+      fc.tuple(fc.nat(3), fc.integer({ min: 1, max: 45 })),
+      (taken, cuts, policy) => {
+        const ends = [1, ...cuts.sort((a, b) => a - b), 40];
+        const segments = ends.slice(1).map((last, index) => segment(ends[index]! + 1, last));
+        const all = catalog({ backups: taken.map((last) => backup(last)), segments });
+        const gone = expired(all, policy);
+        const kept = <T extends { name: string }>(items: readonly T[]) =>
+          items.filter(({ name }) => !gone.includes(name));
+        const rest = catalog({ backups: kept(all.backups), segments: kept(segments) });
+        const [range, ...more] = rangesOf(lineageOf(rest, history(1)));
+        assert.deepEqual([range?.to, more], [40 * day, []]);
+        assert.ok(range!.from <= Math.max(40 - policy[1], Math.min(...taken)) * day);
+        assert.ok(rest.backups.length >= Math.min(policy[0], taken.length));
+      },
+    ),
+  );
 });

@@ -25,7 +25,9 @@ const processSchema = v.object({
 
 export async function readCredentials(source: S3Location["credentials"]): Promise<S3Credentials> {
   const name = "file" in source ? source.file : "the output of s3-credentials-command";
-  const text = "file" in source ? await Deno.readTextFile(source.file) : await output(source.command);
+  const text = "file" in source
+    ? await Deno.readTextFile(source.file)
+    : await output(source.command);
   const found = fromJson(text) ?? fromIni(text);
   if (found === null) {
     throw new Error(
@@ -63,8 +65,12 @@ function fromJson(text: string): Found | null {
 function fromIni(text: string): Found | null {
   const profiles = text.split(/^(?=\s*\[)/m).filter((part) => /aws_access_key_id/i.test(part));
   const profile = profiles.find((part) => /^\s*\[default\]/.test(part)) ?? profiles[0] ?? "";
-  const value = (key: string) => new RegExp(`^\\s*${key}[ \\t]*=[ \\t]*(\\S+)`, "im").exec(profile)?.[1];
-  const [AccessKeyId, SecretAccessKey] = [value("aws_access_key_id"), value("aws_secret_access_key")];
+  const value = (key: string) =>
+    new RegExp(`^\\s*${key}[ \\t]*=[ \\t]*(\\S+)`, "im").exec(profile)?.[1];
+  const [AccessKeyId, SecretAccessKey] = [
+    value("aws_access_key_id"),
+    value("aws_secret_access_key"),
+  ];
   if (AccessKeyId === undefined || SecretAccessKey === undefined) return null;
   return { AccessKeyId, SecretAccessKey, SessionToken: value("aws_session_token") };
 }

@@ -57,14 +57,16 @@ export function settingsOf(options: RepositoryOptions): RepositorySettings {
   const [, bucket, path = ""] = s3Url.exec(options.url) ?? [];
   const { s3CredentialsFile: file, s3CredentialsCommand: command } = options;
   return {
-    location: bucket === undefined ? { kind: "directory", path: options.url.replace(/\/+$/, "") } : {
-      kind: "s3",
-      endpoint: options.s3Endpoint.replace(/\/+$/, ""),
-      region: options.s3Region,
-      bucket,
-      prefix: path === "" ? "" : `${path.slice(1)}/`,
-      credentials: file === "" ? { command } : { file },
-    },
+    location: bucket === undefined
+      ? { kind: "directory", path: options.url.replace(/\/+$/, "") }
+      : {
+        kind: "s3",
+        endpoint: options.s3Endpoint.replace(/\/+$/, ""),
+        region: options.s3Region,
+        bucket,
+        prefix: path === "" ? "" : `${path.slice(1)}/`,
+        credentials: file === "" ? { command } : { file },
+      },
     keyFile: options.keyFile === "" ? null : options.keyFile,
     bytesPerSecond: options.bandwidthMegabytes * 2 ** 20,
   };

@@ -1,8 +1,20 @@
 /** The command line of `xenon backup`. */
-import { commonOf, examples, type Found, outputOption, type Tree, wholeNumber } from "../arguments.ts";
+import {
+  commonOf,
+  examples,
+  type Found,
+  outputOption,
+  type Tree,
+  wholeNumber,
+} from "../arguments.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { parseWhen, type When } from "../when.ts";
-import { addRepositoryOptions, parseTimeWithZone, type RepositoryFlags, repositoryFlagsOf } from "./repository_options.ts";
+import {
+  addRepositoryOptions,
+  parseTimeWithZone,
+  type RepositoryFlags,
+  repositoryFlagsOf,
+} from "./repository_options.ts";
 
 interface Reading {
   readonly flags: RepositoryFlags;
@@ -31,7 +43,11 @@ export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
     .description("Backups and archived binary logs in the repository")
     .addHelpText("after", examples("xenon backup list", "xenon backup find --text 'DROP TABLE'"));
   const base = (self: Tree) => ({ group: "backup", common: commonOf(self) } as const);
-  const reading = (self: Tree, form: FactsForm = "usual") => ({ ...base(self), flags: repositoryFlagsOf(self), form });
+  const reading = (self: Tree, form: FactsForm = "usual") => ({
+    ...base(self),
+    flags: repositoryFlagsOf(self),
+    form,
+  });
   addRepositoryOptions(
     group.command("list")
       .description("List the backups and the recoverable time ranges")
@@ -48,7 +64,10 @@ export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
       .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseBound)
       .option("--limit <count>", "Show the last so many matches", wholeNumber(1, 100_000), 20)
       .addOption(outputOption())
-      .addHelpText("after", examples("xenon backup find --table shop.orders --text drop --since 2h"))
+      .addHelpText(
+        "after",
+        examples("xenon backup find --table shop.orders --text drop --since 2h"),
+      )
       .action(({ table = null, text = null, since = null, until = null, limit, output }, self) =>
         found({ ...reading(self, output), kind: "find", table, text, since, until, limit })
       ),

@@ -2,7 +2,11 @@
 import { repositorySettings } from "../../agent/backup/repository_keys.ts";
 import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
-import { optionsProblem, type RepositorySettings, settingsOf } from "../../backup/repository/settings.ts";
+import {
+  optionsProblem,
+  type RepositorySettings,
+  settingsOf,
+} from "../../backup/repository/settings.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { lookForConfig, wrongConfig } from "../lookup.ts";
 import type { CommonOptions } from "../options.ts";
@@ -30,11 +34,18 @@ const unset = {
 };
 
 export function settingsFor(flags: RepositoryFlags, config: Config | null): RepositorySettings {
-  const configured = config !== null && repositorySettings(config) !== null ? config.repository : unset;
+  const configured = config !== null && repositorySettings(config) !== null
+    ? config.repository
+    : unset;
   // The configured key and credentials belong to the configured repository only.
   const base = flags.url === undefined || flags.url === configured.url ? configured : unset;
-  const replacesLogin = flags.s3CredentialsFile !== undefined || flags.s3CredentialsCommand !== undefined;
-  const options = { ...base, ...replacesLogin && { s3CredentialsFile: "", s3CredentialsCommand: "" }, ...flags };
+  const replacesLogin = flags.s3CredentialsFile !== undefined ||
+    flags.s3CredentialsCommand !== undefined;
+  const options = {
+    ...base,
+    ...replacesLogin && { s3CredentialsFile: "", s3CredentialsCommand: "" },
+    ...flags,
+  };
   if (options.url === "") {
     throw new CommandError("No backup repository is configured", {
       next: "set url in [repository] on every member, or name one with --repository",
@@ -43,5 +54,8 @@ export function settingsFor(flags: RepositoryFlags, config: Config | null): Repo
   const problem = optionsProblem(options);
   if (problem === null) return settingsOf(options);
   const option = problem.key === "url" ? "repository" : problem.key;
-  throw new CommandError(`--${option} ${problem.fix}`, { next: "correct the option", code: exitCodes.usage });
+  throw new CommandError(`--${option} ${problem.fix}`, {
+    next: "correct the option",
+    code: exitCodes.usage,
+  });
 }

@@ -19,9 +19,18 @@ export function addRepositoryOptions(command: Tree): void {
 
 export function repositoryFlagsOf(command: Tree): RepositoryFlags {
   const { repository: url, ...options }: Record<string, unknown> = command.opts();
-  const names = ["url", "s3Endpoint", "s3Region", "s3CredentialsFile", "s3CredentialsCommand", "keyFile"];
+  const names = [
+    "url",
+    "s3Endpoint",
+    "s3Region",
+    "s3CredentialsFile",
+    "s3CredentialsCommand",
+    "keyFile",
+  ];
   return Object.fromEntries(
-    Object.entries({ ...options, url }).filter(([name, value]) => names.includes(name) && value !== undefined),
+    Object.entries({ ...options, url }).filter(([name, value]) =>
+      names.includes(name) && value !== undefined
+    ),
   );
 }
 

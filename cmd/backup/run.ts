@@ -31,13 +31,20 @@ export async function runBackup(command: BackupCommand, around: Surroundings): P
   const catalog = withDamage(listed, damage);
   const look = { form: command.form, world };
   if (command.kind === "find") {
-    const segments = catalog.segments.toSorted((a, b) => a.history - b.history || (a.name < b.name ? -1 : 1));
+    const segments = catalog.segments.toSorted((a, b) =>
+      a.history - b.history || (a.name < b.name ? -1 : 1)
+    );
     const matches = await findTransactions(repository, segments, searchOf(command, world.date()));
     return printFacts(findFacts(matches, command.limit), look);
   }
   const { location } = repository;
   const status = config === null ? null : await statusOfAgent(command.common, around);
-  const facts = listFacts({ location, catalog, damage, status: status?.location === location ? status : null });
+  const facts = listFacts({
+    location,
+    catalog,
+    damage,
+    status: status?.location === location ? status : null,
+  });
   // The lines below the table matter most, and the layout for narrow terminals would drop them.
   return printFacts(facts, { ...look, form: look.form === "usual" ? "table" : look.form });
 }
@@ -52,11 +59,18 @@ function searchOf({ table, text, since, until, limit }: FindRequest, now: number
   };
 }
 
-async function statusOfAgent(common: CommonOptions, around: Surroundings): Promise<RepositoryStatus | null> {
+async function statusOfAgent(
+  common: CommonOptions,
+  around: Surroundings,
+): Promise<RepositoryStatus | null> {
   const cluster = await openCluster(common, around).catch(() => null);
   if (cluster === null) return null;
   const deadlineMs = factsDeadlineMs(common);
-  const answer = await callAgent(cluster, cluster.local, { method: "backup.status", params: {}, deadlineMs });
+  const answer = await callAgent(cluster, cluster.local, {
+    method: "backup.status",
+    params: {},
+    deadlineMs,
+  });
   return answer.kind === "answered" ? answer.result.repository : null;
 }
 
@@ -74,22 +88,35 @@ async function startJob({ kind, common }: BackupCommand, around: Surroundings): 
   }
   const { node, job } = answer.result;
   around.world.say(`Started job ${job} on ${node}`);
-  return await followJob({ ...cluster, local: node }, { number: job, around, deadlineMs: factsDeadlineMs(common) });
+  return await followJob({ ...cluster, local: node }, {
+    number: job,
+    around,
+    deadlineMs: factsDeadlineMs(common),
+  });
 }
 
 async function verify(repository: Repository, { programs }: Surroundings): Promise<Outcome> {
   using screen = await programs.openScreen();
   const catalog = await readCatalog(repository);
-  const total = [...catalog.backups, ...catalog.segments].reduce((sum, one) => sum + one.storedBytes, 0);
+  const total = [...catalog.backups, ...catalog.segments].reduce(
+    (sum, one) => sum + one.storedBytes,
+    0,
+  );
   let [objects, bytesDone, damaged] = [0, 0, 0];
   for await (const { bytes, problem } of verifyObjects(repository, catalog)) {
-    if (screen.detached) throw new CommandError("The verification was interrupted", { next: "run it again" });
+    if (screen.detached) {
+      throw new CommandError("The verification was interrupted", { next: "run it again" });
+    }
     objects++;
     if (problem !== null) screen.line(problem);
     if (problem !== null) damaged++;
     screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
   }
-  if (damaged === 0) return success(`Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`);
+  if (damaged === 0) {
+    return success(
+      `Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`,
+    );
+  }
   throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
     next: "take a new backup with xenon backup now",
   });

@@ -26,14 +26,22 @@ export function listFacts({ location, catalog, damage, status }: Listing): Facts
   const lines = [
     ...ranges.length === 0 ? ["Recoverable: nothing yet"] : [],
     ...histories.flatMap(({ number, reason, createdAt, gaps }) => [
-      ...reason === "first" ? [] : [`History ${number} started at ${formatTime(createdAt)} ${describeReason(reason)}`],
+      ...reason === "first"
+        ? []
+        : [`History ${number} started at ${formatTime(createdAt)} ${describeReason(reason)}`],
       ...ranges.filter(({ history }) => history === number)
-        .map(({ from, to }) => `Recoverable: ${formatTime(from)} to ${formatTime(to)} (history ${number})`),
+        .map(({ from, to }) =>
+          `Recoverable: ${formatTime(from)} to ${formatTime(to)} (history ${number})`
+        ),
       ...gaps === "" ? [] : [`Gap in history ${number}: ${gaps}`],
     ]),
     ...damage.objects.map((key) => `Missing or damaged: ${key}`),
-    lastDrill === null ? "Last drill: none" : `Last drill: ${formatTime(lastDrill.endedAt)} on ${lastDrill.node}, ` +
-      `${lastDrill.ok ? "passed in" : "FAILED after"} ${lastDrill.seconds} s: ${lastDrill.message}`,
+    lastDrill === null
+      ? "Last drill: none"
+      : `Last drill: ${formatTime(lastDrill.endedAt)} on ${lastDrill.node}, ` +
+        `${
+          lastDrill.ok ? "passed in" : "FAILED after"
+        } ${lastDrill.seconds} s: ${lastDrill.message}`,
     ...status === null ? [] : statusLines(status),
   ];
   return {
@@ -54,16 +62,27 @@ export function listFacts({ location, catalog, damage, status }: Listing): Facts
     value: {
       location,
       backups: backups.map((backup) => ({ ...backup, takenAt: formatTime(backup.takenAt) })),
-      ranges: ranges.map(({ history, from, to }) => ({ history, from: formatTime(from), to: formatTime(to) })),
-      histories: histories.map((history) => ({ ...history, createdAt: formatTime(history.createdAt) })),
+      ranges: ranges.map(({ history, from, to }) => ({
+        history,
+        from: formatTime(from),
+        to: formatTime(to),
+      })),
+      histories: histories.map((history) => ({
+        ...history,
+        createdAt: formatTime(history.createdAt),
+      })),
       missingObjects: damage.objects,
-      lastDrill: lastDrill === null ? null : { ...lastDrill, endedAt: formatTime(lastDrill.endedAt) },
+      lastDrill: lastDrill === null
+        ? null
+        : { ...lastDrill, endedAt: formatTime(lastDrill.endedAt) },
       lagSeconds: status?.lagSeconds ?? null,
     },
   };
 }
 
-function statusLines({ lagSeconds, error, running, lastBackupError, nextBackupAt }: RepositoryStatus): string[] {
+function statusLines(
+  { lagSeconds, error, running, lastBackupError, nextBackupAt }: RepositoryStatus,
+): string[] {
   return [
     lagSeconds !== null && `Archive lag: ${lagSeconds} s`,
     error !== null && `Archiving fails: ${error}`,
@@ -74,17 +93,25 @@ function statusLines({ lagSeconds, error, running, lastBackupError, nextBackupAt
 }
 
 export function findFacts(matches: readonly Match[], limit: number): Facts {
-  const found = matches.map(({ at, gtid, history, statement }) => ({ time: formatTime(at), gtid, history, statement }));
+  const found = matches.map(({ at, gtid, history, statement }) => ({
+    time: formatTime(at),
+    gtid,
+    history,
+    statement,
+  }));
   const last = found.at(-1);
   return {
     table: {
       header: ["Time", "GTID", "History", "Statement"],
-      rows: found.map(({ time, gtid, history, statement }) => [time, gtid, String(history), statement]),
+      rows: found.map((
+        { time, gtid, history, statement },
+      ) => [time, gtid, String(history), statement]),
     },
     // A GTID must stay on one line so that it can be copied.
     text: last === undefined
       ? "No archived transaction matches. The last few seconds may not be archived yet.\n"
-      : found.map(({ time, gtid, statement }) => `${time.padEnd(27)}  ${gtid}  ${statement}\n`).join("") +
+      : found.map(({ time, gtid, statement }) => `${time.padEnd(27)}  ${gtid}  ${statement}\n`)
+        .join("") +
         `To restore the state before the last one: xenon restore --before ${last.gtid}\n`,
     notes: found.length < limit ? [] : ["there may be earlier matches: use --until or --limit"],
     value: { transactions: found },

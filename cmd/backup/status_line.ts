@@ -8,5 +8,7 @@ export function repositoryLine({ lagSeconds, lastBackupAt, lastDrill }: Reposito
     ? "none"
     : `${lastDrill.ok ? "passed" : "FAILED"} at ${time(lastDrill.endedAt)}`;
   return `Last backup: ${lastBackupAt === null ? "none" : time(lastBackupAt)}; ` +
-    `archive lag: ${lagSeconds === null ? "unknown" : `${lagSeconds} s`}; last restore drill: ${drill}`;
+    `archive lag: ${
+      lagSeconds === null ? "unknown" : `${lagSeconds} s`
+    }; last restore drill: ${drill}`;
 }

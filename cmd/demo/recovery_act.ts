@@ -36,7 +36,9 @@ export async function dropAndRecover(lab: Lab, say: Say): Promise<boolean> {
   const xenon = (...words: string[]) => runShown(lab, primary, { words, say });
   await using production = await primary.root(limits.deadlineMs);
   const before = await numbersOn(production);
-  say(`Now a mistake: DROP TABLE ${tableName}, with ${before.length} rows. Every replica repeats it`);
+  say(
+    `Now a mistake: DROP TABLE ${tableName}, with ${before.length} rows. Every replica repeats it`,
+  );
   await production.query(`DROP TABLE ${tableName}`, limits);
   const search = ["backup", "find", "--table", tableName, "--text", "drop"];
   // The archive trails by up to a second.
@@ -47,7 +49,9 @@ export async function dropAndRecover(lab: Lab, say: Say): Promise<boolean> {
   await xenon(...search);
   const printed = await xenon("restore", "--before", gtid ?? "");
   {
-    await using restored = await connectToRestored(/--defaults-file=(\S+)/.exec(printed)?.[1] ?? "");
+    await using restored = await connectToRestored(
+      /--defaults-file=(\S+)/.exec(printed)?.[1] ?? "",
+    );
     await copyTable(restored, production);
   }
   await xenon("restore", "--stop");

@@ -75,7 +75,10 @@ interface ScenarioOptions {
   readonly recovers: boolean;
 }
 
-async function runScenario(lab: Lab, { view, writers, recovers }: ScenarioOptions): Promise<number> {
+async function runScenario(
+  lab: Lab,
+  { view, writers, recovers }: ScenarioOptions,
+): Promise<number> {
   const say = (sentence: string) => view.say(sentence);
   await lab.open();
   await lab.waitWhole(20_000);
@@ -101,7 +104,9 @@ async function runScenario(lab: Lab, { view, writers, recovers }: ScenarioOption
   await view.table(lab);
   view.say("Writers stopped; checking every acknowledged write on every server");
   const verdict = await verifyWrites(lab, ledger);
-  if (!recovers) say("Skipping the restore of a dropped table, which needs MySQL 8.0.17 or later here");
+  if (!recovers) {
+    say("Skipping the restore of a dropped table, which needs MySQL 8.0.17 or later here");
+  }
   const recovered = !recovers || await dropAndRecover(lab, say);
   const code = reportResult(verdict, failovers, view);
   return recovered ? code : exitCodes.failed;

@@ -94,7 +94,13 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
 function healthWarnings(node: NodeAnswer, covered: readonly string[]): readonly Finding<string>[] {
   if (node.kind === "missing") return [];
   return adviceFor(node).filter(({ name }) => !covered.includes(name)).map(({ name, sentence }) => {
-    return { severity: lastChoices.has(name) || backupCheckNames.some((one) => one === name) ? "warning" : "error", name, sentence };
+    return {
+      severity: lastChoices.has(name) || backupCheckNames.some((one) => one === name)
+        ? "warning"
+        : "error",
+      name,
+      sentence,
+    };
   });
 }
 

@@ -33,20 +33,33 @@ export function addRestore(tree: Tree, found: Found<RestoreCommand>): void {
         .argParser(parseTimeWithZone).conflicts(["before", "latest"]),
     )
     .addOption(
-      new Option("--before <gtid>", "The state just before this transaction").argParser(parseGtid).conflicts("latest"),
+      new Option("--before <gtid>", "The state just before this transaction").argParser(parseGtid)
+        .conflicts("latest"),
     )
     .option("--latest", "The newest archived state")
     .option("--dry-run", "Show the plan and change nothing")
     .option("--dir <directory>", "Directory of the temporary server")
-    .addOption(new Option("--datadir <directory>", "Restore into this empty MySQL data directory").conflicts("dir"))
+    .addOption(
+      new Option("--datadir <directory>", "Restore into this empty MySQL data directory").conflicts(
+        "dir",
+      ),
+    )
     .addOption(
       new Option("--stop", "Stop the temporary server and delete its data")
         .conflicts(["time", "before", "latest", "dryRun", "datadir"]),
     )
-    .option("--history <number>", "Follow this history of xenon backup list", wholeNumber(1, 999_999))
+    .option(
+      "--history <number>",
+      "Follow this history of xenon backup list",
+      wholeNumber(1, 999_999),
+    )
     .option("--backup <name>", "Start from this backup")
     .option("--mysqld <path>", "The MySQL server program")
-    .option("--buffer-pool <mb>", "InnoDB buffer pool during the restore", wholeNumber(16, 16_000_000))
+    .option(
+      "--buffer-pool <mb>",
+      "InnoDB buffer pool during the restore",
+      wholeNumber(16, 16_000_000),
+    )
     .addHelpText(
       "after",
       examples(
@@ -64,7 +77,9 @@ export function addRestore(tree: Tree, found: Found<RestoreCommand>): void {
         : latest
         ? { kind: "latest" }
         : null;
-      if (target === null && !options.stop) self.error("one of --time, --before, --latest or --stop is required");
+      if (target === null && !options.stop) {
+        self.error("one of --time, --before, --latest or --stop is required");
+      }
       found({
         group: "restore",
         common: commonOf(self),

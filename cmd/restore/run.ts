@@ -7,7 +7,11 @@ import { advance, type Meter, shown } from "../../agent/jobs/job_meter.ts";
 import { readServerPlace } from "../../agent/process/server.ts";
 import { planRestore } from "../../backup/recovery/plan.ts";
 import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
-import { type RestoreHost, type RestoreReporter, runRestore } from "../../backup/recovery/run_restore.ts";
+import {
+  type RestoreHost,
+  type RestoreReporter,
+  runRestore,
+} from "../../backup/recovery/run_restore.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
@@ -22,7 +26,10 @@ import { datadirLines, planLines, serverLines } from "./show.ts";
 const defaultWorkDirectory = "/var/lib/xenon-work";
 const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-export async function runRestoreCommand(command: RestoreCommand, around: Surroundings): Promise<Outcome> {
+export async function runRestoreCommand(
+  command: RestoreCommand,
+  around: Surroundings,
+): Promise<Outcome> {
   const { world, programs } = around;
   const { request, datadir } = command;
   const config = await optionalConfig(world, command.common);
@@ -32,7 +39,9 @@ export async function runRestoreCommand(command: RestoreCommand, around: Surroun
   const settings = settingsFor(command.flags, config);
   // An unreachable repository fails at once. Later requests are retried for two minutes.
   const checked = await Repository.open(settings);
-  if (command.dryRun) return success(`${planLines(await planRestore(checked, request)).join("\n")}\n`);
+  if (command.dryRun) {
+    return success(`${planLines(await planRestore(checked, request)).join("\n")}\n`);
+  }
   const host = await hostFor(command, config, world);
   using screen = await programs.openScreen();
   using interrupt = abortOnSignals();
@@ -63,10 +72,16 @@ export async function runRestoreCommand(command: RestoreCommand, around: Surroun
 
 async function stop(directory: string): Promise<Outcome> {
   if (await removeRestore(directory)) return success(`Removed the restore in ${directory}\n`);
-  throw new CommandError(`There is no restore in ${directory}`, { next: "name its directory with --dir" });
+  throw new CommandError(`There is no restore in ${directory}`, {
+    next: "name its directory with --dir",
+  });
 }
 
-async function hostFor({ mysqld }: RestoreCommand, config: Config | null, world: World): Promise<RestoreHost> {
+async function hostFor(
+  { mysqld }: RestoreCommand,
+  config: Config | null,
+  world: World,
+): Promise<RestoreHost> {
   // Another installation than the configured one must not get that one's plugins and paths.
   const place = config === null || mysqld !== undefined ? null : await readServerPlace(config);
   const program = place?.mysqld ?? await findMysqld(mysqld, world);
@@ -102,6 +117,7 @@ function abortOnSignals(): Disposable & { readonly signal: AbortSignal } {
   for (const name of stopSignals) Deno.addSignalListener(name, listener);
   return {
     signal: controller.signal,
-    [Symbol.dispose]: () => stopSignals.forEach((name) => Deno.removeSignalListener(name, listener)),
+    [Symbol.dispose]: () =>
+      stopSignals.forEach((name) => Deno.removeSignalListener(name, listener)),
   };
 }

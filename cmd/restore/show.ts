@@ -5,12 +5,19 @@ import { plural } from "../../lib/plural.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { formatBytes } from "../jobs/lines.ts";
 
-export function planLines({ backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids }: Plan): string[] {
-  const shown = ({ at, gtid, statement }: ShownTransaction) => `${formatTime(at)}  ${gtid}  ${statement}`;
+export function planLines(
+  { backup, history, transactions, logBytes, lastKept, firstLeftOut, gtids }: Plan,
+): string[] {
+  const shown = ({ at, gtid, statement }: ShownTransaction) =>
+    `${formatTime(at)}  ${gtid}  ${statement}`;
   return [
     `Backup:          ${backup.name} (${formatBytes(backup.bytes)}, MySQL ${backup.serverVersion})`,
-    `Replay:          ${plural(transactions, "transaction")} (${formatBytes(logBytes)}) of history ${history}`,
-    `Last kept:       ${lastKept === null ? "the last transaction of the backup" : shown(lastKept)}`,
+    `Replay:          ${plural(transactions, "transaction")} (${
+      formatBytes(logBytes)
+    }) of history ${history}`,
+    `Last kept:       ${
+      lastKept === null ? "the last transaction of the backup" : shown(lastKept)
+    }`,
     `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
     `Resulting GTIDs: ${formatLine(gtids)}`,
   ];
@@ -23,7 +30,9 @@ export function serverLines(clientFile: string, directory: string | null): strin
     "The restored data is in a temporary, read-only server.",
     `Connect:       mysql ${client}`,
     `Copy a table:  mysqldump ${client} --set-gtid-purged=OFF DATABASE TABLE | mysql -h PRIMARY DATABASE`,
-    `Remove it:     xenon restore --stop${directory === null ? "" : ` --dir ${shellWord(directory)}`}`,
+    `Remove it:     xenon restore --stop${
+      directory === null ? "" : ` --dir ${shellWord(directory)}`
+    }`,
   ];
 }
 

@@ -17,7 +17,16 @@ import { type ArchivedServer, labCluster, labRestoreHost } from "../../lab/archi
 import { run } from "../../lib/process.ts";
 import { formatLine, isEmpty, parse, subtract } from "../../mysql/gtid.ts";
 import { findMysqld, program } from "./lab.ts";
-import { catchUp, createTable, inserts, latest, plan, RecoveryLab, requestFor, restoredAt } from "./recovery_lab.ts";
+import {
+  catchUp,
+  createTable,
+  inserts,
+  latest,
+  plan,
+  RecoveryLab,
+  requestFor,
+  restoredAt,
+} from "./recovery_lab.ts";
 import { assertSameData, tableChecksums } from "./safety.ts";
 
 const anyTime = { table: null, text: null, since: 0, until: Infinity, limit: 1 };
@@ -44,7 +53,8 @@ Deno.test("the archive follows GTID sets across members", async (t) => {
     await write(a, repository, 10);
     await catchUp(b, a);
     await b.sql("FLUSH BINARY LOGS");
-    const name = async (server: ArchivedServer) => (await server.localLog()).paths.at(-1)?.split("/").at(-1);
+    const name = async (server: ArchivedServer) =>
+      (await server.localLog()).paths.at(-1)?.split("/").at(-1);
     assert.equal(await name(a), await name(b));
     await write(b, repository, 10);
     await using restored = await lab.restore(repository, latest);
@@ -62,49 +72,24 @@ Deno.test("the archive follows GTID sets across members", async (t) => {
     assert.equal(rangesOf(lineageOf(catalog, history)).length, 1);
   });
 
-  await t.step("3. nothing is left out when the archiver moves in the middle of a file", async () => {
-    const committed = await a.executed();
-    await a.sql(...inserts(7));
-    // The leader has not committed these yet, so they stay out.
-    const { covered } = await a.archive(repository, { committed });
-    assert.equal(formatLine(covered), formatLine(parse(committed)));
-    await catchUp(b, a);
-    await write(b, repository, 4);
-    await using restored = await lab.restore(repository, latest);
-    await assertSameData([b.sandbox, restored]);
-  });
+  await t.step(
+    "3. nothing is left out when the archiver moves in the middle of a file",
+    async () => {
+      const committed = await a.executed();
+      await a.sql(...inserts(7));
+      // The leader has not committed these yet, so they stay out.
+      const { covered } = await a.archive(repository, { committed });
+      assert.equal(formatLine(covered), formatLine(parse(committed)));
+      await catchUp(b, a);
+      await write(b, repository, 4);
+      await using restored = await lab.restore(repository, latest);
+      await assertSameData([b.sandbox, restored]);
+    },
+  );
 
-  await t.step("5. a member with gtid_purged archives the rest, and another fills its gap", async () => {
-    await b.sql(...inserts(6));
-    const missed = subtract(parse(await b.executed()), (await a.archive(repository, {
-      committed: await b.executed(),
-    })).covered);
-    await catchUp(a, b);
-    await a.sql("FLUSH BINARY LOGS");
-    await a.sql(`PURGE BINARY LOGS TO '${(await a.localLog()).paths.at(-1)?.split("/").at(-1)}'`);
-    const { unavailable } = await write(a, repository, 3);
-    assert.ok(!isEmpty(missed));
-    assert.equal(formatLine(unavailable), formatLine(missed));
-    await assert.rejects(plan(repository, latest), new RegExp(`has a gap: ${formatLine(missed)}`));
-    const gap = { history: 1, wanted: formatLine(unavailable), preceding: (await a.localLog()).purged };
-    await new Archiver(repository).fill(gap, await b.localLog());
-    assert.ok(isEmpty((await a.archive(repository)).unavailable));
-    await using restored = await lab.restore(repository, latest);
-    await assertSameData([a.sandbox, restored]);
-  });
+  await t.step("5. a member with gtid_purged archives the rest, and another fills its gap", () => fillGap(lab, repository, [a, b]));
 
-  await t.step("4. after a restore the numbers start at 1, and archiving continues in a new history", async () => {
-    await a.sql("DELETE FROM shop.orders");
-    const { catalog } = await write(a, repository, 2);
-    const [mistake] = await findTransactions(repository, catalog.segments, { ...anyTime, text: "DELETE" });
-    const c = await lab.restoredServer(repository, { kind: "before", gtid: mistake!.gtid });
-    await c.sql(...inserts(5));
-    assert.match((await c.localLog()).paths[0] ?? "", /\.000001$/);
-    const { history } = await c.archive(repository, { cluster: crypto.randomUUID() });
-    assert.deepEqual([history.number, history.parent, history.reason], [2, 1, "restore"]);
-    await using restored = await lab.restore(repository, latest);
-    await assertSameData([c.sandbox, restored]);
-  });
+  await t.step("4. after a restore the numbers start at 1, and archiving continues in a new history", () => archiveAfterRestore(lab, repository, a));
 });
 
 Deno.test("a restore proves its result", async (t) => {
@@ -112,59 +97,46 @@ Deno.test("a restore proves its result", async (t) => {
   const { server, repository } = await begin(lab);
   await write(server, repository, 5);
 
-  await t.step("6. a replay that applies nothing is an error", async () => {
-    const planned = await plan(repository, latest);
-    const directory = `${lab.restoreDirectory()}/.xenon-restore`;
-    await Deno.mkdir(directory, { recursive: true });
-    await downloadBackup(repository, { name: planned.backup.name, into: directory, onPart: () => {} });
-    const { signal } = new AbortController();
-    const owner = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
-    // With the server_id of the source, the applier skips every event and reports no error.
-    const options = [`--server-id=${server.sandbox.serverId}`];
-    const start = { mysqld: lab.mysqld, directory, owner, options, memoryBytes: 2 ** 26, signal };
-    const common = { repository, server: await TemporaryServer.start(start), signal, progress: () => {} };
-    await assert.rejects(replay({ ...common, plan: planned }), /ended without applying/);
-    await assert.rejects(replay({ ...common, plan: { ...planned, segments: [] } }), /differs from the plan/);
-    await stopServerIn(directory);
-  });
+  await t.step("6. a replay that applies nothing is an error", () => replayNothing(lab, repository, server));
 
-  await t.step("7. a time means the same in every zone, and one without a zone is refused", async () => {
-    const kept = await tableChecksums(server.sandbox);
-    const [row] = await server.sql("SET time_zone = '+05:30'", "SELECT NOW(6) AS now");
-    await write(server, repository, 5);
-    const time = `${row?.["now"]}+05:30`;
-    const xenon = (value: string) =>
-      run([...program, "restore", "--repository", repository.location, "--dry-run", "--time", value], {
-        deadlineMs: 60_000,
-        env: { TZ: "America/Los_Angeles" },
+  await t.step(
+    "7. a time means the same in every zone, and one without a zone is refused",
+    async () => {
+      const kept = await tableChecksums(server.sandbox);
+      const [row] = await server.sql("SET time_zone = '+05:30'", "SELECT NOW(6) AS now");
+      await write(server, repository, 5);
+      const time = `${row?.["now"]}+05:30`;
+      const xenon = (value: string) =>
+        run([
+          ...program,
+          "restore",
+          "--repository",
+          repository.location,
+          "--dry-run",
+          "--time",
+          value,
+        ], {
+          deadlineMs: 60_000,
+          env: { TZ: "America/Los_Angeles" },
+        });
+      const [zoned, utc, bare] = await Promise.all(
+        [time, formatTime(parseZonedTime(time)!), String(row?.["now"])].map(xenon),
+      );
+      assert.match(
+        zoned!.stdoutTail,
+        /Replay: +5 transactions[^]*First left out: .*INSERT rows in shop\.orders/,
+      );
+      assert.equal(utc!.stdoutTail, zoned!.stdoutTail);
+      assert.match(bare!.stderrTail, /with a zone/);
+      await using restored = await lab.restore(repository, {
+        kind: "time",
+        at: parseZonedTime(time)!,
       });
-    const [zoned, utc, bare] = await Promise.all(
-      [time, formatTime(parseZonedTime(time)!), String(row?.["now"])].map(xenon),
-    );
-    assert.match(zoned!.stdoutTail, /Replay: +5 transactions[^]*First left out: .*INSERT rows in shop\.orders/);
-    assert.equal(utc!.stdoutTail, zoned!.stdoutTail);
-    assert.match(bare!.stderrTail, /with a zone/);
-    await using restored = await lab.restore(repository, { kind: "time", at: parseZonedTime(time)! });
-    assert.deepEqual(await tableChecksums(restored), kept);
-  });
+      assert.deepEqual(await tableChecksums(restored), kept);
+    },
+  );
 
-  await t.step("8. an interrupted replay continues where it stopped", async () => {
-    await server.sql(...inserts(40, 60_000).map((sql) => `${sql}${", (RPAD(UUID(), 60000, 'x'))".repeat(9)}`));
-    await server.archive(repository);
-    await write(server, repository, 20);
-    const [directory, abort, lines] = [lab.restoreDirectory(), new AbortController(), [] as string[]];
-    const reporter = { planned: () => {}, say: (line: string) => void lines.push(line), progress: () => {} };
-    const progress = (step: string, done: number) => step === "replay" && done > 0 && abort.abort();
-    const options = { repository, request: requestFor(latest), directory };
-    await assert.rejects(lab.run({ ...options, signal: abort.signal, reporter: { ...reporter, progress } }));
-    const expected = await tableChecksums(server.sandbox);
-    // --latest keeps the meaning that it had in the first run.
-    await write(server, repository, 1);
-    lines.length = 0;
-    const clientFile = await lab.run({ ...options, reporter });
-    assert.match(lines.join("\n"), /^Continuing the interrupted restore\nReplaying/);
-    assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
-  });
+  await t.step("8. an interrupted replay continues where it stopped", () => resumeReplay(lab, repository, server));
 });
 
 Deno.test("damage is noticed before a restore is needed", async (t) => {
@@ -178,7 +150,10 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
     await repository.store.remove(first);
     const damage = await findDamage(repository, catalog);
     assert.deepEqual(damage.objects, [first]);
-    await assert.rejects(plan(repository, latest), (error: Error) => error.message.includes(`${first} is missing`));
+    await assert.rejects(
+      plan(repository, latest),
+      (error: Error) => error.message.includes(`${first} is missing`),
+    );
     await server.archive(repository, { damage });
     await using restored = await lab.restore(repository, latest);
     await assertSameData([server.sandbox, restored]);
@@ -190,7 +165,11 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
     const content = (await repository.store.get(key))!;
     content[100]! ^= 1;
     await repository.store.put(key, content);
-    const settings = { location: { kind: "directory", path: repository.location }, keyFile: null, bytesPerSecond: 0 } as const;
+    const settings = {
+      location: { kind: "directory", path: repository.location },
+      keyFile: null,
+      bytesPerSecond: 0,
+    } as const;
     const { mysqld, variables } = await labRestoreHost(lab.mysqld);
     const drill = await new WorkerTasks(settings, new AbortController().signal, () => {}).drill({
       name: backup!.name,
@@ -203,11 +182,131 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
     });
     assert.equal(drill.message, `The repository object ${key} is damaged: its checksum is wrong`);
     const log = await server.localLog();
-    const round = { cluster: labCluster, forcedTerm: 0, committed: log.executed, log, damage: noDamage, refresh: true };
+    const round = {
+      cluster: labCluster,
+      forcedTerm: 0,
+      committed: log.executed,
+      log,
+      damage: noDamage,
+      refresh: true,
+    };
     const overview = overviewOf(repository.id, await server.archive(repository), round);
-    const idle = { error: null, lastBackupError: null, nextBackupAt: null, backupDueAt: null, running: null };
-    const status = { repository: { location: "", lagSeconds: 0, overview, ...idle }, committed: "", accessError: null };
+    const idle = {
+      error: null,
+      lastBackupError: null,
+      nextBackupAt: null,
+      backupDueAt: null,
+      running: null,
+    };
+    const status = {
+      repository: { location: "", lagSeconds: 0, overview, ...idle },
+      committed: "",
+      accessError: null,
+    };
     const warnings = backupWarnings(status, { now: Date.now(), archiveIntervalMs: 5_000 });
     assert.deepEqual(warnings.map(({ name }) => name), ["restore_drill_failed"]);
   });
 });
+
+async function fillGap(lab: RecoveryLab, repository: Repository, [a, b]: readonly [ArchivedServer, ArchivedServer]): Promise<void> {
+      await b.sql(...inserts(6));
+      const missed = subtract(
+        parse(await b.executed()),
+        (await a.archive(repository, {
+          committed: await b.executed(),
+        })).covered,
+      );
+      await catchUp(a, b);
+      await a.sql("FLUSH BINARY LOGS");
+      await a.sql(`PURGE BINARY LOGS TO '${(await a.localLog()).paths.at(-1)?.split("/").at(-1)}'`);
+      const { unavailable } = await write(a, repository, 3);
+      assert.ok(!isEmpty(missed));
+      assert.equal(formatLine(unavailable), formatLine(missed));
+      await assert.rejects(
+        plan(repository, latest),
+        new RegExp(`has a gap: ${formatLine(missed)}`),
+      );
+      const gap = {
+        history: 1,
+        wanted: formatLine(unavailable),
+        preceding: (await a.localLog()).purged,
+      };
+      await new Archiver(repository).fill(gap, await b.localLog());
+      assert.ok(isEmpty((await a.archive(repository)).unavailable));
+      await using restored = await lab.restore(repository, latest);
+      await assertSameData([a.sandbox, restored]);
+}
+
+async function archiveAfterRestore(lab: RecoveryLab, repository: Repository, a: ArchivedServer): Promise<void> {
+      await a.sql("DELETE FROM shop.orders");
+      const { catalog } = await write(a, repository, 2);
+      const [mistake] = await findTransactions(repository, catalog.segments, {
+        ...anyTime,
+        text: "DELETE",
+      });
+      const c = await lab.restoredServer(repository, { kind: "before", gtid: mistake!.gtid });
+      await c.sql(...inserts(5));
+      assert.match((await c.localLog()).paths[0] ?? "", /\.000001$/);
+      const { history } = await c.archive(repository, { cluster: crypto.randomUUID() });
+      assert.deepEqual([history.number, history.parent, history.reason], [2, 1, "restore"]);
+      await using restored = await lab.restore(repository, latest);
+      await assertSameData([c.sandbox, restored]);
+}
+
+async function replayNothing(lab: RecoveryLab, repository: Repository, server: ArchivedServer): Promise<void> {
+    const planned = await plan(repository, latest);
+    const directory = `${lab.restoreDirectory()}/.xenon-restore`;
+    await Deno.mkdir(directory, { recursive: true });
+    await downloadBackup(repository, {
+      name: planned.backup.name,
+      into: directory,
+      onPart: () => {},
+    });
+    const { signal } = new AbortController();
+    const owner = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
+    // With the server_id of the source, the applier skips every event and reports no error.
+    const options = [`--server-id=${server.sandbox.serverId}`];
+    const start = { mysqld: lab.mysqld, directory, owner, options, memoryBytes: 2 ** 26, signal };
+    const common = {
+      repository,
+      server: await TemporaryServer.start(start),
+      signal,
+      progress: () => {},
+    };
+    await assert.rejects(replay({ ...common, plan: planned }), /ended without applying/);
+    await assert.rejects(
+      replay({ ...common, plan: { ...planned, segments: [] } }),
+      /differs from the plan/,
+    );
+    await stopServerIn(directory);
+}
+
+async function resumeReplay(lab: RecoveryLab, repository: Repository, server: ArchivedServer): Promise<void> {
+    await server.sql(
+      ...inserts(40, 60_000).map((sql) => `${sql}${", (RPAD(UUID(), 60000, 'x'))".repeat(9)}`),
+    );
+    await server.archive(repository);
+    await write(server, repository, 20);
+    const [directory, abort, lines] = [
+      lab.restoreDirectory(),
+      new AbortController(),
+      [] as string[],
+    ];
+    const reporter = {
+      planned: () => {},
+      say: (line: string) => void lines.push(line),
+      progress: () => {},
+    };
+    const progress = (step: string, done: number) => step === "replay" && done > 0 && abort.abort();
+    const options = { repository, request: requestFor(latest), directory };
+    await assert.rejects(
+      lab.run({ ...options, signal: abort.signal, reporter: { ...reporter, progress } }),
+    );
+    const expected = await tableChecksums(server.sandbox);
+    // --latest keeps the meaning that it had in the first run.
+    await write(server, repository, 1);
+    lines.length = 0;
+    const clientFile = await lab.run({ ...options, reporter });
+    assert.match(lines.join("\n"), /^Continuing the interrupted restore\nReplaying/);
+    assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
+}

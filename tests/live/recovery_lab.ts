@@ -42,7 +42,11 @@ export class RecoveryLab implements AsyncDisposable {
 
   async repository(): Promise<Repository> {
     const path = await Deno.makeTempDir({ dir: this.directory });
-    const settings = { location: { kind: "directory", path }, keyFile: null, bytesPerSecond: 0 } as const;
+    const settings = {
+      location: { kind: "directory", path },
+      keyFile: null,
+      bytesPerSecond: 0,
+    } as const;
     return await Repository.open(settings, { create: true });
   }
 
@@ -53,7 +57,9 @@ export class RecoveryLab implements AsyncDisposable {
     return directory;
   }
 
-  async run(options: Pick<RestoreOptions, "repository" | "request" | "directory"> & Partial<RestoreOptions>) {
+  async run(
+    options: Pick<RestoreOptions, "repository" | "request" | "directory"> & Partial<RestoreOptions>,
+  ) {
     return await runRestore({
       result: "server",
       host: await labRestoreHost(this.mysqld),
@@ -67,7 +73,10 @@ export class RecoveryLab implements AsyncDisposable {
   async restore(repository: Repository, target: Target): Promise<Server & AsyncDisposable> {
     const directory = this.restoreDirectory();
     const clientFile = await this.run({ repository, request: requestFor(target), directory });
-    return { ...restoredAt(clientFile!), [Symbol.asyncDispose]: async () => void await removeRestore(directory) };
+    return {
+      ...restoredAt(clientFile!),
+      [Symbol.asyncDispose]: async () => void await removeRestore(directory),
+    };
   }
 }
 
@@ -104,5 +113,7 @@ export const createTable = [
 
 /** One transaction for each row. */
 export function inserts(count: number, bytes = 36): readonly string[] {
-  return Array(count).fill(`INSERT INTO shop.orders (note) VALUES (RPAD(UUID(), ${bytes}, UUID()))`);
+  return Array(count).fill(
+    `INSERT INTO shop.orders (note) VALUES (RPAD(UUID(), ${bytes}, UUID()))`,
+  );
 }

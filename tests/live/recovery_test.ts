@@ -1,6 +1,8 @@
 /** Point-in-time recovery as an operator uses it, on a cluster with a directory as its repository. */
 import assert from "node:assert/strict";
 import { removeRestore } from "../../backup/recovery/restore_state.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { openAgents } from "./agents_lab.ts";
 import { TemporaryFolder } from "./lab.ts";
@@ -12,7 +14,8 @@ const limits = { deadlineMs: patienceMs };
 
 Deno.test("a dropped table comes back from the repository", async (t) => {
   using repository = new TemporaryFolder();
-  const edit = (config: string) => `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
+  const edit = (config: string) =>
+    `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
   await using lab = await openAgents(patienceMs, { timing: "guide", edit });
   const primary = (await lab.waitForLeader(patienceMs))!;
   const replica = lab.nodes.find((node) => node !== primary)!;
@@ -23,7 +26,11 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   await using connection = await primary.root(patienceMs);
 
   await t.step("the first backup starts by itself, on a replica", async () => {
-    const { overview } = await untilRepository(lab, replica, (status) => status.overview?.backups.length);
+    const { overview } = await untilRepository(
+      lab,
+      replica,
+      (status) => status.overview?.backups.length,
+    );
     assert.equal(overview?.backups.length, 1);
     assert.notEqual(overview?.backups[0]?.source, primary.id);
   });
@@ -39,10 +46,22 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   await untilRepository(lab, primary, ({ overview }) => overview?.covered === executed);
 
   await t.step("find names the DROP, and restore returns the state before it", async () => {
-    const found = await xenon(lab, replica, "backup", "find", "--table", tableName, "--text", "drop table");
+    const found = await xenon(
+      lab,
+      replica,
+      "backup",
+      "find",
+      "--table",
+      tableName,
+      "--text",
+      "drop table",
+    );
     const gtid = /xenon restore --before (\S+)/.exec(found)?.[1] ?? "";
     const printed = await xenon(lab, replica, "restore", "--before", gtid);
-    assert.match(printed, /Last kept: .* INSERT rows in xenon_demo\.numbers\nFirst left out: .* DROP TABLE/);
+    assert.match(
+      printed,
+      /Last kept: .* INSERT rows in xenon_demo\.numbers\nFirst left out: .* DROP TABLE/,
+    );
     assert.deepEqual(await tableChecksums(restoredAt(clientFileIn(printed))), before);
     await copyBack(lab, primary, printed);
     const table = "`xenon_demo`.`numbers`";
@@ -51,7 +70,10 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
     assert.match(await xenon(lab, replica, "restore", "--stop"), /^Removed the restore/);
   });
 
-  await t.step("a drill is recorded, and list, status and metrics show it", async () => {
+  await t.step("a drill is recorded, and list, status and metrics show it", () => drillAndShow(lab, primary, replica));
+});
+
+async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promise<void> {
     assert.match(await xenon(lab, replica, "backup", "drill"), /The drill restored .* in [\d.]+ s/);
     await untilRepository(lab, replica, ({ overview }) => overview?.lastDrill?.ok);
     const [list, status, metrics] = await Promise.all([
@@ -59,9 +81,11 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
       xenon(lab, replica, "cluster", "status"),
       fetch(`http://${replica.id}/metrics`).then((response) => response.text()),
     ]);
-    assert.match(list, /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /);
+    assert.match(
+      list,
+      /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /,
+    );
     assert.match(status, /Last backup: 20\S+; archive lag: [\d.]+ s; last restore drill: passed/);
     assert.match(metrics, /^xenon_drill_success 1$/m);
     assert.deepEqual((await primary.status())?.troubles, []);
-  });
-});
+}

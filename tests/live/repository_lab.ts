@@ -12,12 +12,19 @@ export const patienceMs = 120_000;
 /** The standard output of a command that must succeed. */
 export async function xenon(lab: Lab, node: LabNode, ...words: readonly string[]): Promise<string> {
   const result = await lab.xenon(node, words, { deadlineMs: 2 * patienceMs });
-  assert.ok(succeeded(result), `${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`);
+  assert.ok(
+    succeeded(result),
+    `${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`,
+  );
   return result.stdoutTail;
 }
 
 /** Runs a script with the MySQL client programs on the PATH. */
-export async function shell(script: string, mysqld: string, env: Readonly<Record<string, string>> = {}) {
+export async function shell(
+  script: string,
+  mysqld: string,
+  env: Readonly<Record<string, string>> = {},
+) {
   const PATH = `${mysqld.replace(/\/[^/]*$/, "")}:${Deno.env.get("PATH")}`;
   const result = await run(["bash", "-e", "-o", "pipefail", "-c", script], {
     deadlineMs: patienceMs,
@@ -36,10 +43,17 @@ export async function untilRepository(
   let last: unknown;
   const status = await poll(patienceMs, async () => {
     last = await callAgent(lab, node, { method: "backup.status", params: {} }).catch(String);
-    const { repository = null } = v.safeParse(backupStatusSchema, last).output as { repository?: RepositoryStatus };
+    const { repository = null } = v.safeParse(backupStatusSchema, last).output as {
+      repository?: RepositoryStatus;
+    };
     return repository !== null && isMet(repository) ? repository : null;
   });
-  assert.ok(status, `${isMet} is not met by ${JSON.stringify(last)}\n${Deno.readTextFileSync(node.logPath).slice(-2_000)}`);
+  assert.ok(
+    status,
+    `${isMet} is not met by ${JSON.stringify(last)}\n${
+      Deno.readTextFileSync(node.logPath).slice(-2_000)
+    }`,
+  );
   return status;
 }
 
@@ -48,7 +62,11 @@ export async function copyBack(lab: Lab, primary: LabNode, printed: string): Pro
   const command = /^Copy a table: +(.*)$/m.exec(printed)?.[1] ?? "";
   const { socket, rootPassword, mysqld } = primary.sandbox;
   const login = `${lab.folder}/primary.cnf`;
-  await Deno.writeTextFile(login, `[client]\nuser=root\npassword=${rootPassword}\nsocket=${socket}\n`, { mode: 0o600 });
+  await Deno.writeTextFile(
+    login,
+    `[client]\nuser=root\npassword=${rootPassword}\nsocket=${socket}\n`,
+    { mode: 0o600 },
+  );
   await shell(
     command.replace("-h PRIMARY", `--defaults-file=${login}`).replaceAll("DATABASE", "xenon_demo")
       .replace("TABLE", "numbers"),
