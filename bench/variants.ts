@@ -13,6 +13,7 @@ import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { Locator } from "../lab/locator.ts";
+import { requireTls } from "../lab/tls.ts";
 import { Workload } from "../lab/workload.ts";
 import { pause } from "../lib/real_clock.ts";
 import { readMeter, useOf } from "./process_use.ts";
@@ -55,7 +56,7 @@ async function createLab(variant: string): Promise<Lab> {
     program: [Deno.realPathSync(options.program)],
     timing: "default",
     say,
-    prepare: (node) => addHistory(node, Number(variant)),
+    prepare: variant === "tls" ? requireTls() : (node) => addHistory(node, Number(variant)),
   });
 }
 
@@ -98,7 +99,7 @@ async function failoverDowntimes(lab: Lab): Promise<readonly number[]> {
     const { former, leader, outageMs } = await failOver({ lab, ledger, say, fault, what: "kill" });
     if (leader === null) throw new Error("No new primary was elected");
     downtimes.push(outageMs);
-    if (await watchReturn(lab, former, say) !== "following") await former.replaceCopy();
+    await watchReturn(lab, former, say);
     if (!await lab.waitWhole(healthyMs)) throw new Error("The old primary did not rejoin");
   }
   return downtimes;

@@ -16,6 +16,8 @@ import type { PerfCommand } from "./perf.ts";
 import type { RaftCommand } from "./raft/command.ts";
 import type { TopCommand } from "./top/command.ts";
 import type { VersionCommand } from "./version.ts";
+import type { SecretCommand } from "./secret/command.ts";
+import type { TlsCommand } from "./tls/command.ts";
 import type { WebhookCommand } from "./webhook/command.ts";
 import type { WhyCommand } from "./why/command.ts";
 import type { XenonCommand } from "./xenon.ts";
@@ -37,6 +39,8 @@ export type Command =
   | RaftCommand
   | TopCommand
   | VersionCommand
+  | SecretCommand
+  | TlsCommand
   | WebhookCommand
   | WhyCommand
   | XenonCommand;

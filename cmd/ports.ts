@@ -6,6 +6,7 @@ import type { Config } from "../agent/config/config_shape.ts";
 import type { HostFacts } from "../agent/checks/host_facts.ts";
 import type { ListedAddress } from "../agent/vip/vip_commands.ts";
 import type { Answer, Cluster, KnownMembers, Question } from "../agent/cluster/agents.ts";
+import type * as authority from "../agent/tls/authority.ts";
 import type { Outcome } from "./exit.ts";
 import type { Stacks } from "./mysql/stacks.ts";
 
@@ -37,6 +38,7 @@ export interface Programs {
   openPages(): Promise<Pages>;
   /** Prompts and host inspection, mainly for `xenon init`. */
   openSetup(): Promise<Setup>;
+  openAuthority(): Promise<typeof authority>;
   openDoctor(): Promise<Doctor>;
   /** Runs the demo and returns the exit code. */
   runDemo(options: DemoOptions, world: World): Promise<number>;

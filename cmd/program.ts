@@ -24,6 +24,8 @@ import { addPerf } from "./perf.ts";
 import { addRaft } from "./raft/command.ts";
 import { addTop } from "./top/command.ts";
 import { addVersion } from "./version.ts";
+import { addSecret } from "./secret/command.ts";
+import { addTls } from "./tls/command.ts";
 import { addWebhook } from "./webhook/command.ts";
 import { addWhy } from "./why/command.ts";
 import { addXenon } from "./xenon.ts";
@@ -90,6 +92,8 @@ const groups: readonly ((tree: Tree, found: Found<Command>) => void)[] = [
   addInit,
   addDoctor,
   addConfig,
+  addTls,
+  addSecret,
   addWebhook,
   addCompletion,
   addDemo,

@@ -19,6 +19,8 @@ import { runJobs } from "./jobs/run.ts";
 import { runMysql } from "./mysql/run.ts";
 import { runRaft } from "./raft/run.ts";
 import { runTop } from "./top/run.ts";
+import { runSecret } from "./secret/run.ts";
+import { runTls } from "./tls/run.ts";
 import { runWebhook } from "./webhook/run.ts";
 import { runWhy } from "./why/run.ts";
 
@@ -77,6 +79,10 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
       return success(completionScripts[command.shell]);
     case "config":
       return await runConfig(command, around);
+    case "tls":
+      return await runTls(command, around);
+    case "secret":
+      return await runSecret(command, around);
     case "webhook":
       return await runWebhook(command, around);
     case "xenon":

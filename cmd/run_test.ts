@@ -29,6 +29,7 @@ function programsOf(cluster = createFakeCluster({})) {
     },
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
     writePrivate: () => Promise.resolve(),
+    openAuthority: () => Promise.reject(new Error("not used")),
     openIdleState: () => Promise.reject(new Error("its agent runs")),
     openSetup: () => Promise.reject(new Error("this host is set up")),
     openDoctor: () => Promise.reject(new Error("not here")),

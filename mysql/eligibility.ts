@@ -29,9 +29,22 @@ export interface SettingLine {
 export function whyIneligible(facts: ServerFacts, purpose: Purpose): readonly string[] {
   return [
     ...settingMismatches(facts).map(describe),
-    ...purpose === "manage" ? [] : electionBlockers(facts),
+    ...purpose === "manage" ? oversizedHistory(facts).map(describe) : electionBlockers(facts),
     ...purpose === "lead" ? unsafeForWrites(facts) : [],
   ];
+}
+
+/** Half of what a message between agents can carry. */
+const gtidCharactersMax = 512 * 1024;
+
+/** Prevents joining. An existing member only gets a warning, because it must still be able to fail over. */
+export function oversizedHistory({ executed }: ServerFacts): readonly SettingMismatch[] {
+  if (executed.length <= gtidCharactersMax) return [];
+  return [manual(
+    `gtid_executed has ${executed.length} characters, and xenon supports ${gtidCharactersMax} ` +
+      "(about 10,000 server UUIDs); at twice that size, elections fail",
+    "fill its gaps with empty transactions, or stop writes and reset the GTID history on all servers",
+  )];
 }
 
 /** The reasons that do not affect a running primary, and that only a restart removes. */

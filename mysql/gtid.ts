@@ -48,7 +48,7 @@ export function parse(text: string): GtidSet {
 /** The most recently used is last. */
 const recentTexts: { readonly text: string; readonly set: GtidSet }[] = [];
 const recentTextsMax = 64;
-const recentCharactersMax = 5 * 1024 * 1024;
+const recentCharactersMax = 3 * 1024 * 1024;
 let recentCharacters = 0;
 
 function remember(text: string, set: GtidSet): GtidSet {
@@ -206,16 +206,21 @@ export function count(set: GtidSet): bigint {
   return total;
 }
 
-/** Caches the results for large sets, for as long as both operands are in use. */
-function cached<Result>(operation: (a: GtidSet, b: GtidSet) => Result) {
+/**
+ * Caches the results for large sets. It keeps no set alive, so the recent texts alone determine how
+ * much memory the caches use.
+ */
+function cached<Result extends GtidSet | boolean>(operation: (a: GtidSet, b: GtidSet) => Result) {
   const largeSources = 32;
-  const results = new WeakMap<GtidSet, WeakMap<GtidSet, Result>>();
+  const results = new WeakMap<GtidSet, WeakMap<GtidSet, WeakRef<GtidSet> | boolean>>();
   return (a: GtidSet, b: GtidSet): Result => {
     if (a.sources.size + b.sources.size < largeSources) return operation(a, b);
-    const known = results.get(a) ?? new WeakMap<GtidSet, Result>();
-    const result = known.get(b) ?? operation(a, b);
-    results.set(a, known.set(b, result));
-    return result;
+    const known = results.get(a) ?? new WeakMap<GtidSet, WeakRef<GtidSet> | boolean>();
+    const entry = known.get(b);
+    const result: GtidSet | boolean = (entry instanceof WeakRef ? entry.deref() : entry) ??
+      operation(a, b);
+    results.set(a, known.set(b, typeof result === "boolean" ? result : new WeakRef(result)));
+    return result as Result;
   };
 }
 

@@ -34,6 +34,7 @@ async function printed(
       runAgent: () => Promise.resolve(1),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
       writePrivate: () => Promise.resolve(),
+      openAuthority: () => Promise.reject(new Error("not used")),
       openIdleState: () => Promise.reject(new Error("its agent runs")),
       openSetup: () => Promise.reject(new Error("this host is set up")),
       openDoctor: () => Promise.reject(new Error("this host is well")),

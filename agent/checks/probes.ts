@@ -24,10 +24,9 @@ export class TroubleRounds {
       this.#tasks.push([new Periodic({ clock, run, intervalMs }), firstMs + spreadMs]);
     const [logins, members] = [new LoginProbes(options), new MemberProbes(options)];
     add(5_000, () => members.run((findings) => found("members", findings)));
-    if (config.witness) return;
-    add(20_000, () => logins.run((findings) => found("logins", findings)));
+    if (!config.witness) add(20_000, () => logins.run((findings) => found("logins", findings)));
     add(30_000, async () => {
-      await certificates?.read();
+      if (!config.witness) await certificates?.read();
       found("certificates", [...checkCertificates(certificates?.known ?? [], date())]);
     }, 0);
   }

@@ -4,7 +4,7 @@
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { fenceCosts } from "../../mysql/accounts/privileges.ts";
-import { filtered, settingMismatches } from "../../mysql/eligibility.ts";
+import { filtered, oversizedHistory, settingMismatches } from "../../mysql/eligibility.ts";
 import type { Finding, Result } from "./registry.ts";
 
 /** `acknowledges`: the server is a semi-sync replica now. */
@@ -17,6 +17,9 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
   if (acknowledges && missing.length > 0) {
     const sentence = `semi-sync is not installed (${missing.join(" and ")} plugin)`;
     yield { name: "semi_sync_missing", sentence, fix: "check plugin_dir and MySQL's error log" };
+  }
+  for (const { sentence, fix } of oversizedHistory(facts)) {
+    yield { name: "gtid_set_large", sentence, fix, countsAt: Infinity };
   }
   const privilege = checkFencePrivilege(facts);
   if (privilege !== null) yield { name: "privilege_missing", ...privilege, countsAt: Infinity };
@@ -31,7 +34,7 @@ export function checkFencePrivilege({ privileges }: ServerFacts): Result | null 
 }
 
 export interface Certificate {
-  /** "server" for MySQL's own, or the configuration key of a CA file. */
+  /** "server" for MySQL's own, or the configuration key of a file. */
   readonly name: string;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;
@@ -45,19 +48,28 @@ export interface Certificates {
   read(): Promise<void>;
 }
 
+const hostCertificates: Readonly<Record<string, readonly [what: string, fix: string]>> = {
+  "server": [
+    "the TLS certificate of MySQL",
+    "renew it, then run ALTER INSTANCE RELOAD TLS (before 8.0.16, restart MySQL)",
+  ],
+  "tls.cert-file": [
+    "the TLS certificate of the agent",
+    'replace the files, for example with "xenon tls issue --force"',
+  ],
+};
+
 export function* checkCertificates(known: readonly Certificate[], date: number): Iterable<Finding> {
   for (const { name, expiresAt, verified } of known) {
     if (!verified || expiresAt - date >= 30 * 86_400_000) continue;
     const expired = expiresAt <= date;
-    const own = name === "server";
-    const what = own ? "the TLS certificate of MySQL" : `the CA certificate in ${name}`;
+    const [what, fix] = hostCertificates[name] ??
+      [`the CA certificate in ${name}`, "add the new one to that file"];
     const when = `${expired ? "expired" : "expires"} at ${new Date(expiresAt).toISOString()}`;
     yield {
       name: "certificate_expiry",
       sentence: `${what} ${when}, and new connections that verify it fail from then on`,
-      fix: own
-        ? "renew it, then run ALTER INSTANCE RELOAD TLS (before 8.0.16, restart MySQL)"
-        : "add the new one to that file",
+      fix,
       ...expired ? {} : { countsAt: Infinity },
     };
   }

@@ -7,6 +7,7 @@ import * as v from "valibot";
 import { sslModes } from "../../mysql/client/transport.ts";
 import { parseSysvars, type Sysvars } from "../../mysql/sql/sysvars.ts";
 import type { Key, KeySpec } from "./config_key.ts";
+import { tls } from "../tls/config_keys.ts";
 import { choice, count, flag, hook, key, ms, password, path, port, text } from "./config_key.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
 
@@ -226,7 +227,7 @@ const log = {
 };
 
 /** The sections in file order. Each property of a section becomes a field of `Config`. */
-export const sections = { server, raft, mysql, replication, vip, backup, rpc, webhooks, log };
+export const sections = { server, raft, mysql, replication, vip, backup, rpc, tls, webhooks, log };
 
 /** Keys of radondb/xenon that are accepted and ignored, with the reason. */
 export const retiredKeys: Readonly<Record<string, string>> = {

@@ -5,6 +5,7 @@
 import type { Config, SecretSource } from "../config/config_shape.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import { Secret } from "../config/secret.ts";
+import { otherSecretsIn, type SecretRing } from "../rpc/secret_ring.ts";
 
 /** A password or a secret is one line. */
 const FILE_BYTES_MAX = 4096;
@@ -17,6 +18,8 @@ export interface LoadedSecrets {
   readonly replicationPassword: Secret;
   /** Null when the configuration names no file: only callers on this host are served. */
   readonly rpcSecret: Secret | null;
+  /** Also accepted during a rotation. In a running agent, read both at each use. */
+  readonly otherRpcSecrets?: readonly Secret[];
 }
 
 /** Loads all of them, or throws one error that names every file that is wrong. */
@@ -35,12 +38,18 @@ export async function loadSecrets(config: Config): Promise<LoadedSecrets> {
   return {
     mysqlPassword: valueOf(mysqlPassword),
     replicationPassword: valueOf(replicationPassword),
-    rpcSecret: valueOf(rpcSecret),
+    rpcSecret: valueOf(rpcSecret)?.current ?? null,
+    otherRpcSecrets: valueOf(rpcSecret)?.others ?? [],
   };
 }
 
 /** First line of a secret file. `key` is the setting that names it. */
 export async function readSecretFile(path: string, key: string): Promise<Secret> {
+  return (await readSecretRing(path, key)).current;
+}
+
+/** Also reads the further secrets that `rpc.secret-file` lists during a rotation. */
+export async function readSecretRing(path: string, key: string): Promise<SecretRing> {
   const subject = `Cannot use ${key} ${JSON.stringify(path)}`;
   using file = await Deno.open(path).catch((cause: Error) => {
     throw new Error(`${subject}: ${whyNotOpened(cause)}`, { cause });
@@ -57,9 +66,10 @@ export async function readSecretFile(path: string, key: string): Promise<Secret>
   }
   const buffer = new Uint8Array(FILE_BYTES_MAX);
   const length = await file.read(buffer) ?? 0;
-  const line = decodeFileText(buffer.subarray(0, length)).split(/\r\n?|\n/)[0] ?? "";
+  const text = decodeFileText(buffer.subarray(0, length));
+  const line = text.split(/\r\n?|\n/)[0] ?? "";
   if (line === "") throw new Error(`${subject}: its first line is empty`);
-  return new Secret(line);
+  return { current: new Secret(line), others: otherSecretsIn(text) };
 }
 
 function whyNotOpened(cause: Error): string {
@@ -87,10 +97,10 @@ export async function loadSource(source: SecretSource, key: string): Promise<Sec
   return source.kind === "inline" ? source.secret : await readSecretFile(source.path, key);
 }
 
-async function loadRpcSecret(path: string): Promise<Secret> {
-  const secret = await readSecretFile(path, "rpc.secret-file");
-  const { length } = secret.reveal();
-  if (length >= RPC_SECRET_CHARACTERS_MIN) return secret;
+async function loadRpcSecret(path: string): Promise<SecretRing> {
+  const ring = await readSecretRing(path, "rpc.secret-file");
+  const length = Math.min(...[ring.current, ...ring.others].map((one) => one.reveal().length));
+  if (length >= RPC_SECRET_CHARACTERS_MIN) return ring;
   throw new Error(
     `Cannot use rpc.secret-file ${JSON.stringify(path)}: the secret has ${length} characters, ` +
       `the least is ${RPC_SECRET_CHARACTERS_MIN}; make one with openssl rand -hex 32`,

@@ -72,19 +72,26 @@ export function createHttpTransport({ tls }: { readonly tls?: ClientTls } = {}):
     secure = { from, pool: openSecurePool(from) };
     return secure.pool;
   }
+  const sendPlain = async (url: URL, init: TransportInit) =>
+    await send(await (plain ??= openPlainPool()), url, init);
   return {
     async send(url, init) {
       const credentials = tls?.() ?? null;
-      const fellBack = performance.now() < (plainUntil.get(url.host) ?? 0);
-      if (credentials !== null && (credentials.required || !fellBack)) {
-        try {
-          return await send(await securePool(credentials), url, init);
-        } catch (error) {
-          if (credentials.required || !(error instanceof HandshakeError)) throw error;
-          plainUntil.set(url.host, performance.now() + plainMs);
-        }
+      if (credentials === null) return await sendPlain(url, init);
+      if (!credentials.required && performance.now() < (plainUntil.get(url.host) ?? 0)) {
+        const answer = await sendPlain(url, init);
+        if (answer.status !== 403) return answer;
+        // The peer may have begun to require TLS since the handshake failed.
+        plainUntil.delete(url.host);
+        answer.body.destroy();
       }
-      return await send(await (plain ??= openPlainPool()), url, init);
+      try {
+        return await send(await securePool(credentials), url, init);
+      } catch (error) {
+        if (credentials.required || !(error instanceof HandshakeError)) throw error;
+        plainUntil.set(url.host, performance.now() + plainMs);
+      }
+      return await sendPlain(url, init);
     },
     close() {
       retire(plain);
@@ -127,7 +134,7 @@ function retire(pool: Promise<Pool> | null | undefined): void {
  * A kept connection is dead if the peer has restarted or evicted it. The request is then repeated on
  * another one. A signed call carries the same nonce again, so one process never executes it twice.
  */
-async function send(pool: Pool, url: URL, init: TransportInit): Promise<Answer> {
+async function send(pool: Pool, url: URL, init: TransportInit) {
   for (;;) {
     init.signal.throwIfAborted();
     const response = await attempt(pool, url, init);
@@ -162,8 +169,10 @@ function attempt(pool: Pool, url: URL, init: TransportInit): Promise<IncomingMes
       socket.once("secureConnect", () => shakingHands = false);
     });
     request.once("response", resolve).on("error", (cause: Error & { readonly code?: string }) => {
-      if (shakingHands) reject(new HandshakeError(cause.message, { cause }));
-      else if (cause.code?.startsWith("HPE_")) reject(new NotHttpError(cause.message, { cause }));
+      // A reset during the handshake means a dying peer, not a wrong certificate.
+      if (shakingHands && cause.code !== "ECONNRESET") {
+        reject(new HandshakeError(cause.message, { cause }));
+      } else if (cause.code?.startsWith("HPE_")) reject(new NotHttpError(cause.message, { cause }));
       else if (request.reusedSocket) resolve(null);
       else reject(cause);
     });

@@ -53,6 +53,8 @@ export interface CopyCalls {
 }
 
 const positionSql = "SELECT @@GLOBAL.gtid_executed AS executed, @@GLOBAL.gtid_owned AS owned";
+export const CLONE_USER = "xenon_clone";
+
 const callMs = 25_000;
 const sizeMs = 5_000;
 /** Before 8.0 the list of tables opens a file for each of them. */
@@ -63,7 +65,7 @@ export function cloneAccount(secret: Secret): CloneAccount {
   const key = Buffer.from(secret.reveal());
   const digest = createHmac("sha256", key).update("xenon clone account 1").digest("base64url");
   // Some password policies want each kind of character.
-  return { user: "xenon_clone", password: `Xc1-${digest.slice(0, 28)}` };
+  return { user: CLONE_USER, password: `Xc1-${digest.slice(0, 28)}` };
 }
 
 export interface CopyCallMethodsOptions {

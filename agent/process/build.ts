@@ -10,7 +10,8 @@ import type { RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../host/files.ts";
 import { createHooks } from "../hooks/runner.ts";
 import type { Logger } from "../log/logger.ts";
-import { createPeers } from "../rpc/peers.ts";
+import type { Peers } from "../rpc/peers.ts";
+import type { Security } from "../tls/security.ts";
 import type { LoadedSecrets } from "../credentials/secrets.ts";
 import { copyCallMethods, createCopyCalls } from "../jobs/copy_calls.ts";
 import type { Jobs } from "../jobs/jobs.ts";
@@ -37,6 +38,7 @@ const handoverMs = 5_000;
 export interface Parts {
   readonly config: FileConfig;
   readonly secrets: LoadedSecrets;
+  readonly security: Security;
   /** Reads the MySQL password again. Returns true if it has changed. */
   readonly renewPassword: () => Promise<boolean>;
   readonly clock: RealClock;
@@ -58,13 +60,11 @@ interface Built {
 
 /** Opens the ports. Those that must be closed are added to `resources`. */
 export async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Built> {
-  const { config, secrets, clock, logger } = parts;
+  const { config, security, clock, logger } = parts;
   const store = await Store.open({ read, writeDurably }, `${config.raft.metaFolder}/state.json`, {
     member: crypto.randomUUID(),
   });
-  const peers = createPeers({
-    self: config.server.id,
-    secret: secrets.rpcSecret,
+  const peers = security.createPeers({
     clusterId: () => store.current.durable.membership?.cluster ?? null,
     nowMs: clock.now,
   });
@@ -105,7 +105,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
       takesConnections,
       temporaryAccounts: database.trials,
       adopting: database.adopting,
-      certificates: openCertificates(config, database.administration),
+      certificates: openCertificates(config, database.administration, security.tls.files),
       openOfflineBinlog: offlineBinlog(config, place, server),
     },
     clock,
@@ -146,7 +146,7 @@ function nodeSettings({ config, version, traits }: Parts): NodeSettings {
 function copyMethods(
   { config, secrets, node }: Parts,
   database: ReturnType<typeof createDatabase>,
-  peers: ReturnType<typeof createPeers>,
+  peers: Peers,
 ): RpcMethods {
   return copyCallMethods({
     server: database.cloning,

@@ -2,10 +2,12 @@
 import type { Config } from "../config/config_shape.ts";
 import { caExpiry } from "../credentials/ca_file.ts";
 import type { Certificate, Certificates } from "../checks/server.ts";
+import type { TlsFiles } from "../tls/files.ts";
 
 export function openCertificates(
   { mysql, replication }: Config,
   server: { certificateExpiry(): Promise<number | null> },
+  agentTls: () => TlsFiles | null,
 ): Certificates {
   const verifying = Object.entries({ mysql, replication })
     .filter(([, { transport }]) => transport.mode.startsWith("VERIFY_"));
@@ -13,7 +15,13 @@ export function openCertificates(
   let known: readonly Certificate[] = [];
   return {
     get known() {
-      return known;
+      const files = agentTls();
+      const own = files && { "tls.cert-file": files.expiresAt, "tls.ca-file": files.caExpiresAt };
+      const entries = Object.entries(own ?? {});
+      return [
+        ...known,
+        ...entries.map(([name, expiresAt]) => ({ name, expiresAt, verified: true })),
+      ];
     },
     async read() {
       // An expired certificate can be the reason why this login fails.

@@ -19,6 +19,7 @@ import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import type { Sysvars } from "../../mysql/sql/sysvars.ts";
 import { keyOf } from "../webhooks/signature.ts";
+import { loadTls } from "../tls/files.ts";
 import { placeOf, transportOf } from "./database.ts";
 
 /** Problems and warnings for the files of a valid configuration. */
@@ -38,6 +39,8 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
   ];
   try {
     const secrets = await loadSecrets(config);
+    // A host that lists rpc.agents only runs commands, so its certificate needs no particular name.
+    await loadTls(config.tls, config.rpc.agents.length > 0 ? null : config.server.endpoint.host);
     warnings.push(...secretWarnings(config, secrets));
     if (!config.raft.witness) {
       warnings.push(...await unknownSysvars(config, secrets.mysqlPassword));

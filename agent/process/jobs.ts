@@ -1,6 +1,11 @@
 /** Builds the agent's jobs: their journal, the job kinds and the rebuild methods. */
 import type { Config as FileConfig } from "../config/config_shape.ts";
-import { type CloneAccount, cloneAccount, createCopyCalls } from "../jobs/copy_calls.ts";
+import {
+  CLONE_USER,
+  type CloneAccount,
+  cloneAccount,
+  createCopyCalls,
+} from "../jobs/copy_calls.ts";
 import { JobJournal } from "../jobs/job_journal.ts";
 import { Jobs } from "../jobs/jobs.ts";
 import type { Node } from "../node/node.ts";
@@ -82,8 +87,14 @@ export function startRejoin(parts: JobParts, jobs: Jobs): () => void {
 }
 
 /** The clone account, derived from the cluster secret or else from the replication password. */
-export function copyAccount({ rpcSecret, replicationPassword }: LoadedSecrets): CloneAccount {
-  return cloneAccount(rpcSecret ?? replicationPassword);
+export function copyAccount(secrets: LoadedSecrets): CloneAccount {
+  return {
+    user: CLONE_USER,
+    // Follows a rotation of the secret.
+    get password() {
+      return cloneAccount(secrets.rpcSecret ?? secrets.replicationPassword).password;
+    },
+  };
 }
 
 function rebuildOptions(parts: JobParts): RebuildOptions {

@@ -25,7 +25,7 @@ interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPa
 export async function listen(
   parts: Listening,
 ): Promise<Listener> {
-  const { node, methods, pages, config, secrets, clock, logger, ring } = parts;
+  const { node, methods, pages, config, security, clock, logger, ring } = parts;
   const onFault = (error: unknown) => {
     // After a violated invariant it is safer to exit: that costs only a failover.
     if (error instanceof InvariantError) fatal(logger, error);
@@ -35,7 +35,11 @@ export async function listen(
   const handler = createHandler({
     self: config.server.id,
     bootId: crypto.randomUUID(),
-    secret: secrets.rpcSecret,
+    get secret() {
+      return security.secret;
+    },
+    otherSecrets: security.otherSecrets,
+    requiresTls: security.tls.required,
     nowMs: clock.now,
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
@@ -45,7 +49,7 @@ export async function listen(
     onLimit,
   });
   const address = { host: config.rpc.bindHost, port: config.server.endpoint.port };
-  return await serveHttp({ ...address, handler, onFault, onLimit });
+  return await serveHttp({ ...address, handler, onFault, onLimit, tls: security.tls.files });
 }
 
 function fatal(logger: Logger, error: Error): void {

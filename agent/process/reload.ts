@@ -25,6 +25,7 @@ import { type LoadedSecrets, loadSecrets } from "../credentials/secrets.ts";
 import type { Reloaded } from "../rpc/wire_node.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import type { Security } from "../tls/security.ts";
 import { checkFiles } from "./check_files.ts";
 import { serve } from "../rpc/serve.ts";
 
@@ -34,6 +35,7 @@ export interface ReloadParts {
   /** The secrets in use. */
   readonly secrets: LoadedSecrets;
   readonly logger: Logger;
+  readonly security?: Pick<Security, "prepareReload">;
   /** Checks the files that the configuration refers to. */
   readonly check?: (found: FoundConfig) => Promise<FileFindings>;
 }
@@ -74,6 +76,7 @@ export class Reload {
       logger.write("warning", why, {});
       return { path, findings, changes: [] };
     }
+    valid.applySecurity?.();
     const changes = [...config.compare(valid.written), ...this.#newSecrets(valid)];
     // Log first, because the new log level may suppress these lines.
     this.#logChanges(changes);
@@ -89,7 +92,7 @@ export class Reload {
   async #read(): Promise<
     { readonly valid: ValidConfig | null; readonly findings: readonly Finding[] }
   > {
-    const { path, config, check = checkFiles } = this.#parts;
+    const { path, config, security, check = checkFiles } = this.#parts;
     const wrong = (sentence: string): Finding => ({
       severity: "problem",
       line: 0,
@@ -106,7 +109,9 @@ export class Reload {
         findings.unshift(...logFileProblems(read.config).map(wrong));
       }
       if (read.kind === "wrong" || countProblems(findings) > 0) return { valid: null, findings };
-      return { valid: { written: read, loaded: await loadSecrets(read.config) }, findings };
+      const load = () => loadSecrets(read.config);
+      const applySecurity = await security?.prepareReload(read.config, load);
+      return { valid: { written: read, loaded: await load(), applySecurity }, findings };
     } catch (error) {
       return { valid: null, findings: [wrong(`cannot be used: ${messageOf(error)}`)] };
     }
@@ -144,6 +149,7 @@ export class Reload {
 interface ValidConfig {
   readonly written: DetailedConfig;
   readonly loaded: LoadedSecrets;
+  readonly applySecurity: (() => void) | undefined;
 }
 
 /** Time allowed for flushing earlier lines to the old log file. */

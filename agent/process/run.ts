@@ -4,7 +4,6 @@ import { RunningConfig } from "../config/running_config.ts";
 import type { Log } from "../ports.ts";
 import { Node } from "../node/node.ts";
 import { createClock } from "../../lib/real_clock.ts";
-import { read } from "../host/files.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { lockDirectory } from "../state/lock.ts";
 import { PasswordCache } from "../credentials/password_cache.ts";
@@ -24,6 +23,7 @@ import { openMetrics } from "./metrics.ts";
 import { Release } from "./release.ts";
 import { Reload } from "./reload.ts";
 import { settingMethods } from "./set_setting.ts";
+import { Security } from "../tls/security.ts";
 
 import { build } from "./build.ts";
 import { listen } from "./listen.ts";
@@ -62,17 +62,14 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   logWarnings(config, logger, warnings.flat());
   const password = new PasswordCache(found.path, loaded.mysqlPassword, logger);
   await password.renew();
-  const secrets = {
-    ...loaded,
-    get mysqlPassword() {
-      return password.secret;
-    },
-  };
   try {
     await using resources = new AsyncDisposableStack();
+    const opening = { path: found.path, config, loaded, clock, log: logger };
+    const security = resources.use(await Security.open({ ...opening, node: () => node }));
+    const secrets = security.follow(() => password.secret);
     const renewPassword = () => password.renew();
     const traits = await readTraits(found, config, logger);
-    const common = { config, secrets, clock, logger, version };
+    const common = { config, secrets, security, clock, logger, version };
     const parts = { ...common, renewPassword, traits, node: () => node };
     const built = await build(parts, resources);
     const release = await Release.open({ ...built, config, secrets });
@@ -80,11 +77,12 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const { jobs, history, options: { vip, mysql } } = built;
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
-    const reload = new Reload({ path: found.path, config, secrets, logger });
+    const reload = new Reload({ path: found.path, config, secrets, security, logger });
     const methods = release.methods(node, {
       ...node.methods(),
       ...reload.methods(),
       ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
+      ...security.methods(() => reload.run()),
       ...jobMethods(jobs),
       ...built.methods,
       ...rewoundMethods(config),
@@ -93,7 +91,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const { certificates } = mysql;
     const metrics = resources.use(openMetrics({ node, clock, jobs, history, vip, certificates }));
     const pages = endpointsOf(release.shown(node), metrics.text);
-    const listener = await listen({ node, methods, pages, config, secrets, clock, logger, ring });
+    const listener = await listen({ ...common, node, methods, pages, ring });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();

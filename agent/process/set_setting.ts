@@ -67,7 +67,7 @@ async function set(
 }
 
 /** Keeps a byte order mark, so that the rest of the file is written back unchanged. */
-async function readExactly(path: string): Promise<string> {
+export async function readExactly(path: string): Promise<string> {
   try {
     const bytes = await Deno.readFile(path);
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);

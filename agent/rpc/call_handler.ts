@@ -169,6 +169,7 @@ async function runWithTimeout(rpc: Rpc, call: RpcCall, request: HttpRequest): Pr
     from: call.from,
     cluster: call.cluster,
     remote: request.remote,
+    peerName: request.peerName,
     // Created on demand, because few methods use it.
     get signal() {
       return (timeout ??= new AbortController()).signal;

@@ -1,49 +1,46 @@
-/** Calls of agents for programs beside xenon: a failure is thrown, and `node.status` comes decoded. */
+/** The RPC client for other programs. It throws on failure, and decodes `node.status`. */
 import { Secret } from "../config/secret.ts";
+import { otherSecretsIn } from "./secret_ring.ts";
 import { decodeNodeStatus, type NodeStatus } from "../status/wire_status.ts";
 import { type CallFailure, createPeers } from "./peers.ts";
 
 const usualMs = 1_500;
 
-/** What all calls of a client have in common. */
 export interface ClientOptions {
-  /**
-   * The text of the agents' `rpc.secret-file`, of which the first line counts. Null where they have none:
-   * then they serve callers on their own host only.
-   */
+  /** The contents of `rpc.secret-file`. Null if the agents have none, and serve only local callers. */
   readonly secret: string | null;
-  /** How long a call may take unless it says otherwise; 1500 if absent. */
+  /** PEM texts, for agents with `tls.mode = "require"`. */
+  readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
+  /** Default timeout of a call; 1500 if absent. */
   readonly deadlineMs?: number;
 }
 
-/** The limits of one call. */
 export interface CallLimits {
   readonly deadlineMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** What one call may have of its own. */
 export interface CallOptions extends CallLimits {
   readonly params?: Readonly<Record<string, unknown>>;
-  /** The params hold a password: they travel encrypted with the secret. */
+  /** The params contain a password, and are encrypted with the secret. */
   readonly confidential?: boolean;
 }
 
 /** Agents are named by their `server.endpoint`, `host:port`. Disposing of it closes idle connections. */
 export interface Client extends Disposable {
-  /** How a node is: its role, its server, and who else belongs to the cluster. */
+  /** A node's role, the state of its MySQL server, and the member list. */
   status(agent: string, limits?: CallLimits): Promise<NodeStatus>;
   /**
-   * Any method that agents serve, with its result as it came. Rejects with a `CallError` by the deadline at
-   * the latest. A call that ran out of time may have been carried out.
+   * Calls any method and returns its raw result. Rejects with a `CallError` by the deadline at the
+   * latest. A call that timed out may still have been executed.
    */
   call(agent: string, method: string, options?: CallOptions): Promise<unknown>;
 }
 
-/** Why a call has no result; the message is a sentence for people. */
+/** A failed call. */
 export class CallError extends Error {
   override readonly name = "CallError";
-  /** `kind` says whether nobody was there, nobody answered in time, or an agent said no. */
+  /** `kind` distinguishes an unreachable agent, a timeout and a refusal. */
   readonly failure: CallFailure;
 
   constructor(failure: CallFailure) {
@@ -53,7 +50,7 @@ export class CallError extends Error {
 }
 
 /**
- * A client for all agents of one cluster. It connects when it is first asked something.
+ * A client for all agents of one cluster. It connects on first use.
  *
  * ```ts
  * import { CallError, createClient } from "xenon";
@@ -68,9 +65,15 @@ export class CallError extends Error {
  * }
  * ```
  */
-export function createClient({ secret, deadlineMs = usualMs }: ClientOptions): Client {
+export function createClient({ secret, tls, deadlineMs = usualMs }: ClientOptions): Client {
   const line = secret?.split(/\r\n?|\n/)[0];
-  const peers = createPeers({ self: null, secret: line === undefined ? null : new Secret(line) });
+  const credentials = tls === undefined ? null : { ...tls, required: true };
+  const peers = createPeers({
+    self: null,
+    secret: line === undefined ? null : new Secret(line),
+    otherSecrets: () => otherSecretsIn(secret ?? ""),
+    tls: () => credentials,
+  });
   const call: Client["call"] = async (agent, method, options = {}) => {
     const { params = {}, confidential = false, ...limits } = options;
     const question = { method, params, confidential };

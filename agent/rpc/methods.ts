@@ -15,6 +15,7 @@ import { stepResultSchema, stepSchema } from "../adoption/wire_steps.ts";
 import { checkupSchema, proofSchema } from "../checks/wire_checkup.ts";
 import * as errant from "../errant/wire_errant.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
+import * as tls from "../tls/wire_tls.ts";
 import * as cluster from "./wire_cluster.ts";
 import * as jobs from "./wire_jobs.ts";
 import * as mysql from "./wire_mysql.ts";
@@ -81,6 +82,11 @@ export const methods = {
   "node.admit": internal(cluster.admitParams, cluster.admissionSchema),
   "node.visit": internal(cluster.visitParams, cluster.visitSchema),
   "node.dismiss": internal(v.object({ user: v.string() }), none),
+
+  "tls.hello": internal(none, tls.helloSchema),
+  "tls.status": read(none, tls.statusSchema),
+  "tls.setMode": admin(tls.setModeParams, none),
+  "secret.step": { ...admin(tls.secretStepParams, none), confidential: true },
 
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, cluster.surveySchema),

@@ -83,6 +83,8 @@ export interface RpcContext {
   readonly cluster: string | null;
   /** Address of the connection, without a port. */
   readonly remote: string;
+  /** Common name of the verified client certificate. */
+  readonly peerName?: string | null;
   /** Aborted when the call ran out of time. */
   readonly signal: AbortSignal;
 }

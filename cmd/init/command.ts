@@ -22,6 +22,7 @@ export interface InitRequest {
   readonly service: string | undefined;
   readonly defaultsFile: string | undefined;
   readonly secretFile: string;
+  readonly tls: boolean | undefined;
   /** Overwrite an existing configuration. */
   readonly force: boolean;
 }
@@ -52,6 +53,8 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
     .option("--service <name>", "systemd unit of MySQL; detected by default")
     .option("--defaults-file <file>", "MySQL option file; detected by default")
     .option("--secret-file <file>", "File with the cluster secret", "/etc/xenon/secret")
+    .option("--tls", "Use mutual TLS between the agents (on a terminal, the default)")
+    .option("--no-tls", "Use plain HTTP between the agents")
     .option("--force", "Overwrite an existing configuration", false)
     .addHelpText(
       "after",
@@ -82,6 +85,7 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
           service: options.service,
           defaultsFile: options.defaultsFile,
           secretFile: options.secretFile,
+          tls: options.tls,
           force: options.force,
         },
         common: commonOf(self),

@@ -8,6 +8,7 @@ import { packagedConfig } from "../lookup.ts";
 import type { SecretSource, Setup, Surroundings, World } from "../ports.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
+import { planTls } from "../tls/setup.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
 /** The shortest election timeout that outlasts the lease of a virtual IP. */
@@ -27,18 +28,22 @@ export async function runInit(command: InitCommand, around: Surroundings): Promi
   const place = networkSettings(request, addresses);
   const replication = await replicationOf(request, world);
   const server = await describeServer(request, { setup, world });
-  const settings = { ...place, ...server.settings, ...replication };
+  const { address, vip, secretFile } = request;
+  const names = vip === undefined ? [address] : [address, vip.address];
+  const tls = await planTls({ wanted: request.tls, names, secretFile, setup }, around);
+  const settings = { ...place, ...server.settings, ...replication, ...tls.settings };
   const toml = renderSettings(new Map(Object.entries(settings)), {
     head: ["Written by xenon init. config.example.toml lists all settings and their defaults."],
   });
   validateAll(toml);
+  const messages = [...server.messages, ...await tls.write()];
   const secret = await world.readText(request.secretFile);
   if (secret === undefined) {
     await programs.writePrivate(request.secretFile, `${setup.newSecret()}\n`, { replace: false });
   }
   await programs.writePrivate(path, toml, { replace: request.force });
   return success(
-    summary(request, { path, secretIsNew: secret === undefined, messages: server.messages }),
+    summary(request, { path, secretIsNew: secret === undefined, messages }),
   );
 }
 

@@ -45,6 +45,10 @@ async function init(line: string, host: Host = {}) {
     visit: (place, login) => Promise.resolve(welcome(place, login)),
   };
   const programs = {
+    openAuthority: () => {
+      const issue = () => Promise.resolve({ cert: "certificate\n", key: "key\n" });
+      return Promise.resolve({ createAuthority: issue, issueCertificate: issue });
+    },
     openSetup: () => Promise.resolve(setup),
     writePrivate: (path: string, text: string, { replace }: { readonly replace: boolean }) => {
       written[path] = text;
@@ -53,7 +57,7 @@ async function init(line: string, host: Host = {}) {
     },
   } as unknown as Programs;
   const world = createFakeWorld({
-    readText: (path) => Promise.resolve(files[path]),
+    readText: (path) => Promise.resolve(written[path] ?? files[path]),
     readSecret: (source) =>
       Promise.resolve(source.kind === "given" ? source.text : typed.shift() ?? "s3cret"),
     say: (sentence) => said.push(sentence),
@@ -118,7 +122,7 @@ Deno.test("init prompts for missing values", async () => {
   const answers = ["192.168.0.109", "192.168.0.11/28", ""];
   const { code, written, asked } = await init("", { answers });
   assert.equal(code, exitCodes.ok);
-  assert.equal(asked.length, 3);
+  assert.equal(asked.length, 4);
   const { vip, replication, mysql } = configOf(written);
   assert.equal(vip?.prefix, 28);
   assert.equal(replication.user, "repl");
@@ -163,7 +167,7 @@ Deno.test("init repeats a prompt after an invalid answer, and keeps the other an
   const answers = ["here", "10.9.9.9", "192.168.0.109", "192.168.0.109", "192.168.0.11", "rep"];
   const { code, written, asked, said } = await init("", { answers });
   assert.equal(code, exitCodes.ok);
-  assert.equal(asked.length, answers.length);
+  assert.equal(asked.length, answers.length + 1, "and the question about TLS");
   assert.match(
     said[0] ?? "",
     /^"here" is not an IP address: answer with an IP address of this host/,
@@ -256,4 +260,23 @@ Deno.test("init without a terminal does not blame the password if MySQL does not
   const { stdout } = await init(flags);
   assert.match(stdout, /Cannot test the MySQL login: .*\nStart MySQL/);
   assert.doesNotMatch(stdout, /Set mysql\.passwd/);
+});
+
+Deno.test("init offers TLS on the first host, and never creates a second CA", async () => {
+  const first = await init(flags, { answers: [] });
+  assert.equal(configOf(first.written).tls.mode, "require");
+  assert.ok("/etc/xenon/tls/ca.key" in first.written && "/etc/xenon/tls/node.key" in first.written);
+  const secret = { "/etc/xenon/secret": "s" };
+  const second = await init(flags, { files: { ...secret, "/etc/xenon/tls/node.pem": "c" } });
+  assert.equal(configOf(second.written).tls.mode, "require");
+  assert.deepEqual(Object.keys(second.written), ["/etc/xenon/xenon.toml"]);
+  const missing = await init(`${flags} --tls`, { files: secret });
+  assert.match(
+    missing.stderr,
+    /xenon tls issue 192.168.0.109,192.168.0.11 on the host with the CA/,
+  );
+  assert.deepEqual(missing.written, {});
+  for (const host of [{}, { answers: ["no"] }, { answers: [], files: secret }]) {
+    assert.equal(configOf((await init(flags, host)).written).tls.mode, "off");
+  }
 });

@@ -6,9 +6,10 @@ import {
 } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { createPeers } from "../../agent/rpc/peers.ts";
-import { readSecretFile } from "../../agent/credentials/secrets.ts";
+import { loadTls } from "../../agent/tls/files.ts";
+import { readSecretRing } from "../../agent/credentials/secrets.ts";
 import { readHistory, readMembers } from "./agent_files.ts";
-import type { Secret } from "../../agent/config/secret.ts";
+import type { SecretRing } from "../../agent/rpc/secret_ring.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 import { wrongConfig } from "../lookup.ts";
@@ -18,8 +19,12 @@ import { createCluster } from "../../agent/cluster/agents.ts";
 export async function openCluster(found: FoundConfig): Promise<Cluster> {
   const config = readConfig(found);
   const { secretFile } = config.rpc;
-  const secret = secretFile === null ? null : await readClusterSecret(secretFile);
-  const peers = createPeers({ self: null, secret });
+  const ring = secretFile === null ? null : await readClusterSecret(secretFile);
+  const tls = await loadTls(config.tls, null).catch((error: Error) => {
+    throw new CommandError(error.message, { next: "correct the file, and run this as its owner" });
+  });
+  const secrets = { secret: ring?.current ?? null, otherSecrets: () => ring?.others ?? [] };
+  const peers = createPeers({ self: null, ...secrets, tls: () => tls });
   const { metaFolder } = config.raft;
   return {
     ...createCluster(peers, config.server.id),
@@ -35,9 +40,9 @@ function namedBy({ server, rpc: { agents } }: Config): KnownMembers | null {
   return { members, voters: members };
 }
 
-async function readClusterSecret(path: string): Promise<Secret> {
+async function readClusterSecret(path: string): Promise<SecretRing> {
   try {
-    return await readSecretFile(path, "rpc.secret-file");
+    return await readSecretRing(path, "rpc.secret-file");
   } catch (error) {
     throw new CommandError((error as Error).message, {
       next: "run it as the owner of that file; every node needs the same secret, with mode 0600 " +

@@ -25,6 +25,7 @@ export async function runHere(words: readonly string[], version: string): Promis
       openScreen: () => Promise.resolve(openScreen()),
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),
+      openAuthority: () => import("../../agent/tls/authority.ts"),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
       runDemo: async (options, world) =>
         await (await import("../demo/run.ts")).runDemo(options, world),

@@ -1,0 +1,43 @@
+/**
+ * The cluster secret and, during a rotation, the other secrets that a node accepts.
+ *
+ * A rotation has three steps, and every node completes one before any node starts the next: accept
+ * the new secret, sign with it, drop all others. So each node always accepts what the others sign
+ * with, even if the rotation is interrupted. The first line of the file is the signing secret, which
+ * is all that versions up to 0.2.0 read.
+ */
+import { Secret } from "../config/secret.ts";
+
+export interface SecretRing {
+  readonly current: Secret;
+  readonly others: readonly Secret[];
+}
+
+export type RotationStep = "accept" | "use" | "finish";
+
+/** Marks the further secrets, so that a comment in an existing file never becomes one. */
+const prefix = "also-accept: ";
+
+/** The further secrets in the text of a secret file. */
+export function otherSecretsIn(text: string): readonly Secret[] {
+  return text.split(/\r\n?|\n/).slice(1).filter((line) => line.startsWith(prefix))
+    .map((line) => new Secret(line.slice(prefix.length)));
+}
+
+export function formatRing({ current, others }: SecretRing): string {
+  const lines = [current.reveal(), ...others.map((other) => prefix + other.reveal())];
+  return `${lines.join("\n")}\n`;
+}
+
+export function accepts({ current, others }: SecretRing, secret: Secret): boolean {
+  return [current, ...others].some((one) => one.reveal() === secret.reveal());
+}
+
+/** Repeating a step changes nothing. */
+export function afterStep(ring: SecretRing, step: RotationStep, secret: Secret): SecretRing {
+  if (step === "accept") {
+    return accepts(ring, secret) ? ring : { ...ring, others: [...ring.others, secret] };
+  }
+  const previous = [ring.current, ...ring.others].filter((one) => one.reveal() !== secret.reveal());
+  return { current: secret, others: step === "use" ? previous : [] };
+}

@@ -1,0 +1,31 @@
+/** Certificates for a lab cluster, in a directory beside each node's configuration. */
+import { createAuthority, issueCertificate, type KeyPair } from "../agent/tls/authority.ts";
+import type { LabNode } from "./lab_node.ts";
+
+export function tlsDirectory({ configPath }: LabNode): string {
+  return configPath.replace(/\.toml$/, "-tls");
+}
+
+/** Appends a [tls] section that names the files in `tlsDirectory`. */
+export function configureTls(node: LabNode, mode: string): void {
+  const dir = tlsDirectory(node);
+  const section = `[tls]\nmode = "${mode}"\nca-file = "${dir}/ca.pem"\n` +
+    `cert-file = "${dir}/node.pem"\nkey-file = "${dir}/node.key"\n`;
+  Deno.writeTextFileSync(node.configPath, section, { append: true });
+}
+
+/** A `prepare` function for a lab whose agents require mutual TLS. */
+export function requireTls(): (node: LabNode) => Promise<void> {
+  let authority: KeyPair | undefined;
+  return async (node) => {
+    authority ??= await createAuthority(365);
+    const { cert, key } = await issueCertificate(authority, { names: ["127.0.0.1"], days: 365 });
+    const dir = tlsDirectory(node);
+    Deno.mkdirSync(dir);
+    const files = { "ca.pem": authority.cert, "node.pem": cert, "node.key": key };
+    for (const [name, text] of Object.entries(files)) {
+      Deno.writeTextFileSync(`${dir}/${name}`, text, { mode: 0o600 });
+    }
+    configureTls(node, "require");
+  };
+}
