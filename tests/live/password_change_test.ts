@@ -1,4 +1,4 @@
-/** The password of the replicas is changed as docs/access.md says, on real servers and agents. */
+/** The password of the replicas is changed as docs/security.md says, on real servers and agents. */
 import assert from "node:assert/strict";
 import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
