@@ -18,6 +18,8 @@ import type { RaftCommand } from "./raft/command.ts";
 import type { RestoreCommand } from "./restore/command.ts";
 import type { TopCommand } from "./top/command.ts";
 import type { VersionCommand } from "./version.ts";
+import type { SecretCommand } from "./secret/command.ts";
+import type { TlsCommand } from "./tls/command.ts";
 import type { WebhookCommand } from "./webhook/command.ts";
 import type { WhyCommand } from "./why/command.ts";
 import type { XenonCommand } from "./xenon.ts";
@@ -41,6 +43,8 @@ export type Command =
   | RestoreCommand
   | TopCommand
   | VersionCommand
+  | SecretCommand
+  | TlsCommand
   | WebhookCommand
   | WhyCommand
   | XenonCommand;

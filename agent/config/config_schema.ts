@@ -8,6 +8,7 @@ import { sslModes } from "../../mysql/client/transport.ts";
 import { parseSysvars, type Sysvars } from "../../mysql/sql/sysvars.ts";
 import { repository } from "../backup/repository_keys.ts";
 import type { Key, KeySpec } from "./config_key.ts";
+import { tls } from "../tls/config_keys.ts";
 import { choice, count, flag, hook, key, ms, password, path, port, text } from "./config_key.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
 
@@ -236,6 +237,7 @@ export const sections = {
   backup,
   repository,
   rpc,
+  tls,
   webhooks,
   log,
 };

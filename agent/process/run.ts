@@ -23,6 +23,7 @@ import { openMetrics } from "./metrics.ts";
 import { Release } from "./release.ts";
 import { Reload } from "./reload.ts";
 import { settingMethods } from "./set_setting.ts";
+import { Security } from "../tls/security.ts";
 
 import { build } from "./build.ts";
 import { listen } from "./listen.ts";
@@ -61,17 +62,14 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   logWarnings(config, logger, warnings.flat());
   const password = new PasswordCache(found.path, loaded.mysqlPassword, logger);
   await password.renew();
-  const secrets = {
-    ...loaded,
-    get mysqlPassword() {
-      return password.secret;
-    },
-  };
   try {
     await using resources = new AsyncDisposableStack();
+    const opening = { path: found.path, config, loaded, clock, log: logger };
+    const security = resources.use(await Security.open({ ...opening, node: () => node }));
+    const secrets = security.follow(() => password.secret);
     const renewPassword = () => password.renew();
     const traits = await readTraits(found, config, logger);
-    const common = { config, secrets, clock, logger, version };
+    const common = { config, secrets, security, clock, logger, version };
     const parts = { ...common, renewPassword, traits, node: () => node };
     const built = await build(parts, resources);
     const release = await Release.open({ ...built, config, secrets });
@@ -79,11 +77,12 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const { jobs, backups, history, options: { vip, mysql } } = built;
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
-    const reload = new Reload({ path: found.path, config, secrets, logger });
+    const reload = new Reload({ path: found.path, config, secrets, security, logger });
     const methods = release.methods(node, {
       ...node.methods(),
       ...reload.methods(),
       ...settingMethods({ path: found.path, logger, reload: () => reload.run() }),
+      ...security.methods(() => reload.run()),
       ...jobMethods(jobs),
       ...built.methods,
       ...rewoundMethods(config),
@@ -94,7 +93,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       openMetrics({ node, clock, jobs, backups, history, vip, certificates }),
     );
     const pages = endpointsOf(release.shown(node), metrics.text);
-    const listener = await listen({ node, methods, pages, config, secrets, clock, logger, ring });
+    const listener = await listen({ ...common, node, methods, pages, ring });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();

@@ -29,6 +29,7 @@ export async function runHere(words: readonly string[], version: string): Promis
       openScreen: () => Promise.resolve(openScreen()),
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),
+      openAuthority: () => import("../../agent/tls/authority.ts"),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
       runRepositoryCommand: async (command, around) =>
         command.group === "backup"
