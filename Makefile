@@ -33,7 +33,7 @@ MIXED ?=
 
 .PHONY: help build compile deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
 	packages servers bench-settings bench-faults bench-beside bench-rate bench-rest \
-	bench-rest-address bench-rebuild bench-rebuild-ssh bench-start
+	bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
@@ -97,6 +97,10 @@ bench-faults: $(DENO) ## Measure failover times; BENCH='--fault NAME --runs 5'.
 bench-beside: $(DENO) ## Compare failover times with Group Replication; BENCH='--writers 8 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/beside.ts $(BENCH)
+
+bench-recovery: $(DENO) ## Measure replay, transfer and archiving; BENCH='--gigabytes 1,10 --runs 3'.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	$(DENO) run -A bench/recovery.ts $(BENCH)
 
 bench-rate: dist/xenon ## Measure the agents' effect on write throughput; BENCH='--writers 8 --runs 5'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -128,7 +128,11 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
 }
 
 /** Removes a stale virtual IP now, and releases it when the agent stops. */
-async function openVip(parts: Parts, store: Store, resources: AsyncDisposableStack): Promise<VirtualIp> {
+async function openVip(
+  parts: Parts,
+  store: Store,
+  resources: AsyncDisposableStack,
+): Promise<VirtualIp> {
   const vip = createVip(parts);
   const { durable } = store.current;
   await vip.removeAtBoot(

@@ -12,9 +12,11 @@ const limits = { deadlineMs: 180_000 };
 const rowsPerInsert = 5_000;
 
 /** Adds a repository to the configuration of a node. */
-export function withRepository(config: string, directory: string): string {
+export function withRepository(config: string, directory: string, intervalMs = 1_000): string {
   Deno.mkdirSync(directory, { recursive: true });
-  return `${config}[repository]\nurl = ${JSON.stringify(directory)}\narchive-interval = 1000\n` +
+  return `${config}[repository]\nurl = ${
+    JSON.stringify(directory)
+  }\narchive-interval = ${intervalMs}\n` +
     'schedule = ""\ndrill-schedule = ""\n';
 }
 

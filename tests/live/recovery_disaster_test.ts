@@ -301,7 +301,11 @@ async function emptyHost({ lab, section }: Scene, number: number): Promise<LabNo
 }
 
 /** The steps of the manual. */
-async function recover({ lab, s3, keyFile }: Scene, first: LabNode, others: readonly LabNode[]): Promise<void> {
+async function recover(
+  { lab, s3, keyFile }: Scene,
+  first: LabNode,
+  others: readonly LabNode[],
+): Promise<void> {
   const { dataFolder, mysqld } = first.sandbox;
   const result = await run([
     ...[

@@ -87,9 +87,15 @@ Deno.test("the archive follows GTID sets across members", async (t) => {
     },
   );
 
-  await t.step("5. a member with gtid_purged archives the rest, and another fills its gap", () => fillGap(lab, repository, [a, b]));
+  await t.step(
+    "5. a member with gtid_purged archives the rest, and another fills its gap",
+    () => fillGap(lab, repository, [a, b]),
+  );
 
-  await t.step("4. after a restore the numbers start at 1, and archiving continues in a new history", () => archiveAfterRestore(lab, repository, a));
+  await t.step(
+    "4. after a restore the numbers start at 1, and archiving continues in a new history",
+    () => archiveAfterRestore(lab, repository, a),
+  );
 });
 
 Deno.test("a restore proves its result", async (t) => {
@@ -97,7 +103,10 @@ Deno.test("a restore proves its result", async (t) => {
   const { server, repository } = await begin(lab);
   await write(server, repository, 5);
 
-  await t.step("6. a replay that applies nothing is an error", () => replayNothing(lab, repository, server));
+  await t.step(
+    "6. a replay that applies nothing is an error",
+    () => replayNothing(lab, repository, server),
+  );
 
   await t.step(
     "7. a time means the same in every zone, and one without a zone is refused",
@@ -136,7 +145,10 @@ Deno.test("a restore proves its result", async (t) => {
     },
   );
 
-  await t.step("8. an interrupted replay continues where it stopped", () => resumeReplay(lab, repository, server));
+  await t.step(
+    "8. an interrupted replay continues where it stopped",
+    () => resumeReplay(lab, repository, server),
+  );
 });
 
 Deno.test("damage is noticed before a restore is needed", async (t) => {
@@ -208,105 +220,121 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
   });
 });
 
-async function fillGap(lab: RecoveryLab, repository: Repository, [a, b]: readonly [ArchivedServer, ArchivedServer]): Promise<void> {
-      await b.sql(...inserts(6));
-      const missed = subtract(
-        parse(await b.executed()),
-        (await a.archive(repository, {
-          committed: await b.executed(),
-        })).covered,
-      );
-      await catchUp(a, b);
-      await a.sql("FLUSH BINARY LOGS");
-      await a.sql(`PURGE BINARY LOGS TO '${(await a.localLog()).paths.at(-1)?.split("/").at(-1)}'`);
-      const { unavailable } = await write(a, repository, 3);
-      assert.ok(!isEmpty(missed));
-      assert.equal(formatLine(unavailable), formatLine(missed));
-      await assert.rejects(
-        plan(repository, latest),
-        new RegExp(`has a gap: ${formatLine(missed)}`),
-      );
-      const gap = {
-        history: 1,
-        wanted: formatLine(unavailable),
-        preceding: (await a.localLog()).purged,
-      };
-      await new Archiver(repository).fill(gap, await b.localLog());
-      assert.ok(isEmpty((await a.archive(repository)).unavailable));
-      await using restored = await lab.restore(repository, latest);
-      await assertSameData([a.sandbox, restored]);
+async function fillGap(
+  lab: RecoveryLab,
+  repository: Repository,
+  [a, b]: readonly [ArchivedServer, ArchivedServer],
+): Promise<void> {
+  await b.sql(...inserts(6));
+  const missed = subtract(
+    parse(await b.executed()),
+    (await a.archive(repository, {
+      committed: await b.executed(),
+    })).covered,
+  );
+  await catchUp(a, b);
+  await a.sql("FLUSH BINARY LOGS");
+  await a.sql(`PURGE BINARY LOGS TO '${(await a.localLog()).paths.at(-1)?.split("/").at(-1)}'`);
+  const { unavailable } = await write(a, repository, 3);
+  assert.ok(!isEmpty(missed));
+  assert.equal(formatLine(unavailable), formatLine(missed));
+  await assert.rejects(
+    plan(repository, latest),
+    new RegExp(`has a gap: ${formatLine(missed)}`),
+  );
+  const gap = {
+    history: 1,
+    wanted: formatLine(unavailable),
+    preceding: (await a.localLog()).purged,
+  };
+  await new Archiver(repository).fill(gap, await b.localLog());
+  assert.ok(isEmpty((await a.archive(repository)).unavailable));
+  await using restored = await lab.restore(repository, latest);
+  await assertSameData([a.sandbox, restored]);
 }
 
-async function archiveAfterRestore(lab: RecoveryLab, repository: Repository, a: ArchivedServer): Promise<void> {
-      await a.sql("DELETE FROM shop.orders");
-      const { catalog } = await write(a, repository, 2);
-      const [mistake] = await findTransactions(repository, catalog.segments, {
-        ...anyTime,
-        text: "DELETE",
-      });
-      const c = await lab.restoredServer(repository, { kind: "before", gtid: mistake!.gtid });
-      await c.sql(...inserts(5));
-      assert.match((await c.localLog()).paths[0] ?? "", /\.000001$/);
-      const { history } = await c.archive(repository, { cluster: crypto.randomUUID() });
-      assert.deepEqual([history.number, history.parent, history.reason], [2, 1, "restore"]);
-      await using restored = await lab.restore(repository, latest);
-      await assertSameData([c.sandbox, restored]);
+async function archiveAfterRestore(
+  lab: RecoveryLab,
+  repository: Repository,
+  a: ArchivedServer,
+): Promise<void> {
+  await a.sql("DELETE FROM shop.orders");
+  const { catalog } = await write(a, repository, 2);
+  const [mistake] = await findTransactions(repository, catalog.segments, {
+    ...anyTime,
+    text: "DELETE",
+  });
+  const c = await lab.restoredServer(repository, { kind: "before", gtid: mistake!.gtid });
+  await c.sql(...inserts(5));
+  assert.match((await c.localLog()).paths[0] ?? "", /\.000001$/);
+  const { history } = await c.archive(repository, { cluster: crypto.randomUUID() });
+  assert.deepEqual([history.number, history.parent, history.reason], [2, 1, "restore"]);
+  await using restored = await lab.restore(repository, latest);
+  await assertSameData([c.sandbox, restored]);
 }
 
-async function replayNothing(lab: RecoveryLab, repository: Repository, server: ArchivedServer): Promise<void> {
-    const planned = await plan(repository, latest);
-    const directory = `${lab.restoreDirectory()}/.xenon-restore`;
-    await Deno.mkdir(directory, { recursive: true });
-    await downloadBackup(repository, {
-      name: planned.backup.name,
-      into: directory,
-      onPart: () => {},
-    });
-    const { signal } = new AbortController();
-    const owner = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
-    // With the server_id of the source, the applier skips every event and reports no error.
-    const options = [`--server-id=${server.sandbox.serverId}`];
-    const start = { mysqld: lab.mysqld, directory, owner, options, memoryBytes: 2 ** 26, signal };
-    const common = {
-      repository,
-      server: await TemporaryServer.start(start),
-      signal,
-      progress: () => {},
-    };
-    await assert.rejects(replay({ ...common, plan: planned }), /ended without applying/);
-    await assert.rejects(
-      replay({ ...common, plan: { ...planned, segments: [] } }),
-      /differs from the plan/,
-    );
-    await stopServerIn(directory);
+async function replayNothing(
+  lab: RecoveryLab,
+  repository: Repository,
+  server: ArchivedServer,
+): Promise<void> {
+  const planned = await plan(repository, latest);
+  const directory = `${lab.restoreDirectory()}/.xenon-restore`;
+  await Deno.mkdir(directory, { recursive: true });
+  await downloadBackup(repository, {
+    name: planned.backup.name,
+    into: directory,
+    onPart: () => {},
+  });
+  const { signal } = new AbortController();
+  const owner = { uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
+  // With the server_id of the source, the applier skips every event and reports no error.
+  const options = [`--server-id=${server.sandbox.serverId}`];
+  const start = { mysqld: lab.mysqld, directory, owner, options, memoryBytes: 2 ** 26, signal };
+  const common = {
+    repository,
+    server: await TemporaryServer.start(start),
+    signal,
+    progress: () => {},
+  };
+  await assert.rejects(replay({ ...common, plan: planned }), /ended without applying/);
+  await assert.rejects(
+    replay({ ...common, plan: { ...planned, segments: [] } }),
+    /differs from the plan/,
+  );
+  await stopServerIn(directory);
 }
 
-async function resumeReplay(lab: RecoveryLab, repository: Repository, server: ArchivedServer): Promise<void> {
-    await server.sql(
-      ...inserts(40, 60_000).map((sql) => `${sql}${", (RPAD(UUID(), 60000, 'x'))".repeat(9)}`),
-    );
-    await server.archive(repository);
-    await write(server, repository, 20);
-    const [directory, abort, lines] = [
-      lab.restoreDirectory(),
-      new AbortController(),
-      [] as string[],
-    ];
-    const reporter = {
-      planned: () => {},
-      say: (line: string) => void lines.push(line),
-      progress: () => {},
-    };
-    const progress = (step: string, done: number) => step === "replay" && done > 0 && abort.abort();
-    const options = { repository, request: requestFor(latest), directory };
-    await assert.rejects(
-      lab.run({ ...options, signal: abort.signal, reporter: { ...reporter, progress } }),
-    );
-    const expected = await tableChecksums(server.sandbox);
-    // --latest keeps the meaning that it had in the first run.
-    await write(server, repository, 1);
-    lines.length = 0;
-    const clientFile = await lab.run({ ...options, reporter });
-    assert.match(lines.join("\n"), /^Continuing the interrupted restore\nReplaying/);
-    assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
+async function resumeReplay(
+  lab: RecoveryLab,
+  repository: Repository,
+  server: ArchivedServer,
+): Promise<void> {
+  await server.sql(
+    ...inserts(40, 60_000).map((sql) => `${sql}${", (RPAD(UUID(), 60000, 'x'))".repeat(9)}`),
+  );
+  await server.archive(repository);
+  await write(server, repository, 20);
+  const [directory, abort, lines] = [
+    lab.restoreDirectory(),
+    new AbortController(),
+    [] as string[],
+  ];
+  const reporter = {
+    planned: () => {},
+    say: (line: string) => void lines.push(line),
+    progress: () => {},
+  };
+  const progress = (step: string, done: number) => step === "replay" && done > 0 && abort.abort();
+  const options = { repository, request: requestFor(latest), directory };
+  await assert.rejects(
+    lab.run({ ...options, signal: abort.signal, reporter: { ...reporter, progress } }),
+  );
+  const expected = await tableChecksums(server.sandbox);
+  // --latest keeps the meaning that it had in the first run.
+  await write(server, repository, 1);
+  lines.length = 0;
+  const clientFile = await lab.run({ ...options, reporter });
+  assert.match(lines.join("\n"), /^Continuing the interrupted restore\nReplaying/);
+  assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
 }

@@ -70,22 +70,25 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
     assert.match(await xenon(lab, replica, "restore", "--stop"), /^Removed the restore/);
   });
 
-  await t.step("a drill is recorded, and list, status and metrics show it", () => drillAndShow(lab, primary, replica));
+  await t.step(
+    "a drill is recorded, and list, status and metrics show it",
+    () => drillAndShow(lab, primary, replica),
+  );
 });
 
 async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promise<void> {
-    assert.match(await xenon(lab, replica, "backup", "drill"), /The drill restored .* in [\d.]+ s/);
-    await untilRepository(lab, replica, ({ overview }) => overview?.lastDrill?.ok);
-    const [list, status, metrics] = await Promise.all([
-      xenon(lab, replica, "backup", "list"),
-      xenon(lab, replica, "cluster", "status"),
-      fetch(`http://${replica.id}/metrics`).then((response) => response.text()),
-    ]);
-    assert.match(
-      list,
-      /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /,
-    );
-    assert.match(status, /Last backup: 20\S+; archive lag: [\d.]+ s; last restore drill: passed/);
-    assert.match(metrics, /^xenon_drill_success 1$/m);
-    assert.deepEqual((await primary.status())?.troubles, []);
+  assert.match(await xenon(lab, replica, "backup", "drill"), /The drill restored .* in [\d.]+ s/);
+  await untilRepository(lab, replica, ({ overview }) => overview?.lastDrill?.ok);
+  const [list, status, metrics] = await Promise.all([
+    xenon(lab, replica, "backup", "list"),
+    xenon(lab, replica, "cluster", "status"),
+    fetch(`http://${replica.id}/metrics`).then((response) => response.text()),
+  ]);
+  assert.match(
+    list,
+    /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /,
+  );
+  assert.match(status, /Last backup: 20\S+; archive lag: [\d.]+ s; last restore drill: passed/);
+  assert.match(metrics, /^xenon_drill_success 1$/m);
+  assert.deepEqual((await primary.status())?.troubles, []);
 }
