@@ -62,6 +62,8 @@ export class Connection extends Duplex {
     this.#options = options;
     this.remote = options.remote;
     this.#socket = options.socket;
+    // The stream closes itself after an error. Without a listener, the error would end the process.
+    this.on("error", () => {});
     this.#attach(options.socket);
   }
 
