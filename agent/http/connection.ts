@@ -29,7 +29,7 @@ export interface Secured {
 }
 
 const sliceBytesMax = 8 * 1024;
-/** Connections that have had more turns share a second queue, so a flood delays new ones less. */
+/** Enough for a health check or a signed call with its challenge, also over TLS. */
 const earlyTurns = 8;
 /** Closing a socket with unread data resets it and can lose the reply, so this much is discarded. */
 const discardedBytesMax = 8 * 1024 * 1024;
@@ -48,6 +48,7 @@ export class Connection extends Duplex {
   #peerEnded = false;
   #parserWaits = true;
   #queued = false;
+  #cancelTurn = () => {};
   #turns = 0;
   #discarded = 0;
   /** The request whose reply has not been sent yet. */
@@ -128,6 +129,7 @@ export class Connection extends Duplex {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.#pending = empty;
+    this.#cancelTurn();
     this.#socket.destroy();
     this.#options.socket.destroy();
     done(error);
@@ -157,17 +159,29 @@ export class Connection extends Duplex {
     if (this.#queued || this.destroyed || !this.#parserWaits) return;
     if (this.#pending.length === 0 && !this.#peerEnded) return;
     if (this.trust === "member") return this.#feed(this.#pending.length);
-    if (this.#request?.complete === true && !this.#streaming) {
-      if (this.#pending.length <= PIPELINED_BYTES_MAX) return;
+    const queue = this.#queue();
+    const awaitsReply = this.#request?.complete === true && !this.#streaming;
+    if ((awaitsReply || queue === "pipelined") && this.#pending.length > PIPELINED_BYTES_MAX) {
       this.#options.onLimit(`more than ${PIPELINED_BYTES_MAX} bytes of pipelined requests`);
       return void this.destroy();
     }
+    if (awaitsReply) return;
     this.#queued = true;
-    const queue = `${this.remote} ${this.trust} ${this.#turns < earlyTurns}`;
-    this.#options.scheduler.add(queue, () => this.#takeTurn());
+    const name = `${this.remote} ${this.trust} ${queue}`;
+    this.#cancelTurn = this.#options.scheduler.add(name, this.#takeTurn);
   }
 
-  #takeTurn(): void {
+  /** Each address has separate queues, so that a flood of one kind does not delay its health checks. */
+  #queue(): "handshake" | "pipelined" | "new" | "established" {
+    if (this.#turns === 0 && this.#pending[0] === tlsHandshakeByte) return "handshake";
+    if (!this.busy) {
+      const start = this.#pending.subarray(0, sliceBytesMax);
+      if (start.indexOf(endOfHeaders) !== start.lastIndexOf(endOfHeaders)) return "pipelined";
+    }
+    return this.#turns < earlyTurns ? "new" : "established";
+  }
+
+  readonly #takeTurn = (): void => {
     if (this.destroyed) return;
     const first = this.#turns++ === 0;
     if (first && this.#pending[0] === tlsHandshakeByte) return this.#upgrade();
@@ -175,7 +189,7 @@ export class Connection extends Duplex {
     this.#feed(end < 0 ? sliceBytesMax : end + endOfHeaders.length);
     this.#queued = false;
     this.#advance();
-  }
+  };
 
   #feed(bytes: number): void {
     if (this.#pending.length === 0) {

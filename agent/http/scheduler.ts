@@ -1,9 +1,9 @@
 /**
  * Shares the event loop between clients that have not proved the cluster secret.
  *
- * One small task runs in each turn of the loop, so heartbeats and timers never wait for more than
- * that task. Queues take turns, so one address cannot delay the others. Under a sustained load the
- * scheduler pauses half of the time, which leaves CPU time for MySQL.
+ * Only a few small tasks run in each turn of the loop, so heartbeats and timers never wait long.
+ * Queues take turns, so one address cannot delay the others. Under a sustained load the scheduler
+ * pauses half of the time, which leaves CPU time for MySQL.
  */
 
 /** After this much work within twice that time, the scheduler pauses for as long. */
@@ -11,43 +11,58 @@ const burstMs = 10;
 /** A turn can be slow because of other work, such as a failover. So few tasks cause no pause. */
 const burstTasksMin = 16;
 const pauseMsMax = 100;
+/** A turn can accept hundreds of connections, so with a backlog it also runs more tasks. */
+const backlogPerTask = 32;
 
 export class Scheduler {
   /** In the order of their next turn. No queue is empty. */
-  readonly #queues = new Map<string, (() => void)[]>();
+  readonly #queues = new Map<string, Set<() => void>>();
+  #backlog = 0;
   #running = false;
   #burst = { startedAt: 0, busyMs: 0, tasks: 0 };
 
-  /** Runs the task at once if nothing else is waiting. */
-  add(queue: string, task: () => void): void {
+  /** Runs the task at once if nothing else is waiting. The result cancels a task that still waits. */
+  add(queue: string, task: () => void): () => void {
+    this.#queues.set(queue, (this.#queues.get(queue) ?? new Set()).add(task));
+    this.#backlog++;
+    if (!this.#running) this.#runTurn();
+    return () => this.#remove(queue, task);
+  }
+
+  #remove(queue: string, task: () => void): void {
     const tasks = this.#queues.get(queue);
-    if (tasks === undefined) this.#queues.set(queue, [task]);
-    else tasks.push(task);
-    if (!this.#running) this.#runNext();
+    if (tasks?.delete(task)) this.#backlog--;
+    if (tasks?.size === 0) this.#queues.delete(queue);
+  }
+
+  #runTurn(): void {
+    this.#running = this.#backlog > 0;
+    if (!this.#running) return;
+    const startedAt = performance.now();
+    const count = Math.ceil(this.#backlog / backlogPerTask);
+    // Measured to the next turn, to include the promises that the tasks start.
+    setImmediate(() => this.#afterTurn(startedAt, count));
+    for (let done = 0; done < count; done++) this.#runNext();
   }
 
   #runNext(): void {
-    const [next] = this.#queues;
-    this.#running = next !== undefined;
-    if (next === undefined) return;
-    const [queue, tasks] = next;
-    const task = tasks.shift();
-    this.#queues.delete(queue);
-    if (tasks.length > 0) this.#queues.set(queue, tasks);
-    const startedAt = performance.now();
-    // Measured to the next turn, to include the promises that the task starts.
-    setImmediate(() => this.#afterTask(startedAt));
-    task?.();
+    const [[queue, tasks] = ["", new Set<() => void>()]] = this.#queues;
+    const [task] = tasks;
+    if (task === undefined) return;
+    this.#remove(queue, task);
+    if (this.#queues.delete(queue)) this.#queues.set(queue, tasks);
+    task();
   }
 
-  #afterTask(startedAt: number): void {
+  #afterTurn(startedAt: number, tasks: number): void {
     if (startedAt - this.#burst.startedAt > 2 * Math.max(burstMs, this.#burst.busyMs)) {
       this.#burst = { startedAt, busyMs: 0, tasks: 0 };
     }
     const burst = this.#burst;
     burst.busyMs += performance.now() - startedAt;
-    if (++burst.tasks < burstTasksMin || burst.busyMs < burstMs) return this.#runNext();
+    burst.tasks += tasks;
+    if (burst.tasks < burstTasksMin || burst.busyMs < burstMs) return this.#runTurn();
     this.#burst = { startedAt: -Infinity, busyMs: 0, tasks: 0 };
-    setTimeout(() => this.#runNext(), Math.min(burst.busyMs, pauseMsMax));
+    setTimeout(() => this.#runTurn(), Math.min(burst.busyMs, pauseMsMax));
   }
 }

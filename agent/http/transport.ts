@@ -3,7 +3,9 @@
  * Unlike `fetch`, they ignore proxy variables and report error codes such as ECONNREFUSED, which
  * proves that the agent's process is gone.
  */
-import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
+import * as http from "node:http";
+import * as https from "node:https";
+import { createSecureContext } from "node:tls";
 import { headerReader, type Message } from "./body.ts";
 
 /** Shorter than the server's limit, so that the client closes an idle connection first. */
@@ -57,23 +59,22 @@ export class HandshakeError extends Error {
 }
 
 interface Pool {
-  readonly agent: Agent;
-  readonly request: (options: RequestOptions) => ClientRequest;
+  readonly agent: http.Agent;
+  readonly request: typeof http.request;
   readonly encrypted: boolean;
 }
 
 export function createHttpTransport({ tls }: { readonly tls?: ClientTls } = {}): HttpTransport {
-  let plain: Promise<Pool> | null = null;
-  let secure: { readonly from: ClientCredentials; readonly pool: Promise<Pool> } | null = null;
+  let plain: Pool | null = null;
+  let secure: { readonly from: ClientCredentials; readonly pool: Pool } | null = null;
   const plainUntil = new Map<string, number>();
-  function securePool(from: ClientCredentials): Promise<Pool> {
+  function securePool(from: ClientCredentials): Pool {
     if (secure?.from === from) return secure.pool;
     retire(secure?.pool);
     secure = { from, pool: openSecurePool(from) };
     return secure.pool;
   }
-  const sendPlain = async (url: URL, init: TransportInit) =>
-    await send(await (plain ??= openPlainPool()), url, init);
+  const sendPlain = (url: URL, init: TransportInit) => send(plain ??= openPlainPool(), url, init);
   return {
     async send(url, init) {
       const credentials = tls?.() ?? null;
@@ -86,7 +87,7 @@ export function createHttpTransport({ tls }: { readonly tls?: ClientTls } = {}):
         answer.body.destroy();
       }
       try {
-        return await send(await securePool(credentials), url, init);
+        return await send(securePool(credentials), url, init);
       } catch (error) {
         if (credentials.required || !(error instanceof HandshakeError)) throw error;
         plainUntil.set(url.host, performance.now() + plainMs);
@@ -108,26 +109,23 @@ const poolOptions = {
   timeout: idleMsMax,
 };
 
-/** Imported on first use, so that commands that call no agent start faster. */
-async function openPlainPool(): Promise<Pool> {
-  const { Agent, request } = await import("node:http");
-  return { agent: new Agent(poolOptions), request, encrypted: false };
+function openPlainPool(): Pool {
+  return { agent: new http.Agent(poolOptions), request: http.request, encrypted: false };
 }
 
-async function openSecurePool({ ca, cert, key }: ClientCredentials): Promise<Pool> {
-  const [{ Agent, request }, tls] = await Promise.all([import("node:https"), import("node:tls")]);
-  const secureContext = tls.createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
+function openSecurePool({ ca, cert, key }: ClientCredentials): Pool {
+  const secureContext = createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
   // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
   const verified = { secureContext, rejectUnauthorized: true, maxCachedSessions: 0 };
-  return { agent: new Agent({ ...poolOptions, ...verified }), request, encrypted: true };
+  const agent = new https.Agent({ ...poolOptions, ...verified });
+  return { agent, request: https.request, encrypted: true };
 }
 
 /** Closes the idle connections now, and the others when their requests end. */
-function retire(pool: Promise<Pool> | null | undefined): void {
-  pool?.then(({ agent }) => {
-    agent.maxFreeSockets = 0;
-    Object.values(agent.freeSockets).flat().forEach((socket) => socket?.destroy());
-  }, () => {});
+function retire(pool: Pool | null | undefined): void {
+  if (!pool) return;
+  pool.agent.maxFreeSockets = 0;
+  Object.values(pool.agent.freeSockets).flat().forEach((socket) => socket?.destroy());
 }
 
 /**
@@ -145,7 +143,7 @@ async function send(pool: Pool, url: URL, init: TransportInit) {
 }
 
 /** Null if a kept connection turned out to be dead. */
-function attempt(pool: Pool, url: URL, init: TransportInit): Promise<IncomingMessage | null> {
+function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.IncomingMessage | null> {
   const { method, headers, body, signal } = init;
   const request = pool.request({
     agent: pool.agent,

@@ -59,6 +59,13 @@ Deno.test("a flood of unauthenticated requests does not disturb the leader", asy
     assert.equal(logLines(leader, "too many connections"), 1);
   });
 
+  await step("2,000 connections that each pipeline 1,000 requests and never read", async () => {
+    const bytes = new TextEncoder().encode("GET /metrics HTTP/1.1\r\n\r\n".repeat(1_000));
+    using connections = new DisposableStack();
+    for (let n = 0; n < 2_000; n++) await connections.use(await connectTo(leader.id)).write(bytes);
+    await pause(2_000);
+  });
+
   await step("a signed call of 4 MB, nested 2,000,000 deep", async () => {
     assert.match(await sendNestedCall(lab, leader), /nested more than 64 levels deep/);
     assert.equal(logLines(leader, "nested more than"), 1);

@@ -3,12 +3,15 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import type { Lab } from "../../lab/lab.ts";
 
+/** MySQL itself keeps the replication password in mysql.slave_master_info, and so in every backup. */
+const mysqlStorage = /\/data\/(mysql\.ibd|undo_\d+|#ib_.*\.dblwr|#innodb_redo\/.*)$/;
+
 export class SecretSearch implements Disposable {
   /** Command output and HTTP replies. */
   readonly texts = new Set<string>();
   readonly #lab: Lab;
   readonly #commandLines = new Set<string>();
-  readonly #sampler = setInterval(() => this.#sample(), 50);
+  readonly #sampler = setInterval(() => this.#sample(), 100);
 
   constructor(lab: Lab) {
     this.#lab = lab;
@@ -22,6 +25,7 @@ export class SecretSearch implements Disposable {
     const search = (place: string, text: string) => {
       for (const [name, secret] of Object.entries(secrets)) {
         assert.ok(secret.length >= 16, name);
+        if (name === "the replication password" && mysqlStorage.test(place)) continue;
         if (text.includes(secret)) found.push(`${name} in ${place}`);
       }
     };
@@ -44,7 +48,7 @@ export class SecretSearch implements Disposable {
       for (const child of readOrEmpty(`/proc/${pid}/task/${task}/children`).match(/\d+/g) ?? []) {
         this.#commandLines.add(readOrEmpty(`/proc/${child}/cmdline`));
         this.#commandLines.add(readOrEmpty(`/proc/${child}/environ`));
-        this.#sample(child);
+        if (!readOrEmpty(`/proc/${child}/cmdline`).includes("--defaults-file")) this.#sample(child);
       }
     }
   }

@@ -122,6 +122,9 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
     const status = await getPage(`http://${id}/status`, AbortSignal.timeout(timeoutMs));
     search.texts.add(JSON.stringify(status));
   }
+  for (const { name } of Deno.readDirSync(`${lab.folder}/backups`)) {
+    assert.equal((Deno.statSync(`${lab.folder}/backups/${name}`).mode ?? 0) & 0o007, 0, name);
+  }
   const line = (path: string, at = 0) => Deno.readTextFileSync(path).split("\n")[at] ?? "";
   const [old, current] = [line(`${lab.folder}/secret`), secretOf(leader)];
   const keys = [`${lab.folder}/ca/ca.key`, ...lab.nodes.map((n) => `${tlsDirectory(n)}/node.key`)];
