@@ -1,4 +1,7 @@
-/** Which server a new cluster starts from. The current primary stays the primary, and nothing is guessed. */
+/**
+ * Chooses the server from which a new cluster starts. A running primary stays the primary, and
+ * nothing is guessed.
+ */
 import type { Position } from "../../raft/types.ts";
 import type { NodeInfo } from "../members/node_info.ts";
 import { gtidPositions, position } from "../positions.ts";
@@ -9,7 +12,10 @@ const { contains, ofOrigin, subtract, union } = gtidPositions;
 
 export type PrimaryChoice =
   | { readonly kind: "refused"; readonly because: readonly string[] }
-  /** adopt: it takes writes now, and continues to. bootstrap: it is the first candidate of an election. */
+  /**
+   * adopt: the server is writable and stays so. bootstrap: it is the first candidate in an
+   * election.
+   */
   | { readonly kind: "adopt" | "bootstrap"; readonly primary: TopologyServer };
 
 type Candidate = Pick<NodeInfo, "id" | "takesNoWrites" | "priority">;
@@ -31,7 +37,7 @@ export function choosePrimary(
   ];
   if ((adopts || named !== undefined) && nodes.find(({ id }) => id === chosen.id)?.takesNoWrites) {
     because.push(
-      `${chosen.id} is the primary, but its configuration says that it never takes writes: ` +
+      `${chosen.id} is the primary, but its configuration keeps it read-only: ` +
         "set [raft] priority above 0 there and restart its agent",
     );
   }
@@ -56,7 +62,7 @@ export function heldSetOf({ server }: TopologyServer): Position {
     .map(position).reduce(union);
 }
 
-/** Does `node` replicate from `source`, directly or through other nodes? */
+/** Whether `node` replicates from `source`, directly or through other nodes. */
 export function descendsFrom(
   { servers }: Topology,
   node: TopologyServer,
@@ -72,10 +78,12 @@ export function descendsFrom(
 function byName({ servers, primaries }: Topology, named: string): TopologyServer | string {
   const chosen = servers.find(({ id }) => id === named);
   if (chosen === undefined) {
-    return `--primary ${named} is none of the servers: ${servers.map(({ id }) => id).join(", ")}`;
+    return `--primary ${named} is not one of the servers: ${
+      servers.map(({ id }) => id).join(", ")
+    }`;
   }
   if (primaries.length === 0 || primaries.includes(named)) return chosen;
-  return `${primaries.join(" and ")} takes writes, and ${named} does not: add the nodes without ` +
+  return `${primaries.join(" and ")} is writable, and ${named} is not: add the nodes without ` +
     `--primary, then run "xenon cluster switchover --to ${named}"`;
 }
 
@@ -100,7 +108,9 @@ function inferred(topology: Topology, nodes: readonly Candidate[]): TopologyServ
     "write to with --primary NODE";
 }
 
-/** No server takes writes: the one that has all that the others have, not counting errant transactions. */
+/**
+ * Without a writable server: the one that has all transactions of the others, ignoring errant ones.
+ */
 function mostAdvanced(topology: Topology, nodes: readonly Candidate[]): TopologyServer | string {
   const { servers } = topology;
   const errant = (node: TopologyServer) => writtenAsReplica(topology, node);
@@ -143,7 +153,10 @@ function writtenAsReplica(topology: Topology, node: TopologyServer): Position {
   );
 }
 
-/** As a leader it would forget that source, and stop receiving the real primary's writes. */
+/**
+ * A promotion would remove that source, and the server would stop receiving the real primary's
+ * writes.
+ */
 function outsideSource({ id, sources }: TopologyServer): readonly string[] {
   return sources.filter(({ node, channel }) => node === null && channel.receiver !== "stopped")
     .map(({ channel }) =>

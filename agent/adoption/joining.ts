@@ -8,7 +8,7 @@ import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "./topology_text.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 
-/** What the existing replication says about a node that is in no cluster. */
+/** The existing replication of a node that is not in a cluster. */
 export interface Joiner {
   readonly id: string;
   /** What it has and the primary lacks. */
@@ -55,7 +55,7 @@ export async function readJoiners(
   return { joiners, report: topologyLines(topology) };
 }
 
-/** The leader's introduction is a moment old, and a replica may already have its newest commits. */
+/** The leader's node info is slightly old, and a replica may already have newer commits. */
 export async function withCurrentSet(
   options: FormationOptions,
   leader: NodeInfo,

@@ -21,7 +21,7 @@ export class NotCaughtUp extends Error {
 const readMs = 10_000;
 const stepMs = 25_000;
 const pollMs = 200;
-/** So many polls one call of `cluster add` waits for a replica. */
+/** How many polls one run of `cluster add` waits for a replica. */
 const pollsMax = 25;
 
 /** A node that cannot be read, for example with an agent of an older version, has no server in the result. */

@@ -1,4 +1,6 @@
-/** When a member may leave its cluster for a release, and how it answers from then on. */
+/**
+ * Decides when a member may leave its cluster for a release, and guards its RPC methods afterwards.
+ */
 import { acceptsWrites } from "../../raft/stage.ts";
 import type { State } from "../../raft/state.ts";
 import { decodeEnvelope } from "../rpc/wire_raft.ts";

@@ -1,4 +1,4 @@
-/** Starts a cluster from nodes that are in none: adopts their running primary, or elects the first one. */
+/** Starts a cluster from new nodes: adopts their running primary, or elects the first one. */
 import { messageOf } from "../../lib/message_of.ts";
 import { bootstrapCluster, type BootstrapConflict } from "../members/bootstrap_steps.ts";
 import type { FormationOptions, Formed, NodeInfo } from "../members/node_info.ts";
@@ -61,7 +61,7 @@ export function describePlan(
   const changes = changeLines(plan).map((line) => `  ${line}`);
   const verdict = plan.kind === "adopt"
     ? `${plan.primary.id} would stay the primary and writable`
-    : `No server takes writes; ${plan.primary.id} would become the primary`;
+    : `No server is writable; ${plan.primary.id} would become the primary`;
   return {
     kind: "done",
     report: [...plan.report, "", "Changes:", ...changes, ""],

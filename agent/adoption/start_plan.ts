@@ -78,7 +78,7 @@ export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): st
     : `${command} first`;
   const purged = subtract(position(primary.server.gtidPurged), kept);
   if (purged !== "") {
-    return `${node.id} lacks ${purged}, which the binary logs of ${primary.id} have no more: ` +
+    return `${node.id} lacks ${purged}, which the binary logs of ${primary.id} no longer have: ` +
       rebuild;
   }
   const skipped = byPosition ? skippedBy(node, primary) : "";

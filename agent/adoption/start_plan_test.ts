@@ -70,7 +70,7 @@ Deno.test("an ambiguous case needs --primary", () => {
   const unrelated = [readOnly(1, `${one}:1-99`), primary];
   assert.match(planned(unrelated), /--primary NODE/);
   assert.doesNotMatch(planned(unrelated), /rebuild/);
-  assert.match(planned(unrelated, { primary: "db9:8801" }), /none of the servers/);
+  assert.match(planned(unrelated, { primary: "db9:8801" }), /not one of the servers/);
 });
 
 Deno.test("without a writable server the most advanced one is elected, not counting errant transactions", () => {

@@ -1,4 +1,4 @@
-/** One node's part of `cluster add`, while it is in no cluster. `adopt.ts` decides the order of the steps. */
+/** One node's steps of `cluster add`, before it is in a cluster. `adopt.ts` decides their order. */
 import type { AdoptingPrimary } from "../../mysql/operations/adopt_primary.ts";
 import type { AdoptingReplica } from "../../mysql/operations/adopt_replica.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
@@ -36,7 +36,7 @@ export interface StepsOptions {
   readonly database: Pick<Database, "fence" | "prepare">;
   readonly vip: Pick<VirtualIp, "drop">;
   readonly watch: Pick<Watch, "facts" | "answeredAt" | "changed" | "hurry">;
-  /** Sends a message to this node's own protocol. */
+  /** Sends a message to this node's own Raft core. */
   readonly own: (envelope: Envelope) => Promise<Message>;
 }
 
@@ -204,7 +204,7 @@ export class AdoptionSteps {
     watch.changed();
     watch.hurry();
     while (watch.answeredAt <= begunAt || watch.facts === null) {
-      if (clock.now() - begunAt >= lookMs) throw new Error("its MySQL server does not answer");
+      if (clock.now() - begunAt >= lookMs) throw new Error("its MySQL server does not respond");
       await wait(clock, pollMs);
     }
     return watch.facts;

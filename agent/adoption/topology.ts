@@ -1,4 +1,4 @@
-/** Who replicates from whom, derived from the `node.replication` answers of several nodes. */
+/** The replication topology, derived from the `node.replication` replies of several nodes. */
 import { formatEndpoint } from "../config/endpoint.ts";
 import { emptySet, formatLine, ofSource, parse, subtract, union } from "../../mysql/gtid.ts";
 import type {
@@ -14,8 +14,8 @@ export interface Topology {
   /** Witnesses, and nodes whose server could not be read. */
   readonly withoutServer: readonly NodeReplication[];
   /**
-   * The writable servers that are no replicas. A new, empty server is left out. More than one is a
-   * conflict that the caller has to resolve.
+   * The writable servers that are not replicas, excluding new, empty servers. More than one is a
+   * conflict that the caller must resolve.
    */
   readonly primaries: readonly string[];
   /** The only one of `primaries`; null if there is none or several. */
@@ -27,22 +27,22 @@ export interface Topology {
 export interface TopologyServer extends NodeReplication {
   readonly server: ReplicationState;
   readonly sources: readonly Source[];
-  /** Does it replicate from a node that is itself a replica? */
+  /** Whether its source is itself a replica. */
   readonly chained: boolean;
   /** No data, no GTIDs, no source and no replica. */
   readonly empty: boolean;
-  /** Connected replicas and binary log readers that are none of the nodes. */
+  /** Connected replicas and binary log readers that are not among the nodes. */
   readonly unmanaged: readonly BinlogReader[];
   /**
-   * GTIDs that it has and the primary lacks. Without a primary: that its topmost source lacks, or, if
-   * that is none of the nodes, a replica's own GTIDs that no other node has.
+   * GTIDs that it has and the primary lacks. Without a primary they are compared with its topmost
+   * source. If that source is not a node, they are the replica's own GTIDs that no other node has.
    */
   readonly errant: string;
 }
 
 export interface Source {
   readonly channel: ChannelState;
-  /** Null for a source that is none of the nodes. */
+  /** Null if the source is not one of the nodes. */
   readonly node: string | null;
 }
 
@@ -120,8 +120,9 @@ function sourceOf(
 }
 
 /**
- * A replica with read_only=OFF is no primary. A server that has a channel is one if other nodes replicate
- * from it, and its own channel is a stopped leftover, comes from outside, or closes a ring.
+ * A replica with read_only=OFF is not a primary. A server with a channel is a primary only if other
+ * nodes replicate from it and its channel is a stopped leftover, comes from outside, or closes a
+ * ring.
  */
 function isPrimary(node: Linked, all: readonly Linked[]): boolean {
   if (node.server.readOnly || node.empty) return false;
@@ -134,7 +135,7 @@ function isPrimary(node: Linked, all: readonly Linked[]): boolean {
   return replicas.length > 0 && (isRing || !readsFromNode);
 }
 
-/** Its source, the source of that one, and so on, along the first channel that leads to a node. */
+/** The chain of its sources, following the first channel that leads to a node. */
 function upstream(node: Linked, all: readonly Linked[]): readonly Linked[] {
   const chain = [node];
   while (true) {

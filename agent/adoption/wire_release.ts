@@ -8,13 +8,13 @@ export const releasePlanSchema = v.object({
   cluster: v.string(),
   term: v.number(),
   members: v.array(v.string()),
-  /** The agent beside the primary, and where the replicas reach the primary. */
+  /** The primary's agent, and the primary's replication address. */
   primary: v.string(),
   source: address,
   /** The replication account that remains; it has the configured replication password. */
   user: v.string(),
   createsAccount: v.boolean(),
-  /** Does the primary keep the semi-sync of its option files? */
+  /** Whether the primary keeps the semi-sync settings of its option files. */
   semiSync: v.boolean(),
 });
 

@@ -14,7 +14,10 @@ export function followCaFile(first: Transport, path: string | null): () => Trans
   };
 }
 
-/** When the last certificate of the file expires: during a rotation it also holds the old CA. Null if it has none. */
+/**
+ * The latest expiry in the file, which also holds the old CA during a rotation. Null without a
+ * certificate.
+ */
 export async function caExpiry(path: string): Promise<number | null> {
   const { X509Certificate } = await import("node:crypto");
   const times = (readOrNothing(path).match(certificatePattern) ?? [])
@@ -26,7 +29,7 @@ function readOrNothing(path: string): string {
   try {
     return Deno.readTextFileSync(path);
   } catch {
-    // The start of the agent and `xenon config check` report an unreadable file.
+    // Agent startup and `xenon config check` report an unreadable file.
     return "";
   }
 }

@@ -1,4 +1,6 @@
-/** The agent's password for MySQL, read again after it was changed: no restart is needed for that. */
+/**
+ * Caches the agent's MySQL password and reloads it after a change, so that no restart is needed.
+ */
 import { messageOf } from "../../lib/message_of.ts";
 import { parseConfig } from "../config/config.ts";
 import { decodeFileText } from "../config/file_text.ts";
@@ -6,12 +8,11 @@ import type { Log } from "../ports.ts";
 import type { Secret } from "../config/secret.ts";
 import { loadSource } from "./secrets.ts";
 
-/** Knows the password as it was read last. */
 export class PasswordCache {
   readonly #configPath: string;
   readonly #log: Log;
   #secret: Secret;
-  /** Where it stands, if not in the configuration. */
+  /** The password file; null if the password is in the configuration. */
   #file: string | null = null;
   #written = "";
 
@@ -26,14 +27,14 @@ export class PasswordCache {
   }
 
   /**
-   * Reads it again where one of its files was written since the last call, and says whether that is so: a
-   * user who saves or touches the file wants it to be tried. A file that is wrong changes nothing.
+   * Reloads the password if one of its files has been written, and returns whether it did. Touching
+   * the file therefore triggers a new login attempt. An invalid file changes nothing.
    */
   async renew(): Promise<boolean> {
     if (this.#written === await this.#stamp()) return false;
     try {
       const result = parseConfig(decodeFileText(await Deno.readFile(this.#configPath)));
-      if (result.kind === "wrong") throw new Error(`"${this.#configPath}" has mistakes`);
+      if (result.kind === "wrong") throw new Error(`"${this.#configPath}" has errors`);
       const { password } = result.config.mysql;
       this.#file = password.kind === "file" ? password.path : null;
       this.#written = await this.#stamp();
@@ -41,7 +42,7 @@ export class PasswordCache {
       return true;
     } catch (error) {
       this.#written = await this.#stamp();
-      const why = `Cannot read the password for MySQL again: ${messageOf(error)}`;
+      const why = `Cannot reload the MySQL password: ${messageOf(error)}`;
       this.#log.write("warning", why, {});
       return false;
     }
@@ -53,7 +54,7 @@ export class PasswordCache {
       const { mtime, ino, size } = await Deno.stat(path);
       return `${mtime?.getTime()} ${ino} ${size}`;
     });
-    // A file that is being replaced is looked at again.
+    // A file that is being replaced is checked again at the next call.
     return (await Promise.all(stamps).catch(() => [])).join();
   }
 }

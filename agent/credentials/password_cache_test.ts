@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Secret } from "../config/secret.ts";
 import { PasswordCache } from "./password_cache.ts";
 
-Deno.test("a password is read again when its file was written, and a wrong file changes nothing", async () => {
+Deno.test("the password is reloaded after its file is written, and an invalid file is ignored", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-password-" });
   const [config, file] = [`${folder}/xenon.toml`, `${folder}/mysql.passwd`];
   const lines: string[] = [];
@@ -27,7 +27,7 @@ Deno.test("a password is read again when its file was written, and a wrong file 
     assert.equal(password.secret.reveal(), "second one");
     assert.match(
       lines.join("\n"),
-      /^Cannot read the password for MySQL again: .*chmod 600 [^\n]*$/,
+      /^Cannot reload the MySQL password: .*chmod 600 [^\n]*$/,
     );
 
     Deno.writeTextFileSync(config, '[mysql]\npasswd = "in the file"\n');

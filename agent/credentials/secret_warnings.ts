@@ -1,10 +1,10 @@
-/** Says of secret files that were read well why they may not hold what their owner sees. */
+/** Warns of invisible or misencoded characters in secret files. */
 import type { Config } from "../config/config_shape.ts";
 import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "../config/file_text.ts";
 import type { Secret } from "../config/secret.ts";
 import type { LoadedSecrets } from "./secrets.ts";
 
-/** What an editor may have left in a file, where nobody can tell whether it is meant. */
+/** These are only warnings, because the characters may be intended. */
 export function secretWarnings(
   { mysql, replication }: Config,
   { mysqlPassword, replicationPassword, rpcSecret }: LoadedSecrets,
@@ -18,9 +18,7 @@ export function secretWarnings(
     const line = secret?.reveal() ?? "";
     return [
       ...(hasUnusualSpace(line) ? [`${key}: it has ${unusualSpace}`] : []),
-      ...(hasReplacementCharacters(line)
-        ? [`${key}: it has letters of an old code page, save it as UTF-8`]
-        : []),
+      ...(hasReplacementCharacters(line) ? [`${key}: it is not valid UTF-8; convert it`] : []),
     ];
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Reads the files that hold passwords and the cluster's secret. A file that others can read is
- * refused, as the mode is the only thing that keeps it secret.
+ * Reads the password files and the cluster secret. A file that other users can read is refused,
+ * because its mode is its only protection.
  */
 import type { Config, SecretSource } from "../config/config_shape.ts";
 import { decodeFileText } from "../config/file_text.ts";
@@ -9,20 +9,20 @@ import { otherSecretsIn, type SecretRing } from "../rpc/secret_ring.ts";
 
 /** A password or a secret is one line. */
 const FILE_BYTES_MAX = 4096;
-/** Shorter ones can be guessed from one recorded call. */
+/** A shorter secret could be brute-forced from one recorded call. */
 const RPC_SECRET_CHARACTERS_MIN = 16;
 const GROUP_OR_OTHERS = 0o077;
 
 export interface LoadedSecrets {
   readonly mysqlPassword: Secret;
   readonly replicationPassword: Secret;
-  /** Null when the configuration names no file: only callers on this host are served. */
+  /** Null if none is configured, in which case only local callers are served. */
   readonly rpcSecret: Secret | null;
   /** Also accepted during a rotation. In a running agent, read both at each use. */
   readonly otherRpcSecrets?: readonly Secret[];
 }
 
-/** Loads all of them, or throws one error that names every file that is wrong. */
+/** Loads all secrets, or throws one error that names every invalid file. */
 export async function loadSecrets(config: Config): Promise<LoadedSecrets> {
   const { rpc, mysql, replication } = config;
   const [mysqlPassword, replicationPassword, rpcSecret] = await Promise.allSettled([
@@ -43,7 +43,7 @@ export async function loadSecrets(config: Config): Promise<LoadedSecrets> {
   };
 }
 
-/** First line of a secret file. `key` is the setting that names it. */
+/** Reads the first line of a secret file. `key` is the setting that names it. */
 export async function readSecretFile(path: string, key: string): Promise<Secret> {
   return (await readSecretRing(path, key)).current;
 }
@@ -54,15 +54,15 @@ export async function readSecretRing(path: string, key: string): Promise<SecretR
   using file = await Deno.open(path).catch((cause: Error) => {
     throw new Error(`${subject}: ${whyNotOpened(cause)}`, { cause });
   });
-  // The open file is looked at, not the path, which could be another file by now.
+  // Check the open file, because the path may have been replaced.
   const { mode, size, isFile } = await file.stat();
-  if (!isFile) throw new Error(`${subject}: it is no file`);
+  if (!isFile) throw new Error(`${subject}: it is not a regular file`);
   if (mode !== null && (mode & GROUP_OR_OTHERS) !== 0) {
     const present = (mode & 0o777).toString(8).padStart(4, "0");
     throw new Error(`${subject}: others can read it (mode ${present}), run chmod 600 ${path}`);
   }
   if (size > FILE_BYTES_MAX) {
-    throw new Error(`${subject}: it has ${size} bytes, the most is ${FILE_BYTES_MAX}`);
+    throw new Error(`${subject}: it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
   }
   const buffer = new Uint8Array(FILE_BYTES_MAX);
   const length = await file.read(buffer) ?? 0;
@@ -78,7 +78,9 @@ function whyNotOpened(cause: Error): string {
   return cause.message;
 }
 
-/** A warning when a configuration with passwords in it can be read by others; null when fine. */
+/**
+ * A warning if the configuration contains passwords and other users can read it; otherwise null.
+ */
 export async function checkConfigMode(path: string, config: Config): Promise<string | null> {
   const sources = [config.mysql.password, config.replication.password];
   const inline = sources.some((source) => source.kind === "inline" && !source.secret.empty);
@@ -89,10 +91,10 @@ export async function checkConfigMode(path: string, config: Config): Promise<str
   if (!inline && !login) return null;
   const { mode } = await Deno.stat(path);
   if (mode === null || (mode & GROUP_OR_OTHERS) === 0) return null;
-  return `${path} holds passwords and others can read it, run chmod 600 ${path} or use passwd-file`;
+  return `${path} contains passwords and others can read it; run chmod 600 ${path} or use passwd-file`;
 }
 
-/** A password from where the configuration has it. */
+/** Loads a password from the configuration or its file. */
 export async function loadSource(source: SecretSource, key: string): Promise<Secret> {
   return source.kind === "inline" ? source.secret : await readSecretFile(source.path, key);
 }
@@ -103,7 +105,7 @@ async function loadRpcSecret(path: string): Promise<SecretRing> {
   if (length >= RPC_SECRET_CHARACTERS_MIN) return ring;
   throw new Error(
     `Cannot use rpc.secret-file ${JSON.stringify(path)}: the secret has ${length} characters, ` +
-      `the least is ${RPC_SECRET_CHARACTERS_MIN}; make one with openssl rand -hex 32`,
+      `but needs at least ${RPC_SECRET_CHARACTERS_MIN}; create one with openssl rand -hex 32`,
   );
 }
 

@@ -3,7 +3,7 @@ import { parseConfig } from "../config/config.ts";
 import type { Config } from "../config/config_shape.ts";
 import { checkConfigMode, loadSecrets, readSecretFile } from "./secrets.ts";
 
-Deno.test("readSecretFile() takes the first line of a file that only its owner reads", async () => {
+Deno.test("readSecretFile() reads the first line of a private file", async () => {
   await withFile("correct horse\nmore\n", 0o600, async (path) => {
     assert.equal((await readSecretFile(path, "k")).reveal(), "correct horse");
   });
@@ -12,7 +12,7 @@ Deno.test("readSecretFile() takes the first line of a file that only its owner r
   });
 });
 
-Deno.test("readSecretFile() takes the line that Notepad saved", async () => {
+Deno.test("readSecretFile() reads a file saved by Notepad", async () => {
   const line = "\ufeffcorrect horse\r\nmore\r\n";
   const wide = new Uint8Array(Uint16Array.from(line, (letter) => letter.charCodeAt(0)).buffer);
   for (const saved of [line, wide]) {
@@ -38,21 +38,21 @@ Deno.test("readSecretFile() refuses a file that others can read and names the fi
   }
 });
 
-Deno.test("readSecretFile() refuses empty, huge and missing files and folders", async () => {
+Deno.test("readSecretFile() refuses directories and empty, huge and missing files", async () => {
   await withFile("\nsecond", 0o600, async (path) => {
     await assert.rejects(readSecretFile(path, "k"), /its first line is empty/);
     await assert.rejects(
       readSecretFile(`${path}.absent`, "k"),
       /^Error: Cannot use k ".*absent": it does not exist$/,
     );
-    await assert.rejects(readSecretFile("/", "k"), /it is no file|Is a directory/);
+    await assert.rejects(readSecretFile("/", "k"), /it is not a regular file|Is a directory/);
   });
   await withFile("x".repeat(5000), 0o600, async (path) => {
     await assert.rejects(readSecretFile(path, "k"), /it has 5000 bytes/);
   });
 });
 
-Deno.test("loadSecrets() names every file that is wrong in one error", async () => {
+Deno.test("loadSecrets() names every invalid file in one error", async () => {
   await withFile("short\n", 0o600, async (path) => {
     const config = configOf(`
 [mysql]
@@ -65,7 +65,7 @@ secret-file = ${JSON.stringify(path)}
     await assert.rejects(loadSecrets(config), (error: Error) => {
       assert.match(error.message, /mysql.passwd-file "\/absent\/one"/);
       assert.match(error.message, /replication.passwd-file "\/absent\/two"/);
-      assert.match(error.message, /the secret has 5 characters, the least is 16/);
+      assert.match(error.message, /the secret has 5 characters, but needs at least 16/);
       return true;
     });
   });
@@ -89,10 +89,10 @@ secret-file = ${JSON.stringify(path)}
   });
 });
 
-Deno.test("judgeConfigMode() warns of passwords in a file that others can read", async () => {
+Deno.test("checkConfigMode() warns of passwords in a file that others can read", async () => {
   const inline = configOf('[mysql]\npasswd = "hunter2"\n');
   await withFile("", 0o644, async (path) => {
-    assert.match(await checkConfigMode(path, inline) ?? "", /others can read it, run chmod 600/);
+    assert.match(await checkConfigMode(path, inline) ?? "", /others can read it; run chmod 600/);
     assert.equal(await checkConfigMode(path, configOf("#")), null);
   });
   await withFile("", 0o600, async (path) => {

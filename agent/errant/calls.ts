@@ -23,9 +23,9 @@ export interface ErrantCallsOptions extends Pick<TrackerOptions, "state" | "log"
   readonly refresh: () => Promise<void>;
 }
 
-/** So many empty transactions are committed in one call. */
+/** The number of empty transactions committed per call. */
 const batchMax = 100n;
-/** A call waits this long for work that goes on without it. */
+/** How long a call waits for work that then continues in the background. */
 const waitMs = 2_000;
 
 /** The first GTIDs of a set, as many as are committed at a time. */
@@ -42,7 +42,6 @@ export function batchOf(gtids: string): string {
   return formatLine(batch);
 }
 
-/** Answers for one node. */
 export class ErrantCalls {
   readonly #options: ErrantCallsOptions;
   #committing: Promise<unknown> = Promise.resolve();
@@ -57,7 +56,7 @@ export class ErrantCalls {
     return serve({
       "errant.report": (params) => refusing(() => this.#report(params)),
       "errant.commit": (params) => {
-        // One after the other: two sessions must not wait for the same GTID.
+        // Serialized, because two sessions must not wait for the same GTID.
         const done = this.#committing.then(() => this.#commit(params));
         this.#committing = done.catch(() => {});
         return refusing(() => done);

@@ -11,7 +11,7 @@ export interface Lookup {
   readonly hint: LogPosition | null;
 }
 
-/** Whatever is not found is unreadable. Rejects if the server does not answer. */
+/** GTIDs that are not found count as unreadable. Rejects if the server does not respond. */
 export async function lookUp(
   server: Pick<ErrantServer, "search" | "times">,
   { gtids, purged, hint }: Lookup,

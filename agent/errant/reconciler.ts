@@ -1,6 +1,6 @@
 /**
- * What an agent does about errant transactions, once a second: it classifies new ones, has the primary commit the
- * harmless ones as empty transactions, and notices which GTIDs the primary has.
+ * Reconciles errant transactions about once a second: classifies new ones, has the primary commit
+ * the harmless ones as empty transactions, and tracks which GTIDs the primary has.
  */
 import type { ErrantServer } from "../../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
@@ -26,7 +26,7 @@ export interface ErrantReconcilerOptions extends TrackerOptions {
   readonly reconcilesErrant: () => boolean;
 }
 
-/** An idle replica is polled once a second, and each of those polls starts a round. */
+/** The minimum time between two rounds. */
 const roundMs = 900;
 const refreshMs = 2_000;
 const callMs = 10_000;
@@ -39,9 +39,9 @@ export class ErrantReconciler {
   #running: Promise<void> | null = null;
   #nextPoll = Promise.withResolvers<void>();
   #failure = "";
-  /** What the primary of this term was last seen to have. */
+  /** The last known GTID set of this term's primary. */
   #primary = { term: 0, executed: "" };
-  /** The last set that kept this node from following, and was looked up. */
+  /** The last classified set that prevented this node from following. */
   #examined = "";
 
   constructor(options: ErrantReconcilerOptions) {
@@ -49,7 +49,10 @@ export class ErrantReconciler {
     this.tracker = new ErrantTracker(options);
   }
 
-  /** Takes in a poll, and returns the errant set. `following`: a follower with no operation under way. */
+  /**
+   * Processes a poll and returns the errant set. `following`: a follower with no operation in
+   * progress.
+   */
   seen(facts: ServerFacts, following: boolean): string {
     const before = this.tracker.known.errant;
     const errant = this.tracker.seen(facts, following);
@@ -93,7 +96,7 @@ export class ErrantReconciler {
     return false;
   }
 
-  /** Brings the record up to date, as far as the server answers in time. */
+  /** Updates the record, if the server responds in time. */
   #refresh(): Promise<void> {
     const { clock, config, hurry } = this.#options;
     const work = async () => {
@@ -171,7 +174,10 @@ export class ErrantReconciler {
     });
   }
 
-  /** Only what this server created itself and was read whole, and the empty transactions of `skip`. */
+  /**
+   * Only transactions that originated here and were read completely, and the empty transactions of
+   * `skip`.
+   */
   #reconcilable({ serverUuid, executed }: ServerFacts): string {
     if (!this.#options.reconcilesErrant()) return "";
     const { errant, errantRecord: { harmless, memory, skipped } } = this.tracker.known;

@@ -1,6 +1,6 @@
 /**
- * What a node remembers about its errant transactions, and how that changes. Pure. `NodeMemory.errant` is the set that
- * the primary lacks; whatever is put there is classified and tracked from then on.
+ * A node's persistent record of its errant transactions, and its transitions. `NodeMemory.errant`
+ * is the set that the primary lacks; every GTID added there is classified and tracked. Pure.
  */
 import * as v from "valibot";
 import { errantClasses, scopes, wider } from "../../mysql/errant/classify.ts";
@@ -25,7 +25,7 @@ export const detailSchema = v.object({
 export type Detail = v.InferOutput<typeof detailSchema>;
 
 export const recordSchema = v.object({
-  /** Of the server that all this is about. */
+  /** The server to which this record applies. */
   uuid: v.optional(v.string(), ""),
   /** The server's own GTIDs that are not errant; null while it may be the primary. */
   baseline: v.optional(v.nullable(v.string()), null),
@@ -80,7 +80,7 @@ export function ownPart(set: string, uuid: string): Position {
   return position(formatLine(ofSource(parse(set), uuid.toLowerCase())));
 }
 
-/** Not looked up yet. They count as data-changing until then. */
+/** GTIDs that are not classified yet. They count as data-changing until then. */
 export function unclassified({ errant, errantRecord: record }: Known): Position {
   const { accepted, harmless, memory, data, unreadable } = record;
   return minus(plus(errant, accepted), harmless, memory, data, unreadable);
@@ -95,13 +95,13 @@ export function emptied({ errantRecord: { memory, cleared } }: Known): Position 
   return minus(memory, cleared);
 }
 
-/** For the protocol; undefined if there is nothing to tell. */
+/** The summary for the Raft core; undefined if there is nothing to report. */
 export function errantsOf(known: Known, executed: string): Errants | undefined {
   const { errant, errantRecord: { accepted, removed } } = known;
   if (errant === "" && accepted === "" && removed === "") return undefined;
   return {
     set: both(errant, executed),
-    // Only what is executed: a number that is free may yet be given to a client's write.
+    // Only executed GTIDs, because a free number may still be assigned to a client's write.
     skip: both(plus(errant, accepted), executed),
     diverged: diverged(known),
     emptied: emptied(known) !== "",
@@ -120,10 +120,13 @@ export function newlyErrant(
     : minus(ownPart(executed, uuid), baseline, errant, received);
 }
 
-/** replica: read-only and settled. primary: it leads, or is no member. between: anything else. */
+/**
+ * replica: read-only and idle in the protocol. primary: the leader, or not a member. between:
+ * anything else.
+ */
 export type Duty = "replica" | "primary" | "between";
 
-/** Takes in one poll of the server. Returns the same object if nothing changed. */
+/** Processes one poll. Returns the same object if nothing changed. */
 export function polled(before: Known, facts: Seen, duty: Duty): Known {
   const known = before.errantRecord.uuid === facts.serverUuid ? before : replaced(before, facts);
   const { errant, errantRecord: record } = known;

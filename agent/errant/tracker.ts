@@ -1,4 +1,7 @@
-/** Keeps the durable record of errant transactions up to date, and tells the protocol and the status. */
+/**
+ * Keeps the persistent record of errant transactions up to date, and reports it to the Raft core
+ * and the status.
+ */
 import type { LogPosition } from "../../mysql/errant/log_search.ts";
 import { applierHasFailed, type ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -17,13 +20,13 @@ export interface TrackerOptions {
   readonly log: Log;
   readonly state: () => State;
   readonly found: (finder: string, troubles: readonly Finding[]) => void;
-  /** The record changed: the server should be polled, so that the protocol hears of it. */
+  /** Requests a poll, so that the Raft core learns of a changed record. */
   readonly hurry: () => void;
 }
 
 /** The errant transactions of one node. */
 export class ErrantTracker {
-  /** The last poll that was answered. */
+  /** The last successful poll. */
   facts: ServerFacts | null = null;
   /** Where the binary log ended shortly before the first unclassified transaction; null if that is not known. */
   hint: LogPosition | null = null;
@@ -41,7 +44,10 @@ export class ErrantTracker {
     return { errant, errantRecord };
   }
 
-  /** Takes in a poll, and returns the errant set. `following`: a follower with no operation under way. */
+  /**
+   * Processes a poll and returns the errant set. `following`: a follower with no operation in
+   * progress.
+   */
   seen(facts: ServerFacts, following: boolean): string {
     const { config, state, log } = this.#options;
     const before = this.known;
@@ -66,13 +72,13 @@ export class ErrantTracker {
     return known.errant;
   }
 
-  /** What the protocol is told with each poll. */
+  /** The fields added to each view for the Raft core. */
   view(): Pick<ServerView, "errant" | "errants"> {
     const errants = record.errantsOf(this.known, this.facts?.executed ?? "");
     return errants === undefined ? { errant: false } : { errant: true, errants };
   }
 
-  /** On disk when it returns. */
+  /** Resolves when the record is on disk. */
   async change(how: (known: record.Known) => record.Known): Promise<void> {
     const before = this.known;
     const known = how(before);

@@ -1,29 +1,32 @@
-/** The parts that members told, as one record for each change of leadership. Pure. */
+/** Combines the members' history records into one record per leadership change. Pure. */
 import type { Link } from "../../raft/reason.ts";
 import type { GivenVote, HistoryStep, Lost, Part, Won } from "./part.ts";
 
-/** A node was elected: why, how, and what came of it. The keys are an interface: scripts find them in JSON. */
+/**
+ * One election, with its cause, steps and outcome. The keys appear in JSON output and must not
+ * change.
+ */
 export interface Change {
   readonly term: number;
-  /** When the elected node took its first step, by its own clock. */
+  /** When the elected node began its campaign, by its own clock. */
   readonly at: string;
   readonly leader: string;
-  /** The leader before; null at the founding. */
+  /** The previous leader; null at bootstrap. */
   readonly before: string | null;
   readonly cause: Cause;
-  /** Did its server take writes? */
+  /** Whether its server became writable. */
   readonly opened: boolean;
   readonly writesAway: ChangeDowntime | null;
   readonly votes: readonly GivenVote[];
   readonly steps: readonly HistoryStep[];
-  /** GTIDs of the leader before that nobody had acknowledged, and that it took back. */
+  /** The previous leader's rewound GTIDs. */
   readonly givenUp: string;
-  /** Why this leadership ended; null while it lasts, and where the node could not tell. */
+  /** Why this leadership ended; null while it lasts, or if the node could not record it. */
   readonly ended: (Cause & { readonly at: string }) | null;
 }
 
 export interface Cause {
-  /** Of the outermost reason, or of what the elected node saw. */
+  /** The name of the outermost reason, or of the campaign cause. */
   readonly name: string;
   readonly sentence: string;
   readonly reasons: readonly Link[];
@@ -31,7 +34,9 @@ export interface Cause {
 
 export interface ChangeDowntime {
   readonly ms: number;
-  /** Counted from the last word of the leader before, as that one could not tell itself. */
+  /**
+   * An upper bound, counted from the previous leader's last heartbeat because it left no record.
+   */
   readonly atMost: boolean;
 }
 
@@ -42,14 +47,14 @@ const forcedCause: Cause = {
   reasons: [],
 };
 
-/** The newest first. */
+/** Newest first. */
 export function changesOf(parts: readonly Part[], cluster: string): readonly Change[] {
   const own = parts.filter((part) => part.cluster === cluster);
   const lost = own.filter((part) => part.kind === "lost");
   const endOf = (id: string | undefined, term: number | undefined) =>
     lost.find((part) => part.node === id && part.term === term);
   const won = own.filter((part) => part.kind === "won");
-  const told = won.map((won): Change => {
+  const recorded = won.map((won): Change => {
     const { before } = won;
     const end = endOf(before?.id, before?.term);
     const own = endOf(won.node, won.term);
@@ -60,22 +65,25 @@ export function changesOf(parts: readonly Part[], cluster: string): readonly Cha
       before: before?.id ?? null,
       cause: won.forced ? forcedCause : end === undefined ? seenCause(won) : describeCause(end),
       opened: won.openMs !== null,
-      writesAway: awayOf(won, end, own),
+      writesAway: downtimeOf(won, end, own),
       votes: won.votes,
       steps: won.steps,
       givenUp: end?.givenUp ?? "",
       ended: own === undefined ? null : { at: own.at, ...describeCause(own) },
     };
   });
-  return [...told, ...untold(won, lost)].sort((left, right) => right.term - left.term);
+  return [...recorded, ...reconstructed(won, lost)].sort((left, right) => right.term - left.term);
 }
 
-/** Leaders that were gone before anybody had their part: the next one knew them, and the one before its own end. */
-function untold(won: readonly Won[], lost: readonly Lost[]): readonly Change[] {
+/**
+ * Reconstructs leaders that failed before their record spread, from the records of their successor
+ * and predecessor.
+ */
+function reconstructed(won: readonly Won[], lost: readonly Lost[]): readonly Change[] {
   return won.flatMap((next) => {
     const { before: leader } = next;
     if (leader === null || won.some(({ term }) => term === leader.term)) return [];
-    // What is older than all parts that are kept is forgotten.
+    // Do not reconstruct a term older than all retained records.
     if (![...won, ...lost].some(({ term }) => term < leader.term)) return [];
     const own = lost.find((part) => part.node === leader.id && part.term === leader.term);
     const former = lost.filter(({ term }) => term < leader.term)
@@ -87,7 +95,7 @@ function untold(won: readonly Won[], lost: readonly Lost[]): readonly Change[] {
       leader: leader.id,
       before: former?.node ?? null,
       cause: former === null
-        ? { name: "unknown", sentence: `${leader.id} could not tell why`, reasons: [] }
+        ? { name: "unknown", sentence: `${leader.id} left no record of the cause`, reasons: [] }
         : describeCause(former),
       opened: awayMs !== null,
       writesAway: awayMs === null ? null : { ms: awayMs, atMost: false },
@@ -99,52 +107,55 @@ function untold(won: readonly Won[], lost: readonly Lost[]): readonly Change[] {
   });
 }
 
-/** What the leader before told of its own end. */
+/** The cause according to the previous leader's own record. */
 export function describeCause(lost: Lost): Cause {
   const { reasons, node, sentence } = lost;
   const name = reasons[0]?.name ?? "unknown";
-  return { name, sentence: wordsFor(lost) ?? `${node} said: ${sentence}`, reasons };
+  return { name, sentence: commonCause(lost) ?? `${node}: ${sentence}`, reasons };
 }
 
-/** Frequent reasons as somebody else tells them; the others stay in the words of the node. */
-function wordsFor({ node, reasons: [reason], wish }: Lost): string | null {
+/** Rewords common reasons around the node's name. Null for the others. */
+function commonCause({ node, reasons: [reason], wish }: Lost): string | null {
   switch (reason?.name) {
     case "server_unavailable":
-      return `the MySQL of ${node} ${reason.health === "hung" ? "hung" : "was dead"}`;
+      return `MySQL on ${node} ${reason.health === "hung" ? "stopped responding" : "was down"}`;
     case "server_restarted":
-      return `the MySQL of ${node} was restarted`;
+      return `MySQL on ${node} was restarted`;
     case "server_closed":
-      return `somebody closed the MySQL of ${node} for writes`;
+      return `MySQL on ${node} was made read-only outside xenon`;
     case "agent_started":
-      return `the agent of ${node} was gone, alone or with its host`;
+      return `the agent or the host of ${node} went down`;
     case "quorum_silent":
-      return `${node} heard no majority any more`;
+      return `${node} lost contact with the majority`;
     case "handed_over": {
-      const asked = { leave: ", as its agent was told to stop", disable: ", to be switched off" };
-      return `${node} handed over to ${reason.node}${asked[wish as keyof typeof asked] ?? ""}`;
+      const asked = {
+        leave: " because its agent was stopping",
+        disable: " because it was being disabled",
+      };
+      return `${node} switched over to ${reason.node}${asked[wish as keyof typeof asked] ?? ""}`;
     }
     default:
       return null;
   }
 }
 
-/** What the elected node saw, where the leader before says nothing. */
+/** The cause as the elected node saw it, if the previous leader left no record. */
 function seenCause({ before, stood, silentMs }: Won): Cause {
-  const who = before?.id ?? "nobody";
+  const who = before?.id ?? "the previous leader";
   const silence = silentMs === null ? "" : ` for ${seconds(silentMs)}`;
   const sentences = {
-    founding: "the cluster was founded",
-    named: `${who} gave up and named its successor`,
-    asked: "an operator asked for it, and nobody led",
-    agent_gone: `no agent ran on ${who} any more`,
-    silence: `${who} was silent${silence}`,
+    founding: "the cluster was bootstrapped",
+    named: `${who} resigned and named its successor`,
+    asked: "an operator requested an election while there was no leader",
+    agent_gone: `the agent on ${who} was down`,
+    silence: `${who} was unreachable${silence}`,
   };
   return { name: stood, sentence: sentences[stood], reasons: [] };
 }
 
-function awayOf(won: Won, end: Lost | undefined, own: Lost | undefined): ChangeDowntime | null {
+function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): ChangeDowntime | null {
   const { silentMs, steps, before } = won;
-  // Nobody wrote to a leader that only handed over: its own change says for how long.
+  // An interim leader was never writable, and its own change already has the downtime.
   const interim = end !== undefined && !end.opened && end.reasons[0]?.name === "handed_over";
   if (before === null || interim) return null;
   if (end !== undefined && end.awayMs !== null) return { ms: end.awayMs, atMost: false };
@@ -154,7 +165,7 @@ function awayOf(won: Won, end: Lost | undefined, own: Lost | undefined): ChangeD
   return { ms: silentMs + openMs - elected.ms, atMost: true };
 }
 
-/** Where this one never opened: from its first step until somebody else did, by its own clock. */
+/** For a leader that never became writable: the time from its campaign until another one did. */
 function othersOpenMs({ at }: Won, own: Lost | undefined): number | null {
   if (own === undefined || own.opened || own.awayMs === null) return null;
   return Date.parse(own.at) + own.awayMs - Date.parse(at);

@@ -1,8 +1,8 @@
-/** The protocol tells its history after each event, and an error there would end the agent, a leader's too. */
+/** Keeps an error in the history, which runs after every Raft event, from ending the agent. */
 import { messageOf } from "../../lib/message_of.ts";
 import type { HistoryRecorder, Log } from "../ports.ts";
 
-/** The same chronicle, which ends at its first error and throws none. */
+/** Wraps a recorder so that it never throws, and stops at its first error. */
 export function guardHistory(chronicle: HistoryRecorder, log: Log): HistoryRecorder {
   let broken = false;
   const write = (what: () => void) => {
@@ -12,7 +12,7 @@ export function guardHistory(chronicle: HistoryRecorder, log: Log): HistoryRecor
     } catch (error) {
       broken = true;
       const because = messageOf(error);
-      log.write("error", `No more history until this agent is started again: ${because}`, {});
+      log.write("error", `History recording is off until the agent restarts: ${because}`, {});
     }
   };
   return {

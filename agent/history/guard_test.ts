@@ -3,7 +3,7 @@ import type { State } from "../../raft/state.ts";
 import { position } from "../positions.ts";
 import { guardHistory } from "./guard.ts";
 
-Deno.test("harmless() ends a history at its first error, says so once, and the protocol goes on", () => {
+Deno.test("guardHistory() stops recording at the first error, logs it once and does not throw", () => {
   const said: string[] = [];
   const told: string[] = [];
   const chronicle = guardHistory({
@@ -18,5 +18,5 @@ Deno.test("harmless() ends a history at its first error, says so once, and the p
   chronicle.promotes("open the server", 3);
   chronicle.tookBack(position(""), position(""));
   assert.deepEqual(told, ["changed"]);
-  assert.deepEqual(said, ["No more history until this agent is started again: no such step"]);
+  assert.deepEqual(said, ["History recording is off until the agent restarts: no such step"]);
 });

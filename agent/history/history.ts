@@ -1,15 +1,15 @@
 /**
- * The changes of leadership that this node had a part in or heard of from others, in a file of its own: no vote
- * depends on it, so a damaged one is set aside and a new one begun.
+ * The file of leadership changes that this node took part in or learned from others. No vote
+ * depends on it, so a damaged file is set aside and a new one is started.
  */
 import { isRecord, parseJson } from "../rpc/json.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Clock, Files, Log } from "../ports.ts";
 import { joinParts, type Part, readParts } from "./part.ts";
 
-/** Raise it when an older agent must not write. A file of this version can be read for ever. */
+/** Raise it when older agents must not write the file. Files of this version must stay readable. */
 const historyVersion = 1;
-/** The disk has more urgent work while a leader opens. */
+/** Delays the write, because a promotion has more urgent disk work. */
 const saveAfterMs = 500;
 
 export interface HistoryOptions {
@@ -19,7 +19,6 @@ export interface HistoryOptions {
   readonly log: Log;
 }
 
-/** One for each agent. */
 export class History {
   readonly #options: HistoryOptions;
   readonly #writable: boolean;
@@ -32,7 +31,7 @@ export class History {
     this.#writable = writable;
   }
 
-  /** Never rejects: an agent without its history does all its work. */
+  /** Never rejects: the agent works without its history. */
   static async open(options: HistoryOptions): Promise<History> {
     const { files, path, log } = options;
     try {
@@ -40,12 +39,16 @@ export class History {
       const document = text === null ? { version: historyVersion, parts: [] } : parseJson(text);
       const { version, parts } = isRecord(document) ? document : {};
       if (typeof version === "number" && version > historyVersion) {
-        log.write("warning", `The history "${path}" is of a later version and stays as it is`, {});
+        log.write(
+          "warning",
+          `The history "${path}" is from a later version and will not be updated`,
+          {},
+        );
         return new History(options, readParts(parts), false);
       }
       if (version === historyVersion) return new History(options, readParts(parts), true);
       await files.writeDurably("keepHistory", `${path}.damaged`, text ?? "");
-      log.write("warning", `The history is damaged: it is kept as "${path}.damaged"`, {});
+      log.write("warning", `The history is damaged: it was saved as "${path}.damaged"`, {});
       return new History(options, [], true);
     } catch (error) {
       log.write("warning", `Cannot read the history: ${messageOf(error)}`, {});
@@ -53,12 +56,12 @@ export class History {
     }
   }
 
-  /** The newest first. */
+  /** Newest first. */
   get parts(): readonly Part[] {
     return this.#parts;
   }
 
-  /** Takes what is new in these; it is on disk soon. */
+  /** Merges new records and schedules a write. */
   add(parts: readonly Part[]): void {
     const joined = joinParts(this.#parts, parts);
     const known = new Set(this.#parts);
@@ -67,7 +70,7 @@ export class History {
     this.#cancel ??= this.#options.clock.after(saveAfterMs, () => void this.save());
   }
 
-  /** Writes what is not on disk yet. */
+  /** Writes pending changes. */
   async save(): Promise<void> {
     if (this.#cancel === null) return;
     this.#cancel();
@@ -81,7 +84,7 @@ export class History {
   }
 }
 
-/** The parts in the text of a history, for who only reads it. */
+/** Parses a history file for read-only use. */
 export function partsIn(text: string | null): readonly Part[] {
   const document = parseJson(text ?? "");
   return isRecord(document) ? readParts(document.parts) : [];

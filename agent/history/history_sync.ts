@@ -1,4 +1,7 @@
-/** The others' history, asked for after each change of leadership, so that any member can tell it later. */
+/**
+ * Fetches the other members' history after each leadership change, so that any member can report
+ * it.
+ */
 import type { State } from "../../raft/state.ts";
 import type { Membership } from "../../raft/types.ts";
 import type { Clock, Peers } from "../ports.ts";
@@ -6,8 +9,8 @@ import type { Part } from "./part.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 
 /**
- * The first round is before the new leader's server can count as hung, for its cooldown. By the second one the former
- * leader has told all; who was away has so later.
+ * The first round comes before the new primary can count as hung, so that its cooldown is known. By
+ * the second, the former leader's record is complete. Later rounds reach members that were down.
  */
 const afterChangeMs = [500, 2_500, 10_000, 30_000] as const;
 const laterMs = 600_000;
@@ -20,7 +23,7 @@ export interface HistorySyncOptions {
   readonly add: (parts: readonly Part[]) => void;
 }
 
-/** Nothing runs before the first change that it hears of. */
+/** Idle until the first writable leader is known. */
 export class HistorySync {
   readonly #options: HistorySyncOptions;
   #membership: Membership | null = null;
@@ -33,7 +36,7 @@ export class HistorySync {
     this.#options = options;
   }
 
-  /** After every event of the protocol. */
+  /** Called after every Raft event. */
   changed(state: State): void {
     this.#membership = state.durable.membership;
     const led = writableLeader(state, this.#options.self);
@@ -57,7 +60,7 @@ export class HistorySync {
     });
   }
 
-  /** An earlier version has no history, and others may be away: then there is nothing to take. */
+  /** Ignores members that are unreachable or too old to have a history. */
   async #ask(): Promise<void> {
     const { peers, add, self } = this.#options;
     const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];
@@ -73,7 +76,7 @@ export class HistorySync {
   }
 }
 
-/** Names the leader that takes writes and its term; null while there is none. */
+/** The writable leader and its term as one string, or null. */
 export function writableLeader(state: State, self: string): string | null {
   if (state.role === "leader") {
     return state.stage === "leading" ? `${self} ${state.durable.term}` : null;

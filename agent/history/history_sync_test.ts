@@ -27,7 +27,7 @@ function following(term: number, opened: boolean): State {
   return { role: "follower", leader, durable: { membership: { members } } } as unknown as State;
 }
 
-Deno.test("the others are asked for their history after each change, and now and then", async () => {
+Deno.test("the other members' history is fetched after each change, and then periodically", async () => {
   const clock = new FakeClock();
   const asked: string[] = [];
   const taken: Part[] = [];

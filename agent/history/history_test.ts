@@ -6,7 +6,7 @@ import type { Part } from "./part.ts";
 
 const path = "/meta/history.json";
 
-/** As the first version wrote it: every later one must read it. */
+/** A file as the first release wrote it. Every later release must read it. */
 const firstVersion = `{"version":1,"parts":[{"kind":"won","cluster":"c","term":5,"node":"b","at":` +
   `"2026-07-31T15:58:00.000Z","revision":2,"before":{"id":"a","term":4},"stood":"named",` +
   `"silentMs":40,"votes":[{"node":"c","granted":"yes","held":null}],"steps":[{"name":"elected",` +
@@ -50,7 +50,7 @@ function won(term: number, more: Partial<Part> = {}): Part {
   return { ...told, ...rest, ...more } as Part;
 }
 
-Deno.test("a history of the first version is read, and written back as it was", async () => {
+Deno.test("a history file of the first release is read and written back unchanged", async () => {
   const { texts, open, warnings } = disk(firstVersion);
   const history = await open();
   assert.deepEqual(history.parts.map(({ kind }) => kind), ["won", "lost"]);
@@ -65,7 +65,7 @@ Deno.test("a history of the first version is read, and written back as it was", 
   assert.deepEqual(warnings, []);
 });
 
-Deno.test("a damaged history is kept aside, and a later one is never written", async () => {
+Deno.test("a damaged history is set aside, and one from a later release is never written", async () => {
   const damaged = disk(firstVersion.slice(0, 200));
   const history = await damaged.open();
   history.add([won(6)]);
@@ -78,10 +78,10 @@ Deno.test("a damaged history is kept aside, and a later one is never written", a
   await kept.save();
   assert.equal(later.texts.get(path), '{"version":2,"parts":[]}');
   assert.equal(kept.parts.length, 1);
-  assert.match(later.warnings.join(), /of a later version and stays as it is/);
+  assert.match(later.warnings.join(), /from a later version and will not be updated/);
 });
 
-Deno.test("a history has an end: the newest parts stay, and the newest telling of each", async () => {
+Deno.test("the history is bounded, and keeps the latest revision of the newest records", async () => {
   const history = await disk(null).open();
   history.add(Array.from({ length: 500 }, (_, term) => won(term + 1)));
   assert.equal(history.parts.length, 200);
@@ -94,7 +94,7 @@ Deno.test("a history has an end: the newest parts stay, and the newest telling o
   assert.equal(history.parts[0]?.term, 502);
 });
 
-Deno.test("a leader that was gone before it told anything is known by its neighbours in time", () => {
+Deno.test("a leader that left no record is reconstructed from its predecessor and successor", () => {
   const handedOver = {
     kind: "lost",
     cluster: "c",
@@ -120,11 +120,11 @@ Deno.test("a leader that was gone before it told anything is known by its neighb
     true,
     handedOver.at,
   ]);
-  // What is older than everything that is kept is not made up.
+  // Terms older than all retained records are not reconstructed.
   assert.deepEqual(changesOf([later], "c").map(({ term }) => term), [4]);
 });
 
-Deno.test("writes were away until the leader after one that only handed over, and it does not say less", () => {
+Deno.test("write downtime lasts until the successor of an interim leader is writable", () => {
   const rest = {
     cluster: "c",
     at: "2026-08-01T00:00:02.500Z",

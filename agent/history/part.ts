@@ -1,63 +1,63 @@
 /**
- * What one node knows of a change of leadership: who won a term tells how, who lost one tells why. Together
- * they are the record of a change, see `changes.ts`.
+ * One node's record of a leadership change: the winner records how it was elected, and the former
+ * leader why it stopped. `changes.ts` combines them.
  */
 import * as v from "valibot";
 import type { Link } from "../../raft/reason.ts";
 
-/** Told by the node that was elected. */
-export interface Won extends Told {
+/** Recorded by the elected node. */
+export interface Won extends PartBase {
   readonly kind: "won";
-  /** The last leader that it knew; null at the founding. */
+  /** The last leader that it knew; null at bootstrap. */
   readonly before: { readonly id: string; readonly term: number } | null;
   readonly stood: CampaignCause;
   /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
   readonly forced?: boolean;
-  /** How long it had not heard that leader when it was elected; null where it never did. */
+  /** Time from that leader's last heartbeat to the election; null if it never heard one. */
   readonly silentMs: number | null;
   readonly votes: readonly GivenVote[];
   readonly steps: readonly HistoryStep[];
-  /** From its first step to its server's opening; null while that did not come. */
+  /** Time from its first step until its server was writable, or null. */
   readonly openMs: number | null;
 }
 
-/** Told by the node that led. */
-export interface Lost extends Told {
+/** Recorded by the former leader. */
+export interface Lost extends PartBase {
   readonly kind: "lost";
-  /** Why it stopped to lead, the outermost reason first. */
+  /** Why its leadership ended, outermost reason first. */
   readonly reasons: readonly Link[];
   readonly sentence: string;
-  /** Did its server ever take writes in that term? */
+  /** Whether its server was ever writable in that term. */
   readonly opened: boolean;
-  /** Until it heard that a leader takes writes again; null where it did not. */
+  /** Time until it heard of a writable leader again, or null. */
   readonly awayMs: number | null;
-  /** GTIDs that nobody had acknowledged, and that it took back. */
+  /** Its rewound GTIDs. */
   readonly givenUp: string;
-  /** What an operator, or a signal to stop, had asked for: leave or disable. */
+  /** The pending request from an operator or stop signal: leave or disable. */
   readonly wish: string | null;
 }
 
 export type Part = Won | Lost;
 
-interface Told {
+interface PartBase {
   readonly cluster: string;
   /** The term that was won or lost. */
   readonly term: number;
   readonly node: string;
-  /** ISO 8601 by the clock of that node. */
+  /** ISO 8601, by that node's clock. */
   readonly at: string;
-  /** Of two tellings of the same the higher one counts. */
+  /** A higher revision of the same record replaces a lower one. */
   readonly revision: number;
 }
 
-/** What made a node stand. The names are an interface: scripts find them in JSON. */
+/** Why a node campaigned. The names appear in JSON output and must not change. */
 export const campaignCauses = [
   "founding",
   /** The former leader named it as its successor. */
   "named",
-  /** An operator asked for it where nobody led. */
+  /** An operator requested it while there was no leader. */
   "asked",
-  /** The host of the leader said that its agent is gone. */
+  /** The leader's host refused connections to its agent. */
   "agent_gone",
   "silence",
 ] as const;
@@ -66,7 +66,7 @@ export type CampaignCause = typeof campaignCauses[number];
 export interface GivenVote {
   readonly node: string;
   readonly granted: string;
-  /** GTID set that the voter held; null for one that is too long to keep. */
+  /** The voter's GTID set; null if it is too long to store. */
   readonly held: string | null;
 }
 
@@ -74,23 +74,23 @@ export interface HistoryStep {
   /** asking, freezing, voting, elected, promoting or open. */
   readonly name: string;
   readonly sentence: string;
-  /** Since the first step. */
+  /** Time since the first step. */
   readonly ms: number;
 }
 
 const partsMax = 200;
-/** Of the whole file, and so of one answer. */
+/** The limit for the whole file, and so for one RPC reply. */
 const charactersMax = 400_000;
 const setCharactersMax = 2_000;
-const sentenceCharactersMax = 500;
+const messageCharactersMax = 500;
 const stepsMax = 60;
 
 const text = v.pipe(v.string(), v.maxLength(charactersMax));
 const number = v.pipe(v.number(), v.finite());
-const told = { cluster: text, term: number, node: text, at: text, revision: number };
+const baseFields = { cluster: text, term: number, node: text, at: text, revision: number };
 const wonSchema = v.object({
   kind: v.literal("won"),
-  ...told,
+  ...baseFields,
   before: v.nullable(v.object({ id: text, term: number })),
   stood: v.picklist(campaignCauses),
   forced: v.exactOptional(v.boolean()),
@@ -101,7 +101,7 @@ const wonSchema = v.object({
 });
 const lostSchema = v.object({
   kind: v.literal("lost"),
-  ...told,
+  ...baseFields,
   reasons: v.array(v.looseObject({ name: text })),
   sentence: text,
   opened: v.boolean(),
@@ -111,7 +111,7 @@ const lostSchema = v.object({
 });
 const partSchema = v.variant("kind", [wonSchema, lostSchema]);
 
-/** Those that can be read: a later version may tell of more. */
+/** Skips records that cannot be decoded, such as new kinds from a later release. */
 export function readParts(values: unknown): readonly Part[] {
   if (!Array.isArray(values)) return [];
   return values.slice(0, partsMax).flatMap((value) => {
@@ -120,14 +120,17 @@ export function readParts(values: unknown): readonly Part[] {
   });
 }
 
-/** Both lists as one: the newest telling of each part, the newest terms, as many as are kept. */
+/**
+ * Merges two lists, keeping the latest revision of each record and the newest records up to the
+ * limits.
+ */
 export function joinParts(one: readonly Part[], other: readonly Part[]): readonly Part[] {
   const parts = new Map<string, Part>();
   for (const part of [...one, ...other]) {
     const known = parts.get(keyOf(part));
     if (known === undefined || part.revision > known.revision) parts.set(keyOf(part), part);
   }
-  // By time: the terms of a cluster that this node was in before say nothing about this one's.
+  // Sort by time, because the terms of this node's earlier clusters are not comparable.
   const newest = [...parts.values()].sort((left, right) =>
     left.at < right.at ? 1 : left.at > right.at ? -1 : right.term - left.term
   );
@@ -144,12 +147,12 @@ function keyOf({ cluster, term, node, kind }: Part): string {
   return [cluster, term, node, kind].join(" ");
 }
 
-/** A set that is short enough to keep. */
+/** Null if the set is too long to store. */
 export function truncateSet(set: string): string | null {
   return set.length <= setCharactersMax ? set : null;
 }
 
-/** Reasons without facts that are too long to keep. */
+/** Drops details that are too long to store. */
 export function truncateReasons(reasons: readonly Link[]): readonly Link[] {
   const short = (value: unknown) => typeof value !== "string" || value.length <= setCharactersMax;
   return reasons.map(({ name, ...facts }) => {
@@ -160,13 +163,12 @@ export function truncateReasons(reasons: readonly Link[]): readonly Link[] {
   });
 }
 
-/** A sentence that is short enough to keep. */
 export function truncateMessage(sentence: string): string {
-  const short = sentence.slice(0, sentenceCharactersMax);
+  const short = sentence.slice(0, messageCharactersMax);
   return short === sentence ? sentence : `${short}...`;
 }
 
-/** Steps as many as are kept: the first ones tell the cause, the last ones the end. */
+/** Keeps the first steps, which show the cause, and the last, which show the outcome. */
 export function truncateSteps(steps: readonly HistoryStep[]): readonly HistoryStep[] {
   if (steps.length <= stepsMax) return steps;
   return [...steps.slice(0, stepsMax / 2), ...steps.slice(-stepsMax / 2)];

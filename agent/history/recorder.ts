@@ -1,6 +1,6 @@
 /**
- * Watches the protocol's state and writes down each change of leadership in which this node has a part: what
- * made it stand and how it opened, or why it stopped to lead and how long writes were away.
+ * Observes the Raft state and records each leadership change that involves this node: why it
+ * campaigned and how it was promoted, or why it stopped leading and how long writes were down.
  */
 import { chain, type Reason } from "../../raft/reason.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
@@ -20,64 +20,66 @@ import {
 
 export interface RecorderOptions {
   readonly config: Pick<Config, "id" | "positions">;
-  /** The wall clock as ISO 8601, for people. */
+  /** Wall-clock time in ISO 8601, for display. */
   readonly date: () => string;
-  /** What is known of earlier changes. */
+  /** The records of earlier changes. */
   readonly known: () => readonly Part[];
-  /** Takes a part, or another telling of it. */
+  /** Receives a new record, or a new revision of one. */
   readonly told: (part: Part) => void;
 }
 
-/** An election from the first step of this node on. */
-interface Standing {
+/** This node's current campaign. */
+interface Campaign {
   readonly at: Millis;
   readonly date: string;
   readonly stood: CampaignCause;
   readonly steps: HistoryStep[];
 }
 
-/** One for each agent. */
 export class Recorder {
   readonly #options: RecorderOptions;
   #former: State | null = null;
-  #standing: Standing | null = null;
+  #campaign: Campaign | null = null;
   #won: Won | null = null;
   #lost: (Lost & { readonly since: Millis }) | null = null;
-  /** When a planned hand-over closed the server. */
-  #closingAt: { readonly at: Millis; readonly date: string } | null = null;
+  /** When the demotion for a switchover began. */
+  #demotingAt: { readonly at: Millis; readonly date: string } | null = null;
 
   constructor(options: RecorderOptions) {
     this.#options = options;
   }
 
-  /** After every event of the protocol. */
+  /** Called after every Raft event. */
   changed(state: State, at: Millis): void {
     const former = this.#former;
     this.#former = state;
     if (former === null || former === state) return;
-    if (state.role === "candidate") this.#stands(former, state, at);
-    if (state.role === "leader") this.#leads(former, state, at);
-    else if (former.role === "leader") this.#ends(former, { state, at });
+    if (state.role === "candidate") this.#onCandidate(former, state, at);
+    if (state.role === "leader") this.#onLeader(former, state, at);
+    else if (former.role === "leader") this.#onLeadershipEnd(former, { state, at });
     if (state.role === "follower" && state.leader !== null) {
-      this.#standing = null;
-      if (state.leader.opened) this.#relieved(state.leader.term, at);
+      this.#campaign = null;
+      if (state.leader.opened) this.#onWritable(state.leader.term, at);
     }
   }
 
-  /** What a promotion does, as it happens. */
+  /** Records the progress of a promotion. */
   promotes(sentence: string, at: Millis): void {
     this.#step("promoting", sentence, at);
   }
 
-  /** The server gave up what nobody had acknowledged. */
+  /** Records a rewind. */
   tookBack(before: Position, held: Position): void {
     const lost = this.#lost ?? this.#lostBefore();
     if (lost === null) return;
     const givenUp = truncateSet(this.#options.config.positions.subtract(before, held)) ?? "";
-    this.#tellLost({ ...lost, givenUp });
+    this.#recordLost({ ...lost, givenUp });
   }
 
-  /** What this node lost before its agent was started; where it could not tell then, it is told now. */
+  /**
+   * The record of a leadership that ended before this agent started. It is created if it is
+   * missing.
+   */
   #lostBefore(): (Lost & { readonly since: Millis }) | null {
     const { durable } = this.#former ?? {};
     const { lastLeader = null, membership = null } = durable ?? {};
@@ -107,37 +109,37 @@ export class Recorder {
     };
   }
 
-  #stands(former: State, state: Candidate, at: Millis): void {
+  #onCandidate(former: State, state: Candidate, at: Millis): void {
     if (former.role !== "candidate") {
-      // Of rounds that were lost before only the cause of the first one is worth telling.
-      const stood = this.#standing?.stood ?? stoodFor(former, state);
-      this.#standing = { at, date: this.#options.date(), stood, steps: [] };
+      // After lost elections, keep the cause of the first one.
+      const stood = this.#campaign?.stood ?? campaignCause(former, state);
+      this.#campaign = { at, date: this.#options.date(), stood, steps: [] };
     }
     if (former.role === "candidate" && former.phase === state.phase) return;
     this.#step(state.phase, phases[state.phase], at);
   }
 
-  #leads(former: State, state: Leader, at: Millis): void {
-    // An agent that was started in a pause leads on: nothing has changed.
+  #onLeader(former: State, state: Leader, at: Millis): void {
+    // A leadership that resumes during a pause is not a change.
     if (former.role === "fencing" && former.lookBy !== null) return;
     if (former.role !== "leader") this.#elected(former, state, at);
     if (state.handover?.stage === "closing") {
-      this.#closingAt ??= { at, date: this.#options.date() };
+      this.#demotingAt ??= { at, date: this.#options.date() };
     } else {
-      this.#closingAt = null;
+      this.#demotingAt = null;
     }
     const opened = state.stage === "leading" &&
       (former.role !== "leader" || former.stage === "promoting");
-    if (!opened || this.#won === null || this.#standing === null) return;
-    this.#step("open", "takes writes", at);
-    this.#tellWon({ ...this.#won, openMs: Math.round(at - this.#standing.at) });
-    this.#relieved(state.durable.term, at);
-    this.#standing = null;
+    if (!opened || this.#won === null || this.#campaign === null) return;
+    this.#step("open", "is writable", at);
+    this.#recordWon({ ...this.#won, openMs: Math.round(at - this.#campaign.at) });
+    this.#onWritable(state.durable.term, at);
+    this.#campaign = null;
   }
 
   #elected(former: State, state: Leader, at: Millis): void {
     const { durable: { membership, term }, votes } = state;
-    this.#standing ??= { at, date: this.#options.date(), stood: "founding", steps: [] };
+    this.#campaign ??= { at, date: this.#options.date(), stood: "founding", steps: [] };
     const granted = Object.entries(votes).filter(([, vote]) => vote.granted !== "no");
     const voters = [this.#options.config.id, ...granted.map(([id]) => id)];
     this.#step("elected", `elected by ${voters.join(", ")}`, at);
@@ -145,15 +147,15 @@ export class Recorder {
     const before = former.durable.lastLeader ?? this.#lastLeader(cluster);
     const { leaderHeardAt } = former;
     const forced = (membership?.override?.term ?? 0) > (before?.term ?? 0);
-    this.#tellWon({
+    this.#recordWon({
       kind: "won",
       cluster,
       term,
       node: this.#options.config.id,
-      at: this.#standing.date,
+      at: this.#campaign.date,
       revision: 0,
       before,
-      stood: before === null ? "founding" : this.#standing.stood,
+      stood: before === null ? "founding" : this.#campaign.stood,
       ...forced ? { forced } : {},
       silentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
       votes: granted.map(([node, vote]) => {
@@ -164,21 +166,24 @@ export class Recorder {
     });
   }
 
-  /** A node that handed over knows no leader before the next one is heard. */
+  /** After a switchover `lastLeader` is null, so use the history. */
   #lastLeader(cluster: string): Won["before"] {
     const [last] = this.#options.known().filter((part) => part.cluster === cluster)
       .sort((left, right) => right.term - left.term);
     return last === undefined ? null : { id: last.node, term: last.term };
   }
 
-  #ends(former: Leader, { state, at }: { readonly state: State; readonly at: Millis }): void {
+  #onLeadershipEnd(
+    former: Leader,
+    { state, at }: { readonly state: State; readonly at: Millis },
+  ): void {
     const { durable: { membership, term } } = former;
     const why: Reason = (state.role === "fencing" ? state.because : state.why) ??
       { name: "server_closing" };
-    const begun = this.#closingAt ?? { at, date: this.#options.date() };
-    this.#closingAt = null;
-    this.#standing = null;
-    this.#tellLost({
+    const begun = this.#demotingAt ?? { at, date: this.#options.date() };
+    this.#demotingAt = null;
+    this.#campaign = null;
+    this.#recordLost({
       kind: "lost",
       cluster: membership?.cluster ?? "",
       term,
@@ -195,32 +200,32 @@ export class Recorder {
     });
   }
 
-  /** Somebody takes writes again. */
-  #relieved(term: number, at: Millis): void {
+  /** A leader is writable again. */
+  #onWritable(term: number, at: Millis): void {
     const lost = this.#lost;
-    // What was lost before the agent started has no time by this clock.
+    // A leadership that ended before this agent started has no monotonic start time.
     if (lost === null || lost.awayMs !== null || Number.isNaN(lost.since)) return;
     if (term <= lost.term) return;
-    this.#tellLost({ ...lost, awayMs: Math.round(at - lost.since) });
+    this.#recordLost({ ...lost, awayMs: Math.round(at - lost.since) });
   }
 
   #step(name: string, sentence: string, at: Millis): void {
-    const standing = this.#standing;
-    if (standing === null) return;
-    standing.steps.push({
+    const campaign = this.#campaign;
+    if (campaign === null) return;
+    campaign.steps.push({
       name,
       sentence: truncateMessage(sentence),
-      ms: Math.round(at - standing.at),
+      ms: Math.round(at - campaign.at),
     });
   }
 
-  #tellWon(won: Won): void {
-    const steps = truncateSteps([...this.#standing?.steps ?? []]);
+  #recordWon(won: Won): void {
+    const steps = truncateSteps([...this.#campaign?.steps ?? []]);
     this.#won = { ...won, steps, revision: won.revision + 1 };
     this.#options.told(this.#won);
   }
 
-  #tellLost(lost: Lost & { readonly since: Millis }): void {
+  #recordLost(lost: Lost & { readonly since: Millis }): void {
     this.#lost = { ...lost, revision: lost.revision + 1 };
     const { since: _since, ...part } = this.#lost;
     this.#options.told(part);
@@ -228,12 +233,12 @@ export class Recorder {
 }
 
 const phases = {
-  asking: "asks who would vote for it",
+  asking: "requests pre-votes",
   freezing: "stops its receiver",
-  voting: "votes for itself and asks the others",
+  voting: "requests votes",
 } as const;
 
-function stoodFor(former: State, state: Candidate): CampaignCause {
+function campaignCause(former: State, state: Candidate): CampaignCause {
   if (state.consented) return "named";
   if (state.wish?.kind === "stand") return "asked";
   const { lastLeader } = former.durable;

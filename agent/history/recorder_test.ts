@@ -9,7 +9,7 @@ import { Recorder } from "./recorder.ts";
 
 const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
 
-/** A member of cluster "c" that writes down what it sees; `at` moves only as the story says. */
+/** A member of cluster "c" with a recorder. The test controls the time. */
 function member(id: string, known: readonly Part[] = []) {
   let parts = known;
   const recorder = new Recorder({
@@ -39,7 +39,7 @@ function state(role: State["role"], term: number, more: Record<string, unknown> 
 const a = { id: "a", term: 4 };
 const votes = { c: { granted: "yes", held: `${uuid}:1-9` }, d: { granted: "no", held: "" } };
 
-/** b is elected in term 5 and opens. */
+/** b is elected in term 5 and promoted. */
 function elects(recorder: Recorder, former: Record<string, unknown>): void {
   const before = { lastLeader: a, leaderHeardAt: 1_000, ...former };
   recorder.changed(state("follower", 4, before), 1_500);
@@ -51,13 +51,13 @@ function elects(recorder: Recorder, former: Record<string, unknown>): void {
   recorder.changed(state("leader", 5, { ...elected, stage: "leading" }), 4_250);
 }
 
-Deno.test("the elected node tells why it stood, who voted, each step, and when it opened", () => {
+Deno.test("the elected node records the cause, the votes, each step and the promotion time", () => {
   const { recorder, parts } = member("b");
   elects(recorder, {});
   const [change] = changesOf(parts(), "c");
   assert.deepEqual(change?.cause, {
     name: "silence",
-    sentence: "a was silent for 3.0 s",
+    sentence: "a was unreachable for 3.0 s",
     reasons: [],
   });
   assert.deepEqual(change?.steps.map(({ name, ms }) => [name, ms]), [
@@ -69,11 +69,11 @@ Deno.test("the elected node tells why it stood, who voted, each step, and when i
   ]);
   assert.deepEqual(change?.votes, [{ node: "c", granted: "yes", held: `${uuid}:1-9` }]);
   assert.deepEqual([change?.leader, change?.before, change?.opened], ["b", "a", true]);
-  // From a's last word to the opening.
+  // From a's last heartbeat until b is writable.
   assert.deepEqual(change?.writesAway, { ms: 3_250, atMost: true });
 });
 
-Deno.test("an election counts from the round that was won, and keeps why the first one began", () => {
+Deno.test("an election is timed from the winning round and keeps the first round's cause", () => {
   const { recorder, parts } = member("b");
   const before = { lastLeader: a, leaderHeardAt: 1_000 };
   recorder.changed(state("follower", 4, { ...before, gone: { a: 1_600 } }), 1_700);
@@ -89,7 +89,7 @@ Deno.test("an election counts from the round that was won, and keeps why the fir
   assert.deepEqual(change?.writesAway, { ms: 3_250, atMost: true });
 });
 
-Deno.test("the leader before tells the cause, and measures how long writes were away", () => {
+Deno.test("the previous leader records the cause and measures the write downtime", () => {
   const one = member("a");
   const led = { stage: "leading", votes: {}, handover: null };
   one.recorder.changed(state("leader", 4, led), 100);
@@ -103,12 +103,12 @@ Deno.test("the leader before tells the cause, and measures how long writes were 
   elects(other.recorder, { consented: true });
   const [change] = changesOf(joinParts(one.parts(), other.parts()), "c");
   assert.equal(change?.cause.name, "server_unavailable");
-  assert.equal(change?.cause.sentence, "the MySQL of a was dead");
+  assert.equal(change?.cause.sentence, "MySQL on a was down");
   assert.deepEqual(change?.writesAway, { ms: 400, atMost: false });
   assert.equal(change?.givenUp, `${uuid}:8-9`);
 });
 
-Deno.test("a planned hand-over counts from the closing of the server", () => {
+Deno.test("a switchover is timed from the demotion", () => {
   const { recorder, parts } = member("a");
   const led = { stage: "leading", votes: {} };
   recorder.changed(state("leader", 4, { ...led, handover: null }), 100);
@@ -121,7 +121,7 @@ Deno.test("a planned hand-over counts from the closing of the server", () => {
   assert.deepEqual([part.reasons[0]?.name, part.awayMs], ["handed_over", 150]);
 });
 
-Deno.test("a hand-over that is given up is no change", () => {
+Deno.test("an aborted switchover is not recorded", () => {
   const { recorder, parts } = member("a");
   const led = { stage: "leading", votes: {} };
   recorder.changed(state("leader", 4, { ...led, handover: null }), 100);
@@ -130,14 +130,14 @@ Deno.test("a hand-over that is given up is no change", () => {
   assert.deepEqual(parts(), []);
 });
 
-Deno.test("an agent that was gone with its host tells later what it took back", () => {
+Deno.test("after a host crash, the agent records the rewind once it is back", () => {
   const { recorder, parts } = member("a");
   recorder.changed(state("follower", 4, { lastLeader: a }), 10);
   recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-8`));
   const [part] = parts();
   assert.ok(part?.kind === "lost");
   assert.deepEqual([part.term, part.givenUp, part.awayMs], [4, `${uuid}:9`, null]);
-  // Told again after another start, it is the same part.
+  // After another restart, the same record is updated.
   const again = member("a", parts());
   again.recorder.changed(state("follower", 5, { lastLeader: a }), 10);
   again.recorder.tookBack(position(`${uuid}:1-9`), position(`${uuid}:1-7`));

@@ -8,34 +8,34 @@ async function judge(name: string, command: string) {
   return await checkCommandSyntax((read as typeof read & { readonly kind: "config" }).config);
 }
 
-Deno.test("a command that bash cannot read is named, and never quoted", async () => {
+Deno.test("a command with a syntax error is named but never quoted", async () => {
   const good = "test ! -e /etc/stay || { echo 'month end'; exit 1; }";
   const none = { problems: [], warnings: [] };
-  for (const name of ["leader-check-command", "handover-check-command", "leader-start-command"]) {
+  for (const name of ["leader-check-command", "switchover-check-command", "leader-start-command"]) {
     assert.deepEqual(await judge(name, good), none);
     assert.deepEqual(await judge(name, "touch /absent/a; exit 1"), none, "nothing of it runs");
   }
-  const open = "raft.leader-check-command: bash cannot read it: unexpected end of file";
+  const open = "raft.leader-check-command: bash cannot parse it: unexpected end of file";
   assert.deepEqual(await judge("leader-check-command", "if true; then"), {
     problems: [open],
     warnings: [],
   });
-  const { problems: [quoted] } = await judge("handover-check-command", "s3cret )");
+  const { problems: [quoted] } = await judge("switchover-check-command", "s3cret )");
   assert.equal(
     quoted,
-    "raft.handover-check-command: bash cannot read it: unexpected token `)'",
+    "raft.switchover-check-command: bash cannot parse it: unexpected token `)'",
   );
-  const { problems: [hidden] } = await judge("handover-check-command", "( a ) s3cret");
-  assert.equal(hidden, "raft.handover-check-command: bash cannot read it: syntax error");
+  const { problems: [hidden] } = await judge("switchover-check-command", "( a ) s3cret");
+  assert.equal(hidden, "raft.switchover-check-command: bash cannot parse it: syntax error");
 });
 
-Deno.test("an agent of 0.1.0 started with any hook, so there it is a warning", async () => {
+Deno.test("an invalid start or stop command is only a warning, as 0.1.0 accepted it", async () => {
   for (const name of ["leader-start-command", "leader-stop-command"]) {
     const { problems, warnings } = await judge(name, "echo 's3cret");
     const because = "unexpected EOF while looking for matching `''";
     assert.deepEqual([problems, warnings], [
       [],
-      [`raft.${name}: bash cannot read it: ${because}`],
+      [`raft.${name}: bash cannot parse it: ${because}`],
     ]);
   }
 });

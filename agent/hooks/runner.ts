@@ -1,6 +1,6 @@
 /**
- * The operator's commands at a change of leadership, as in the original: a text for the shell, from
- * the configuration only. Nothing is pasted into it; facts go in as environment variables.
+ * Runs the operator's hook commands. As in radondb/xenon they are shell commands, taken only from
+ * the configuration. Values are passed in environment variables and never interpolated.
  */
 import { describeEnd, type ProcessResult } from "../../lib/process_end.ts";
 import { run, succeeded } from "../../lib/process.ts";
@@ -11,22 +11,25 @@ export interface HookSettings {
   readonly start: string | null;
   readonly stop: string | null;
   readonly limitMs: number;
-  /** Those that may say no, and the most that one may take. */
+  /** The commands that can veto a promotion or switchover. `checkMs` is their timeout. */
   readonly checks: { readonly leader: string | null; readonly handover: string | null };
   readonly checkMs: number;
 }
 
-/** Writes may be away until a check has ended. */
+/** A short grace period after SIGTERM, because writes may be down until the check ends. */
 const checkTermMs = 300;
 
-/** Runs the commands with a limit; an exit code other than 0 is an error that quotes the output. */
+/**
+ * Runs each command with a timeout. A nonzero exit code is an error that includes the last output
+ * line.
+ */
 export function createHooks(settings: () => HookSettings): Hooks {
   return {
     check: async (about, environment, scope) => {
       const { checks: { [about]: text }, checkMs: limitMs } = settings();
       if (text === null) return null;
       const result = await shell(text, { environment, limitMs, termMs: checkTermMs, scope });
-      return succeeded(result) ? null : lastWords(result);
+      return succeeded(result) ? null : describeFailure(result);
     },
     leaderStart: async (environment, scope) => {
       const { start, limitMs } = settings();
@@ -41,22 +44,22 @@ export function createHooks(settings: () => HookSettings): Hooks {
   };
 }
 
-interface How {
+interface RunOptions {
   readonly environment: Readonly<Record<string, string>>;
   readonly limitMs: number;
-  /** How long it may take to stop when it is told to. */
+  /** The grace period between SIGTERM and SIGKILL. */
   readonly termMs?: number;
   readonly scope?: { readonly signal: AbortSignal } | undefined;
 }
 
-async function command(name: string, text: string, how: How): Promise<void> {
+async function command(name: string, text: string, how: RunOptions): Promise<void> {
   const result = await shell(text, how);
-  if (!succeeded(result)) throw new Error(`The ${name} failed: ${lastWords(result)}`);
+  if (!succeeded(result)) throw new Error(`The ${name} failed: ${describeFailure(result)}`);
 }
 
 async function shell(
   text: string,
-  { environment, limitMs, termMs, scope }: How,
+  { environment, limitMs, termMs, scope }: RunOptions,
 ): Promise<ProcessResult> {
   let group = 0;
   const result = await run(["bash", "-c", text], {
@@ -69,34 +72,42 @@ async function shell(
     ...(scope === undefined ? {} : { signal: scope.signal }),
   });
   const { how } = result.ended;
-  if (how === "timeout" || how === "aborted") endGroup(group);
+  if (how === "timeout" || how === "aborted") killGroup(group);
   return result;
 }
 
-/** What a command started may have ignored the signal that ended the shell. */
-function endGroup(group: number): void {
+/** Kills the process group, because the command's children may have ignored the signal. */
+function killGroup(group: number): void {
   try {
     Deno.kill(-group, "SIGKILL");
   } catch {
-    // Nobody is left of it.
+    // The group is already empty.
   }
 }
 
-const wordsCharactersMax = 200;
+const lineCharactersMax = 200;
 
-/** More than the longest command, so that no line which quotes it loses its beginning. */
+/** Larger than the longest command, so that a line that quotes it keeps its identifying prefix. */
 const outputBytesMax = 65_536;
 
-/** Words of a shell may quote the command: "bash: ...", "check: line 3: ...", "/a/check: Zeile 3: ...", "+ ...". */
-const shellWords = /^(\S*\/)?(ba|da)?sh: |^\S+: (\S+: )?line \d+: |^\S*\/\S*: \S+ \d+ ?: |^\++ /;
+/**
+ * Shell diagnostics, which may quote the command: "bash: ...", "check: line 3: ...", "/a/check:
+ * Zeile 3: ...", "+ ...".
+ */
+const shellDiagnostic =
+  /^(\S*\/)?(ba|da)?sh: |^\S+: (\S+: )?line \d+: |^\S*\/\S*: \S+ \d+ ?: |^\++ /;
 
-/** For a status that others read too: never the command itself, which may hold a secret. */
-function lastWords(result: ProcessResult): string {
+/**
+ * The last output line, for the status. It never includes the command, which may contain a secret.
+ */
+function describeFailure(result: ProcessResult): string {
   const { stderrTail, stdoutTail, ended } = result;
   const how = ended.how === "exit" ? `exit code ${ended.code}` : `it ${describeEnd(result)}`;
   const lines = [stdoutTail, stderrTail].flatMap((text) => text.split("\n"))
     .map((line) => line.replaceAll(/\p{Cc}/gu, " ").trim()).filter((line) => line !== "");
-  const line = lines.findLast((line) => !shellWords.test(line));
-  if (line !== undefined) return `${line.slice(0, wordsCharactersMax)} (${how})`;
-  return lines.length === 0 ? how : `it gave no reason of its own: try it by hand (${how})`;
+  const line = lines.findLast((line) => !shellDiagnostic.test(line));
+  if (line !== undefined) return `${line.slice(0, lineCharactersMax)} (${how})`;
+  return lines.length === 0
+    ? how
+    : `it printed only shell errors: run it by hand to see them (${how})`;
 }

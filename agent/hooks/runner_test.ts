@@ -1,4 +1,4 @@
-/** The operator's commands: what they are told, and what their end means. */
+/** The environment, timeouts and results of hook commands. */
 import assert from "node:assert/strict";
 import { createHooks } from "./runner.ts";
 
@@ -8,7 +8,7 @@ const unchecked = { checks: { leader: null, handover: null }, checkMs: 10_000 };
 const none = { start: null, stop: null, limitMs };
 const scope = () => ({ signal: new AbortController().signal });
 
-Deno.test("a command reads the facts from its environment, whatever they contain", async () => {
+Deno.test("a command gets its values from the environment, whatever they contain", async () => {
   const file = await Deno.makeTempFile();
   const start = `printf '%s %s' "$XENON_ROLE" "$XENON_NODE" > ${file}`;
   const hooks = createHooks(() => ({ ...unchecked, start, stop: null, limitMs }));
@@ -26,7 +26,7 @@ Deno.test("a command that fails is an error with its last line", async () => {
   await assert.rejects(hooks.leaderStop({}), /leader-stop-command failed: .*exit code 3/);
 });
 
-Deno.test("what a shell says of a command is never told, as it quotes the command", async () => {
+Deno.test("shell diagnostics are never reported, because they quote the command", async () => {
   const script = await Deno.makeTempFile();
   await Deno.writeTextFile(script, "curl -H s3cret )\n");
   const wrong = [
@@ -45,9 +45,12 @@ Deno.test("what a shell says of a command is never told, as it quotes the comman
       ...{ checks: { leader: text, handover: null }, checkMs: limitMs },
     }));
     const because = await hooks.check("leader", {}) ?? "yes";
-    assert.match(because, /^it gave no reason of its own: try it by hand \(exit code \d+\)$/);
+    assert.match(
+      because,
+      /^it printed only shell errors: run it by hand to see them \(exit code \d+\)$/,
+    );
     const failed = await hooks.leaderStart({}, scope()).catch(String);
-    assert.match(String(failed), /leader-start-command failed: it gave no reason of its own/);
+    assert.match(String(failed), /leader-start-command failed: it printed only shell errors/);
   }
   await Deno.remove(script);
   const leader = "echo no backup; s3cret; exit 1";
@@ -59,7 +62,7 @@ Deno.test("what a shell says of a command is never told, as it quotes the comman
   assert.equal(await hooks.check("leader", {}), "no backup (exit code 1)");
 });
 
-Deno.test("a command that overstays its limit is ended with all its children", async () => {
+Deno.test("a command that times out is killed with all its children", async () => {
   const file = await Deno.makeTempFile();
   const stop = `sleep 60 & echo $! > ${file}; wait`;
   const hooks = createHooks(() => ({ ...unchecked, start: null, stop, limitMs: shortMs }));
@@ -69,7 +72,7 @@ Deno.test("a command that overstays its limit is ended with all its children", a
   await Deno.remove(file);
 });
 
-Deno.test("a start command ends with the leadership that it belongs to", async () => {
+Deno.test("a start command is killed when its leadership ends", async () => {
   const leadership = new AbortController();
   const hooks = createHooks(() => ({ ...unchecked, start: "sleep 60", stop: null, limitMs }));
   const started = hooks.leaderStart({}, { signal: leadership.signal });
@@ -86,7 +89,7 @@ Deno.test("a hook without a command succeeds, and does not run the other hook's 
   await assert.rejects(noStop.leaderStart({}, scope()), /exit code 4/);
 });
 
-Deno.test("a check says no by its exit code, with its last line and without the command", async () => {
+Deno.test("a check vetoes by its exit code, and reports its last line but not the command", async () => {
   const leader = "echo one >&2; printf 'month end\\033 runs\\n' >&2; exit 3 # password";
   const handover = "echo frozen until Monday; exit 1";
   const hooks = createHooks(() => ({ ...none, checks: { leader, handover }, checkMs: limitMs }));
@@ -99,7 +102,7 @@ Deno.test("a check says no by its exit code, with its last line and without the 
   assert.equal(await willing.check("handover", {}), null);
 });
 
-Deno.test("a check without an answer in time is a no, and nothing of it is left", async () => {
+Deno.test("a check that times out is a veto, and leaves no process", async () => {
   const file = await Deno.makeTempFile();
   const leader = `trap '' TERM; (trap '' TERM; sleep 60) & echo $! > ${file}; wait`;
   const checks = { leader, handover: null };
@@ -109,7 +112,7 @@ Deno.test("a check without an answer in time is a no, and nothing of it is left"
   await Deno.remove(file);
 });
 
-/** A child of a child is nobody's to wait for; its entry of /proc goes, or says that it is dead. */
+/** A grandchild cannot be waited for, so this reads its state from /proc. */
 async function gone(pid: number): Promise<void> {
   const endsAt = performance.now() + limitMs;
   while (/^\d+ \(.*\) [^ZX]/.test(await readStat(pid))) {

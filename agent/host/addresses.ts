@@ -1,11 +1,11 @@
-/** The addresses that this host has now. */
+/** Lists this host's IP addresses. */
 import { run, succeeded } from "../../lib/process.ts";
 import { type ListedAddress, readAddresses } from "../vip/vip_commands.ts";
 import { whyFailed } from "../vip/announcer.ts";
 
 const ipMs = 5_000;
 
-/** Those of all interfaces; rejected where ip(8) does not tell, with what helps. */
+/** The addresses of all interfaces. Rejects, naming the fix, if ip(8) fails. */
 export async function hostAddresses(): Promise<readonly ListedAddress[]> {
   const result = await run(["ip", "-json", "addr", "show"], { deadlineMs: ipMs });
   if (!succeeded(result)) {

@@ -1,23 +1,23 @@
 /**
- * The few files an agent keeps. What must survive is written to a new file, synced, renamed over
- * the old one, and the folder synced, so that a crash leaves either the old or the new text.
- * Every call carries the name of its place, so that a test can break that one and no other.
+ * File access for the agent's state. A durable write creates a new file, syncs it, renames it over
+ * the old one and syncs the directory, so a crash leaves either the old or the new content. Every
+ * call names its call site, so that a test can make only that one fail.
  */
 import { messageOf } from "../../lib/message_of.ts";
 
-/** A disk that takes longer is treated as broken: the agent cannot keep promises with it. */
+/** A slower disk is treated as failed, because the agent cannot persist votes with it. */
 const DISK_MS_MAX = 10_000;
 
-/** Files of an agent are small; a larger one is something else. */
+/** The agent's files are small, so a larger file is not one of them. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Secrets and votes are nobody else's business. */
+/** The files contain secrets and votes. */
 const PRIVATE_MODE = 0o600;
 
-/** Writes to one path go one after the other: two of them would share the temporary file. */
+/** Writes to one path are serialized, because they share a temporary file. */
 const pendingByPath = new Map<string, Promise<void>>();
 
-/** Text of a file, or null where there is none. `call` names the place that asks. */
+/** The file's text, or null if it does not exist. */
 export async function read(call: string, path: string): Promise<string | null> {
   const subject = `Cannot read ${JSON.stringify(path)} for ${call}`;
   try {
@@ -28,13 +28,14 @@ export async function read(call: string, path: string): Promise<string | null> {
   }
 }
 
-/** Replaces a file by `text`; when it returns, the text survives a power cut. */
+/** Replaces a file atomically. Once it resolves, the text survives a power loss. */
 export async function writeDurably(call: string, path: string, text: string): Promise<void> {
   const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
   const before = pendingByPath.get(path) ?? Promise.resolve();
   const writing = before.catch(ignoreOther).then(() => replace(path, text));
   pendingByPath.set(path, writing);
-  // Not when the caller's patience ends: a late write may still put its text there, and must do so first.
+  // Wait for the write itself, not its timeout: a late write must finish before the next one
+  // starts.
   writing.catch(ignoreOther).then(() => {
     if (pendingByPath.get(path) === writing) pendingByPath.delete(path);
   });
@@ -45,7 +46,7 @@ export async function writeDurably(call: string, path: string, text: string): Pr
   }
 }
 
-/** Names of the files of a folder; none where there is no such folder. */
+/** The file names in a directory; empty if it does not exist. */
 export async function list(call: string, folder: string): Promise<readonly string[]> {
   const subject = `Cannot list ${JSON.stringify(folder)} for ${call}`;
   try {
@@ -56,7 +57,7 @@ export async function list(call: string, folder: string): Promise<readonly strin
   }
 }
 
-/** Removes a file for good; one that is not there is no error. */
+/** Removes a file. Succeeds if it does not exist. */
 export async function remove(call: string, path: string): Promise<void> {
   const subject = `Cannot remove ${JSON.stringify(path)} for ${call}`;
   try {
@@ -75,7 +76,7 @@ async function readNames(folder: string): Promise<readonly string[]> {
 async function readText(path: string): Promise<string> {
   const { size } = await Deno.stat(path);
   if (size > FILE_BYTES_MAX) {
-    throw new RangeError(`it has ${size} bytes, the most is ${FILE_BYTES_MAX}`);
+    throw new RangeError(`it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
   }
   return await Deno.readTextFile(path);
 }
@@ -86,7 +87,7 @@ async function replace(path: string, text: string): Promise<void> {
     await writeWhole(temporary, text);
     await Deno.rename(temporary, path);
   } catch (error) {
-    // A piece of it would take the room on a full disk that the next record needs.
+    // On a full disk, a partial file would take the space that the next write needs.
     await Deno.remove(temporary).catch(() => {});
     throw error;
   }
@@ -112,7 +113,7 @@ function folderOf(path: string): string {
   return path.replace(/[^/]*$/, "") || ".";
 }
 
-/** The writer of the earlier text was told about its failure; the later text still has its turn. */
+/** An earlier write's failure was reported to its own caller, and does not block the next write. */
 function ignoreOther(): void {}
 
 async function withDeadline<T>(work: Promise<T>): Promise<T> {

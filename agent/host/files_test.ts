@@ -36,7 +36,7 @@ Deno.test("writeDurably() names the call and the path when it fails, and works a
   });
 });
 
-Deno.test("writeDurably() leaves no piece of a text on a full disk, where the next one needs the room", async () => {
+Deno.test("writeDurably() leaves no partial file on a full disk", async () => {
   await withFolder(async (folder) => {
     const path = `${folder}/history.json`;
     await writeDurably("HISTORY", path, "old");
@@ -47,10 +47,10 @@ Deno.test("writeDurably() leaves no piece of a text on a full disk, where the ne
   });
 });
 
-Deno.test("writeDurably() waits for an earlier write that came too late, so that the last text stays", async () => {
+Deno.test("writeDurably() waits for an earlier timed-out write, so that the last text wins", async () => {
   await withFolder(async (folder) => {
     const path = `${folder}/state.json`;
-    // Opening a pipe for writing hangs until somebody reads it.
+    // Opening a pipe for writing blocks until it has a reader.
     const { code } = await new Deno.Command("mkfifo", { args: [`${path}.new`] }).output();
     assert.equal(code, 0);
     const first = await withQuickTimers(() => outcome(writeDurably("STATE", path, "one")));
@@ -112,7 +112,7 @@ function outcome(work: Promise<void>): Promise<string> {
   return work.then(() => "done", (error: Error) => error.message);
 }
 
-/** Limits of seconds are over in milliseconds. */
+/** Shortens timeouts of seconds to milliseconds. */
 async function withQuickTimers<T>(work: () => Promise<T>): Promise<T> {
   const { setTimeout } = globalThis;
   const quick = (call: () => void, ms: number) => setTimeout(call, ms / 100);

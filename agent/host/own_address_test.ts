@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { localAddressOf, loopbackOnlyWarning } from "./own_address.ts";
 
-Deno.test("localAddressOf() finds a name that only means its own host there", async () => {
+Deno.test("localAddressOf() detects a host name that resolves to loopback", async () => {
   const hosts: Readonly<Record<string, string>> = { db1: "127.0.1.1", db2: "10.0.0.2" };
   const find = (name: string) => {
     const address = hosts[name];
@@ -14,6 +14,6 @@ Deno.test("localAddressOf() finds a name that only means its own host there", as
   ]);
   assert.match(
     loopbackOnlyWarning("db1", "127.0.1.1"),
-    /^db1 is 127\.0\.1\.1 on this host.*\/etc\/hosts/,
+    /^db1 resolves to 127\.0\.1\.1 on this host.*\/etc\/hosts/,
   );
 });

@@ -1,20 +1,21 @@
 /**
- * An agent that is heard too late loses the leadership, and it needs little: on a busy host it goes first.
- * What it starts for longer work does not, see lib/process.ts.
+ * Raises the agent's CPU priority. It needs little CPU, but late heartbeats cost the leadership.
+ * Long-running child processes get normal priority; see lib/process.ts.
  */
 import { setPriority } from "node:os";
 import { readStat } from "../../mysql/server/server_process.ts";
 
-/** Far before ordinary programs, and behind what the system itself puts first. */
+/** Well above ordinary programs, and below critical system processes. */
 const niceness = -10;
 
-/** Without the right to do so (CAP_SYS_NICE) the agent goes on as everybody. */
+/** Does nothing without CAP_SYS_NICE. */
 export function raisePriority(): void {
   attempt(() => {
     // Linux has a priority for each thread.
     for (const { name } of Deno.readDirSync("/proc/self/task")) setPriority(Number(name), niceness);
   });
-  // Kernels share the processor out by session too; one that others work in stays as it is.
+  // The kernel also schedules by session (autogroup). A session shared with other processes is left
+  // unchanged.
   if (readStat(Deno.pid)?.session !== Deno.pid) return;
   attempt(() =>
     Deno.writeTextFileSync("/proc/self/autogroup", String(niceness), { create: false })
@@ -25,6 +26,6 @@ function attempt(work: () => void): void {
   try {
     work();
   } catch {
-    // A kernel or a container that does not let it: everything works without.
+    // The kernel or container does not allow it, and the agent works without it.
   }
 }

@@ -11,10 +11,10 @@ const program = `
   console.log(JSON.stringify({ short: await niceness(false), long: await niceness(true) }));
 `;
 
-Deno.test("an agent goes first where it may, and what it starts for long does not", async () => {
+Deno.test("the agent raises its priority if permitted, and long-running children do not inherit it", async () => {
   const { stdoutTail } = await run([Deno.execPath(), "eval", program], { deadlineMs: 60_000 });
   const seen = JSON.parse(stdoutTail);
-  // Who may not take precedence still runs.
+  // Without the permission, the agent still runs.
   if (seen.short !== 0) assert.equal(seen.short, -10);
   assert.equal(seen.long, 0);
 });

@@ -1,16 +1,16 @@
-/** Replaces the text of a file that belongs to an operator: whole or not at all, with its mode and owner. */
+/** Atomically replaces the content of an operator's file, keeping its mode and owner. */
 import { dirname } from "node:path";
 
 const modeBits = 0o7777;
 
-/** Behind a link the file that it names is replaced, and the link stays. */
+/** A symbolic link is kept, and its target is replaced. */
 export async function replaceInPlace(link: string, text: string): Promise<void> {
   const path = await Deno.realPath(link);
   const { mode, uid, gid } = await Deno.stat(path);
   const temporary = await Deno.makeTempFile({ dir: dirname(path), prefix: ".xenon-" });
   try {
     {
-      // Only its owner can read it until it is like the one before.
+      // The temporary file is private until it gets the original's mode.
       using file = await Deno.open(temporary, { write: true });
       const bytes = new TextEncoder().encode(text);
       for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
@@ -21,7 +21,7 @@ export async function replaceInPlace(link: string, text: string): Promise<void> 
     }
     await Deno.rename(temporary, path);
   } catch (error) {
-    await Deno.remove(temporary).catch(() => "A rename has taken it away");
+    await Deno.remove(temporary).catch(() => {});
     throw error;
   }
   using folder = await Deno.open(dirname(path));

@@ -1,25 +1,28 @@
 /**
- * What systemd hears of a service of Type=notify: the protocol of sd_notify(3), without its library. One
- * datagram a word, sent by this process itself, as the unit listens to nobody else.
+ * The sd_notify(3) protocol for a systemd service of Type=notify, without libsystemd. The agent
+ * process sends the datagrams itself, because the unit accepts them only from its main process.
  */
 
 import { run } from "../../lib/process.ts";
 
 export interface ServiceManager {
-  /** Says one `NAME=value`. False when it did not arrive. */
-  tell(word: string): boolean;
-  /** It kills a service that it has not heard for so long; null where it does not. */
+  /** Sends one `NAME=value`. False if it was not delivered. */
+  tell(assignment: string): boolean;
+  /** The watchdog timeout, after which systemd kills the service; null without a watchdog. */
   readonly patienceMs: number | null;
 }
 
-/** Of a hand-over, so much may be spent on that question. */
-const askMs = 1_000;
+/** The timeout for systemctl, which delays a switchover. */
+const systemctlMs = 1_000;
 const unixSocket = 1;
 const datagramClosedOnExec = 0o2000002;
-/** MSG_DONTWAIT and MSG_NOSIGNAL: an agent waits for nobody who does not listen. */
+/** MSG_DONTWAIT and MSG_NOSIGNAL, so that the agent never blocks on the socket. */
 const atOnce = 0x4040;
 
-/** The one that started this process; null where there is none. Commands of ours do not inherit it. */
+/**
+ * The service manager that started this process, or null. Child processes do not inherit its
+ * variables.
+ */
 export function findServiceManager(): ServiceManager | null {
   const path = Deno.env.get("NOTIFY_SOCKET") ?? "";
   const [watchdogMicros, watchdogPid] = ["WATCHDOG_USEC", "WATCHDOG_PID"]
@@ -29,18 +32,24 @@ export function findServiceManager(): ServiceManager | null {
   const ours = Number.isNaN(watchdogPid) || watchdogPid === Deno.pid;
   const patienceMs = Number(watchdogMicros) / 1000;
   return {
-    tell: (word) => sendDatagram(path, word),
+    tell: (assignment) => sendDatagram(path, assignment),
     patienceMs: ours && patienceMs > 0 ? patienceMs : null,
   };
 }
 
-/** Is the host going down? Then systemd stops the server next. One that does not answer in time may be at it. */
+/**
+ * Whether the host is shutting down, so that systemd stops MySQL next. A timeout counts as a
+ * shutdown.
+ */
 export async function isHostStopping(): Promise<boolean> {
-  const result = await run(["systemctl", "is-system-running"], { deadlineMs: askMs, termMs: 0 });
+  const result = await run(["systemctl", "is-system-running"], {
+    deadlineMs: systemctlMs,
+    termMs: 0,
+  });
   return result.ended.how === "timeout" || result.stdoutTail.trim() === "stopping";
 }
 
-/** Deno has no datagrams on sockets of this kind but behind a flag, so the C library sends them. */
+/** Uses libc, because Deno supports Unix datagram sockets only behind an unstable flag. */
 function sendDatagram(path: string, text: string): boolean {
   const library = Deno.dlopen("libc.so.6", {
     socket: { parameters: ["i32", "i32", "i32"], result: "i32" },
@@ -60,7 +69,10 @@ function sendDatagram(path: string, text: string): boolean {
   }
 }
 
-/** `struct sockaddr_un`: the family in the host's order, then the path. An `@` begins an abstract name. */
+/**
+ * `struct sockaddr_un`: the family in host byte order, then the path. A leading `@` marks an
+ * abstract name.
+ */
 function addressOf(path: string): Uint8Array<ArrayBuffer> {
   const name = new TextEncoder().encode(path.startsWith("@") ? `\0${path.slice(1)}` : `${path}\0`);
   const address = new Uint8Array(2 + name.length);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { findServiceManager } from "./service_manager.ts";
 
-/** A socket of the kind that systemd listens on; Deno has none, and every Debian has perl. */
+/** A Unix datagram socket like systemd's. Deno has none, and every Debian host has perl. */
 const listener = `use IO::Socket::UNIX; use Socket; $| = 1;
 my $path = $ARGV[0] =~ s/^@/\\0/r;
 my $socket = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => $path) or die $!;
@@ -24,7 +24,7 @@ async function withSocket(path: string, use: () => void): Promise<string> {
 }
 
 for (const kind of ["path", "abstract name"]) {
-  Deno.test(`a service manager hears words at its ${kind}, and children do not see it`, async () => {
+  Deno.test(`notifications reach the service manager's ${kind}, which children do not inherit`, async () => {
     const folder = await Deno.makeTempDir({ prefix: "xenon-notify-" });
     try {
       const path = `${kind === "path" ? "" : "@"}${folder}/socket`;
@@ -45,7 +45,7 @@ for (const kind of ["path", "abstract name"]) {
   });
 }
 
-Deno.test("where nobody listens a word is lost, and nothing else happens", () => {
+Deno.test("a notification without a listener is lost without an error", () => {
   Deno.env.set("NOTIFY_SOCKET", "/nonexistent/socket");
   const manager = findServiceManager();
   assert.equal(manager?.tell("READY=1"), false);

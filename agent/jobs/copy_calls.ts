@@ -1,7 +1,7 @@
 /**
- * What agents ask each other for a copy by clone: the donor what it is and to load the plugin, the
- * leader to create the account. The account's password is worked out by every node from a secret that
- * all of them have, so it never travels between agents and stands in no file.
+ * RPC calls for a clone: the donor describes itself and loads the plugin, and the leader creates
+ * the clone account. Every node derives the account's password from a shared secret, so it is never
+ * sent between agents or stored in a file.
  */
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
@@ -21,13 +21,13 @@ import { callPeer } from "../rpc/call_peer.ts";
 import { serve } from "../rpc/serve.ts";
 import type { Input } from "../rpc/methods.ts";
 
-/** The server beside this agent, as a donor. */
+/** The local server as a donor. */
 export interface DonorServer {
   loadPlugin(): Promise<void>;
   admit(account: CloneAccount): Promise<void>;
-  /** Does it wait for the first acknowledgement after its election? */
+  /** Whether its promotion is waiting for the first acknowledgement. */
   awaitsReplica(): Promise<boolean>;
-  /** Do commits of clients wait for a replica that is not connected? */
+  /** Whether client commits are waiting for a replica that is not connected. */
   commitsAreBlocked(): Promise<boolean>;
   ask(sql: string, deadlineMs?: number): Promise<readonly Readonly<Record<string, unknown>>[]>;
 }
@@ -37,18 +37,20 @@ export interface CloneAccount {
   readonly password: string;
 }
 
-/** What a joiner's agent asks the others. Rejects with the reason. */
+/** The calls that a recipient's agent makes. They reject with the reason. */
 export interface CopyCalls {
-  /** Bytes of a donor's data files; null where it does not say. */
+  /** The size of the donor's data files in bytes; null if unknown. */
   size(donor: string): Promise<number | null>;
-  /** What a copy of its data depends on; null where it does not say, as agents of earlier versions. */
+  /**
+   * The settings that the donor's data files depend on; null if unknown, as with older releases.
+   */
   settings(donor: string): Promise<FixedSettings | null>;
   /** Null for a donor whose agent does not know the method. */
   inventory(donor: string): Promise<Inventory | null>;
-  /** Everything that a leader has committed, the commits that wait for acknowledgements too. */
+  /** The primary's GTID set, including commits that wait for acknowledgements. */
   position(leader: string): Promise<string>;
   offer(donor: string): Promise<CloneOffer>;
-  /** Creates the account, through whoever leads the cluster of this member. */
+  /** Creates the clone account through the leader of this member's cluster. */
   admit(member: string): Promise<void>;
 }
 
@@ -57,27 +59,30 @@ export const CLONE_USER = "xenon_clone";
 
 const callMs = 25_000;
 const sizeMs = 5_000;
-/** Before 8.0 the list of tables opens a file for each of them. */
+/** Before 8.0, listing the tables opens a file for each one. */
 const inventoryMs = 20_000;
 
-/** The account that clones the servers of this cluster. */
+/** The cluster's clone account. */
 export function cloneAccount(secret: Secret): CloneAccount {
   const key = Buffer.from(secret.reveal());
   const digest = createHmac("sha256", key).update("xenon clone account 1").digest("base64url");
-  // Some password policies want each kind of character.
+  // The prefix satisfies password policies that require every character class.
   return { user: CLONE_USER, password: `Xc1-${digest.slice(0, 28)}` };
 }
 
 export interface CopyCallMethodsOptions {
   readonly server: DonorServer;
   readonly account: CloneAccount;
-  /** Id of this agent, and of the leader as it knows it; empty when it knows none. */
+  /** This agent's id. `leader` returns the leader's id, or an empty string. */
   readonly self: string;
   readonly leader: () => string;
   readonly calls: CopyCalls;
 }
 
-/** The methods of a donor, `copy.position` of a leader, and `copy.admit`, which a member passes on to its leader. */
+/**
+ * The donor's methods, the leader's `copy.position`, and `copy.admit`, which is forwarded to the
+ * leader.
+ */
 export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const { server, account, self, leader, calls } = options;
   const refuse = (error: unknown) => {
@@ -111,7 +116,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   });
 }
 
-/** The same over the network. */
+/** The client side of those methods. */
 export function createCopyCalls(peers: Peers): CopyCalls {
   const call = async <M extends "copy.position" | "copy.offer" | "copy.admit">(
     id: string,
@@ -123,7 +128,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       deadlineMs: callMs,
     });
     if ("ok" in answer) return answer.ok;
-    throw new Error(`${id} does not help with the copy: ${answer.failed.because}`);
+    throw new Error(`${id} refused the clone request: ${answer.failed.because}`);
   };
   return {
     size: async (donor) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { copyCallMethods, type DonorServer } from "./copy_calls.ts";
 
-/** A donor of a version, and the tables that it was asked for. */
+/** A donor of the given version that records the queried tables. */
 function donor(version: string) {
   const asked: string[] = [];
   const server: DonorServer = {

@@ -3,7 +3,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { once } from "node:events";
 import type { Forwarded } from "../../backup/clone/clone.ts";
 
-/** Listens until it is disposed of, which also closes every connection. */
+/** Listens until it is disposed, which also closes every connection. */
 export async function forward(to: Forwarded["address"]): Promise<Forwarded> {
   const sockets = new Set<Socket>();
   const server = createServer({ noDelay: true }, (client) => {

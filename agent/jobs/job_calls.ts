@@ -1,4 +1,4 @@
-/** The methods by which commands begin, watch and cancel the jobs of an agent. */
+/** RPC methods that start, follow and cancel an agent's jobs. */
 import { refusing, serve } from "../rpc/serve.ts";
 import type { Jobs } from "./jobs.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";

@@ -1,6 +1,6 @@
 /**
- * The journal of the agent's jobs: one small file a job in the state folder, written before and after
- * each step, so that an agent that was killed knows what it had begun.
+ * The job journal: one small file per job in the state directory. It is written before and after
+ * each step, so that a restarted agent knows what was in progress.
  */
 import * as v from "valibot";
 import { decodeState, encodeState } from "../state/codec.ts";
@@ -8,24 +8,24 @@ import type { Json } from "../state/envelope.ts";
 import type { Files } from "../ports.ts";
 import { jobLinesMax, jobStates } from "../rpc/wire_jobs.ts";
 
-/** Files of a folder that can be listed and removed. */
+/** Files that can also be listed and removed. */
 export interface JobFiles extends Files {
   list(call: string, folder: string): Promise<readonly string[]>;
-  /** Removing what is not there is no error. */
+  /** Succeeds if the file does not exist. */
   remove(call: string, path: string): Promise<void>;
 }
 
 const recordSchema = v.object({
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   kind: v.string(),
-  /** What was asked for; only the kind can read it. */
+  /** The request, whose format depends on the job kind. */
   wish: v.unknown(),
   state: v.picklist(jobStates),
   step: v.string(),
   word: v.string(),
-  /** What the job needs to know after a restart of the agent; null before its first step. */
+  /** The checkpoint from which a restarted agent resumes; null before the first step. */
   memo: v.unknown(),
-  /** Why the server is left to this job; null while the agent looks after it as usual. */
+  /** Why this job controls the server instead of the agent, or null. */
   apart: v.nullable(v.string()),
   startedAt: v.string(),
   endedAt: v.nullable(v.string()),
@@ -34,7 +34,7 @@ const recordSchema = v.object({
   lines: v.pipe(v.array(v.string()), v.maxLength(jobLinesMax)),
 });
 
-/** One job as it is remembered. `wish` and `memo` are JSON. */
+/** One job in the journal. `wish` and `memo` are JSON. */
 export type JobRecord = Readonly<v.InferOutput<typeof recordSchema>>;
 
 /** Reads and writes the records of one node. */
@@ -47,7 +47,10 @@ export class JobJournal {
     this.#folder = folder;
   }
 
-  /** All records, oldest first. One that cannot be read stops the agent: it may name moved data. */
+  /**
+   * All records, oldest first. An unreadable record stops the agent, because it may refer to moved
+   * data.
+   */
   async read(): Promise<readonly JobRecord[]> {
     const names = await this.#files.list("listJobs", this.#folder);
     const records: JobRecord[] = [];
@@ -63,7 +66,7 @@ export class JobJournal {
     return records.sort((left, right) => left.number - right.number);
   }
 
-  /** On disk when it returns. */
+  /** Resolves when the record is on disk. */
   write(record: JobRecord): Promise<void> {
     const text = encodeState(record as unknown as Json);
     return this.#files.writeDurably("writeJob", this.#path(record.number), text);
@@ -81,7 +84,7 @@ export class JobJournal {
 function unreadable(path: string, because: string): Error {
   return new Error(
     `Cannot use the journal "${path}" of a job: ${because}. It may name data that was moved ` +
-      "aside, so it is never thrown away by itself. Restore it, or look for folders named " +
-      '".xenon-*" beside the data folder, put things right by hand and remove the file',
+      "aside, so it is never discarded automatically. Restore it, or look for directories named " +
+      '".xenon-*" next to the data directory, repair the data by hand and remove the file',
   );
 }

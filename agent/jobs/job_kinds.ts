@@ -1,4 +1,4 @@
-/** The kinds of jobs: each decodes what was asked for and runs it over the ports of this node. */
+/** The job kinds. Each decodes its request and runs it with this node's ports. */
 import * as v from "valibot";
 import { copyChoices } from "../../backup/copy_method.ts";
 import { rebuild, type RebuildOptions } from "../../backup/rebuild/rebuild.ts";
@@ -9,7 +9,7 @@ import type { JobKind } from "./jobs.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 import { decodeBackupRequest, decodeRestoreRequest } from "../../backup/local/request.ts";
 
-const wishSchema = v.object({
+const requestSchema = v.object({
   from: v.nullable(
     v.pipe(v.string(), v.check((from) => parseEndpoint(from) !== null, "HOST:PORT of an agent")),
   ),
@@ -19,21 +19,21 @@ const wishSchema = v.object({
   automatic: v.optional(v.boolean(), false),
 });
 
-/** The kind over the ports, which are made when a job begins. */
+/** `mysql rebuildme`. The ports are created when a job starts. */
 export function rebuildKind(options: () => RebuildOptions): JobKind {
   return {
-    accept: (wish) => decodeWish(wish) as unknown as Json,
-    run: (task) => rebuild(options(), task, decodeWish(task.wish)),
+    accept: (wish) => decodeRequest(wish) as unknown as Json,
+    run: (task) => rebuild(options(), task, decodeRequest(task.wish)),
   };
 }
 
-function decodeWish(wish: unknown): RebuildRequest {
-  const result = v.safeParse(wishSchema, wish);
+function decodeRequest(wish: unknown): RebuildRequest {
+  const result = v.safeParse(requestSchema, wish);
   if (result.success) return result.output;
-  throw new RpcError("invalidParams", `Cannot rebuild so: ${v.summarize(result.issues)}`);
+  throw new RpcError("invalidParams", `Invalid rebuild request: ${v.summarize(result.issues)}`);
 }
 
-/** The work of one kind over ports that are made when a job begins. */
+/** Runs one job of a kind. */
 export type JobRun = JobKind["run"];
 
 /** `mysql backup`. */

@@ -1,4 +1,4 @@
-/** How fast a job moves bytes and when it will be done: a smoothed rate over what it reports. Pure. */
+/** A job's smoothed transfer rate and estimated time to completion. Pure. */
 import type { CopyProgress } from "../../backup/copy_method.ts";
 import type { JobProgress } from "../rpc/wire_jobs.ts";
 
@@ -7,34 +7,37 @@ export interface Meter {
   readonly bytesDone: number;
   readonly bytesTotal: number | null;
   readonly bytesPerSecond: number;
-  /** When the first bytes came: a tool may prepare itself for long before them. Null until then. */
+  /** When the first bytes arrived, or null. A tool may spend a long time preparing before that. */
   readonly movingSince: number | null;
 }
 
 /** The rate follows a change within about this time. */
 const smoothingMs = 10_000;
-/** Reports that come sooner after one another are summed up. */
+/** Reports closer together than this are combined. */
 const stepMsMin = 500;
-/** An end is foretold only out of so much: the first moments of a copy say nothing about the rest. */
+/**
+ * No estimate is made before this much time and data, because the start of a transfer is not
+ * typical.
+ */
 const settledMs = 5_000;
 const settledBytes = 16 * 1_048_576;
 
-/** The next state of the meter; null for a copy that has just begun. */
+/** Updates the meter. `before` is null at the start of a transfer. */
 export function advance(before: Meter | null, progress: CopyProgress, at: number): Meter {
   const { bytesDone, bytesTotal } = progress;
-  // A smaller number is another copy: the rate begins anew.
+  // A lower byte count means a new transfer.
   if (before === null || bytesDone < before.bytesDone) {
     return { at, bytesDone, bytesTotal, bytesPerSecond: 0, movingSince: null };
   }
   const passedMs = at - before.at;
   if (passedMs < stepMsMin) return { ...before, bytesTotal };
   if (before.movingSince === null) {
-    // What came in one go with the first bytes is no rate yet.
+    // The first burst of bytes does not give a rate yet.
     const movingSince = bytesDone > 0 ? at : null;
     return { at, bytesDone, bytesTotal, bytesPerSecond: 0, movingSince };
   }
   const rate = (bytesDone - before.bytesDone) * 1_000 / passedMs;
-  // The mean of everything at first; later the last moments count more.
+  // A plain mean at first, then an exponential moving average.
   const weight = Math.max(
     passedMs / (at - before.movingSince),
     1 - Math.exp(-passedMs / smoothingMs),
@@ -43,13 +46,13 @@ export function advance(before: Meter | null, progress: CopyProgress, at: number
   return { ...before, at, bytesDone, bytesTotal, bytesPerSecond };
 }
 
-/** What an operator is shown; `bytesDone` is the newest report. */
+/** The progress shown to operators. `bytesDone` is the latest report. */
 export function shown(meter: Meter, bytesDone: number): JobProgress {
   const { at, bytesTotal, bytesPerSecond, movingSince } = meter;
   const left = bytesTotal === null ? null : Math.max(0, bytesTotal - bytesDone);
   const settled = movingSince !== null && at - movingSince >= settledMs &&
     bytesDone >= settledBytes;
-  // Of a copy that has arrived everything is known.
+  // A finished transfer needs no estimate.
   const known = left === 0 || (left !== null && bytesPerSecond > 0 && settled);
   return {
     bytesDone,

@@ -28,7 +28,7 @@ Deno.test("advance() gives the rate of a steady copy and when it ends", () => {
   });
 });
 
-Deno.test("advance() foretells no end out of the first seconds, nor out of a few bytes", () => {
+Deno.test("advance() makes no estimate from the first seconds or a few bytes", () => {
   const idle = [0, 0, 0, 0, 0, 0, 0, 0];
   assert.equal(shown(fed([...idle, 1], megabyte), 1).etaSeconds, null, "it has just begun");
   const early = [...idle, ...steady(3).slice(1)];
@@ -38,13 +38,13 @@ Deno.test("advance() foretells no end out of the first seconds, nor out of a few
   assert.equal(shown(fed([...idle, megabyte], megabyte), megabyte).etaSeconds, 0, "all is there");
 });
 
-Deno.test("advance() begins anew with another copy, and knows no end without a total", () => {
+Deno.test("advance() restarts for a new transfer, and makes no estimate without a total", () => {
   const meter = fed([0, 500, 1_000, 10, 20, 30], null);
   assert.equal(shown(meter, 30).bytesPerSecond, 10);
   assert.equal(shown(meter, 30).etaSeconds, null);
 });
 
-Deno.test("advance() smooths a copy that stutters", () => {
+Deno.test("advance() smooths an uneven transfer", () => {
   const { bytesPerSecond } = shown(fed([0, 100, 100, 300, 300, 500], 1_000), 500);
   assert.ok(bytesPerSecond > 60 && bytesPerSecond < 140, String(bytesPerSecond));
 });

@@ -1,9 +1,10 @@
 /**
- * Long work of an agent, such as a rebuild: one job at a time, journalled, cancellable at every step,
- * with lines and progress that commands read. The agent does the work, so a lost terminal ends nothing.
+ * Long-running work such as a rebuild. Jobs run one at a time, are journaled, can be cancelled at
+ * every step, and report output and progress to commands. They run in the agent, so a lost terminal
+ * does not affect them.
  *
- * A job that was under way when its agent ended is run again by the next agent with what it had
- * remembered last. It then goes on or puts things back, and says which.
+ * If the agent stops during a job, the next agent process runs the job again from its last
+ * checkpoint. The job then continues or rolls back, and reports which.
  */
 import type { CopyProgress } from "../../backup/copy_method.ts";
 import type { Json } from "../state/envelope.ts";
@@ -19,53 +20,58 @@ import {
 } from "../rpc/wire_jobs.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
-/** Why the signal of a running job was aborted; it tells a cancel from the end of the agent. */
+/** Why a job's signal was aborted: an operator cancelled it, or the agent is stopping. */
 class JobInterrupt extends Error {
   override readonly name = "JobInterrupt";
   constructor(readonly why: "canceled" | "agentEnds") {
-    super(why === "canceled" ? "An operator canceled the job" : "The agent ends");
+    super(why === "canceled" ? "An operator canceled the job" : "The agent is stopping");
   }
 }
 
-/** What a running job sees of its surroundings. */
+/** The context of a running job. */
 export interface JobTask {
   readonly number: number;
-  /** What `accept` of its kind made of the submission. */
+  /** The request, as returned by the kind's `accept`. */
   readonly wish: Json;
-  /** What was remembered last, by an earlier agent too; null at the very start. */
+  /** The last checkpoint, possibly from an earlier agent process; null at first. */
   readonly memo: Json;
-  /** An earlier agent had begun this job. */
+  /** An earlier agent process started this job. */
   readonly resumed: boolean;
-  /** Aborted with a JobInterrupt. After "agentEnds" the job just stops; after "canceled" it undoes. */
+  /**
+   * Aborted with a JobInterrupt. After "agentEnds" the job only stops; after "canceled" it rolls
+   * back.
+   */
   readonly signal: AbortSignal;
-  /** Was the signal aborted because the agent ends? Then everything stays for the next agent. */
+  /**
+   * Whether the agent is stopping, in which case the job leaves everything for the next process.
+   */
   agentEnds(): boolean;
-  /** One line for the operator; never a secret. */
+  /** Adds a line to the job's output. It must not contain a secret. */
   say(line: string): void;
   progress(progress: CopyProgress): void;
-  /** On disk when it returns: the step, the memo and all lines. Call it before and after a step. */
+  /** Persists the step, the checkpoint and all output. Call it before and after each step. */
   remember(step: JobStep): Promise<void>;
 }
 
-/** Where a job is, for its journal and for the status of the node. */
+/** A job's position, for its journal and the node's status. */
 export interface JobStep {
-  /** Short name of the step: "S9". */
+  /** The step's id, as stored in the journal. */
   readonly step: string;
   readonly memo: Json;
-  /** The original's word for the column Backup; NONE where it is not given. */
+  /** The value of the Backup column, as in radondb/xenon. Defaults to NONE. */
   readonly word?: "NONE" | "BACKUPING" | "APPLYLOGGING";
   /**
-   * A sentence while the server belongs to this job: the agent neither starts it nor lets the protocol
-   * see it, after a restart of the agent too. Null, or not given, ends that.
+   * A status message while this job controls the server. The agent neither starts nor polls the
+   * server meanwhile, even after a restart. Null or omitted returns control to the agent.
    */
   readonly apart?: string | null;
 }
 
 /** One kind of job. */
 export interface JobKind {
-  /** Decodes what was submitted, or throws what is wrong with it; nothing is begun then. */
+  /** Decodes a request. If it throws, no job is started. */
   readonly accept: (wish: unknown) => Json;
-  /** Does it all. Resolves with the last sentence, rejects with why not. */
+  /** Runs the job and resolves with its final message. */
   readonly run: (task: JobTask) => Promise<string>;
 }
 
@@ -73,7 +79,7 @@ export interface JobsOptions {
   readonly journal: JobJournal;
   readonly clock: Clock;
   readonly log: Log;
-  /** Local time in ISO form, to show to people only. */
+  /** Local time in ISO format, for display only. */
   readonly date: () => string;
   readonly kinds: Readonly<Record<string, JobKind>>;
 }
@@ -96,18 +102,18 @@ export class Jobs {
     this.#records = records;
   }
 
-  /** Reads what an earlier agent left. `resume` goes on with it. */
+  /** Reads the journal. `resume` continues an unfinished job. */
   static async open(options: JobsOptions): Promise<Jobs> {
     return new Jobs(options, await options.journal.read());
   }
 
-  /** The job that runs now, or the one that an earlier agent left behind; null when there is none. */
+  /** The running job, or one that an earlier agent process left unfinished; otherwise null. */
   get current(): JobSummary | null {
     const record = this.#records.findLast(({ state }) => state === "running");
     return record === undefined ? null : this.#summary(record);
   }
 
-  /** What the jobs mean for the node. */
+  /** How the jobs affect the node. */
   get view(): JobView {
     const running = this.#records.findLast(({ state }) => state === "running");
     const ended = this.#records.findLast((one) => one.state !== "running" && !isDryRun(one));
@@ -120,12 +126,12 @@ export class Jobs {
     };
   }
 
-  /** A job that failed and could not undo what it had begun: the server stays its own. */
+  /** A failed job that could not roll back, and so still controls the server. */
   get #stuck(): JobRecord | undefined {
     return this.#records.findLast(({ state, apart }) => state !== "running" && apart !== null);
   }
 
-  /** The newest backup on this host that was verified. */
+  /** The latest verified backup on this host. */
   #lastBackup(): JobView["lastBackup"] {
     const record = this.#records.findLast(({ kind, state }) =>
       kind === "backup" && state === "done"
@@ -136,8 +142,8 @@ export class Jobs {
   }
 
   /**
-   * Goes on with the job that an earlier agent had begun, if there is one; or with one that could not be
-   * undone, as whoever restarts the agent may have removed what was in the way.
+   * Resumes an unfinished job. A job that could not roll back is retried too, because the operator
+   * who restarted the agent may have fixed the cause.
    */
   resume(): void {
     const record = this.#records.findLast(({ state }) => state === "running") ?? this.#stuck;
@@ -147,11 +153,11 @@ export class Jobs {
     this.#start(again, true);
   }
 
-  /** Begins a job and returns its number once it is in the journal. */
+  /** Starts a job and returns its number once it is in the journal. */
   async submit(kind: string, wish: unknown): Promise<number> {
     const { kinds, date } = this.#options;
     const found = Object.hasOwn(kinds, kind) ? kinds[kind] : undefined;
-    if (found === undefined) throw new Error(`Cannot do a job of the kind ${JSON.stringify(kind)}`);
+    if (found === undefined) throw new Error(`Unknown job kind ${JSON.stringify(kind)}`);
     this.#refuseSecond();
     const accepted = found.accept(wish);
     const record: JobRecord = {
@@ -180,13 +186,13 @@ export class Jobs {
     return record.number;
   }
 
-  /** Newest first; with or without those that only looked. */
+  /** Newest first, with or without dry runs. */
   list({ dryRuns } = { dryRuns: true }): readonly JobSummary[] {
     return this.#records.filter((record) => dryRuns || !isDryRun(record))
       .map((record) => this.#summary(record)).reverse();
   }
 
-  /** The lines of a job from number `from` on; of the newest job when `number` is null. */
+  /** A job's output from line `from` on. A null `number` means the latest job. */
   read(number: number | null, from: number): JobPage {
     const record = this.#find(number);
     const skipped = Math.max(0, from - record.linesDropped);
@@ -197,18 +203,18 @@ export class Jobs {
     };
   }
 
-  /** Asks the running job to stop and to undo what it began; it ends some time later. */
+  /** Asks the running job to stop and roll back. It ends asynchronously. */
   cancel(number: number | null): number {
     const record = number === null ? this.#runningRecord() : this.#find(number);
     if (record.state !== "running") {
-      throw new Error(`Cannot cancel job ${record.number} as it is ${record.state} already`);
+      throw new Error(`Cannot cancel job ${record.number} because it is already ${record.state}`);
     }
     this.#replace({ ...record, word: "CANCELED" });
     this.#running?.abort.abort(new JobInterrupt("canceled"));
     return record.number;
   }
 
-  /** The agent ends: the job stops where it is and stays in the journal for the next agent. */
+  /** Stops the job for an agent shutdown. It stays in the journal for the next process. */
   async stop(): Promise<void> {
     this.#running?.abort.abort(new JobInterrupt("agentEnds"));
     await this.#running?.ended;
@@ -216,12 +222,12 @@ export class Jobs {
 
   #refuseSecond(): void {
     const stuck = this.#stuck;
-    if (stuck !== undefined) throw new Error(`Cannot begin another job as ${stuckAt(stuck)}`);
+    if (stuck !== undefined) throw new Error(`Cannot start another job: ${stuckAt(stuck)}`);
     const running = this.current;
     if (running === null) return;
     throw new Error(
-      `Cannot begin another job as job ${running.number} (${running.kind}) runs: follow it with ` +
-        `"xenon jobs follow", or end it with "xenon jobs cancel"`,
+      `Cannot start another job while job ${running.number} (${running.kind}) is running: follow it with ` +
+        `"xenon jobs follow", or cancel it with "xenon jobs cancel"`,
     );
   }
 
@@ -244,28 +250,28 @@ export class Jobs {
       resumed,
       signal,
       agentEnds: () => interruptOf(signal) === "agentEnds",
-      say: (line) => this.#say(number, line),
+      say: (line) => this.#addLine(number, line),
       progress: (progress) => this.#progress(progress),
       remember: async ({ step, memo, word = "NONE", apart = null }) => {
         const canceled = interruptOf(signal) === "canceled";
-        // What one step has moved says nothing about the next.
+        // Each step has its own transfer rate.
         if (step !== this.#find(number).step) this.#meter = null;
         await this.#change(number, { step, memo, apart, word: canceled ? "CANCELED" : word });
       },
     };
     try {
       const run = this.#options.kinds[kind]?.run;
-      if (run === undefined) throw new Error(`This program knows no job of the kind "${kind}"`);
+      if (run === undefined) throw new Error(`This version does not know the job kind "${kind}"`);
       const sentence = await run(task);
       await this.#end(number, { state: "done", sentence, apart: null });
     } catch (error) {
       if (interruptOf(signal) === "agentEnds") return;
       const state = interruptOf(signal) === "canceled" ? "canceled" : "failed";
-      // Whoever has undone everything has said so: what is still apart could not be undone.
+      // A complete rollback clears `apart`, so a remaining value means that the rollback failed.
       const { apart } = this.#find(number);
       await this.#end(number, { state, sentence: messageOf(error), apart });
     } finally {
-      // Its end is known before it is written down, so the next job may have begun.
+      // The end is visible before it is written, so the next job may already have started.
       if (this.#running?.abort.signal === signal) this.#running = null;
     }
   }
@@ -275,17 +281,18 @@ export class Jobs {
     { state, sentence, apart }: Pick<JobRecord, "state" | "sentence" | "apart">,
   ): Promise<void> {
     const { date, log } = this.#options;
-    // As its last line, so no longer than one.
-    this.#say(number, sentence);
+    // The result is also the last output line, and is truncated like one.
+    this.#addLine(number, sentence);
     const endedAt = date();
-    // Before the file is written: whoever asks now must not be told that it runs.
+    // Update the record in memory first, so that the job is not reported as running during the
+    // write.
     const end = { state, endedAt, word: "NONE", apart };
     const written = this.#change(number, end);
     try {
       await written;
       await this.#forgetOld();
     } catch (error) {
-      log.write("error", `Cannot write down the end of job ${number}: ${String(error)}`, {});
+      log.write("error", `Cannot record the end of job ${number}: ${String(error)}`, {});
     }
   }
 
@@ -295,7 +302,7 @@ export class Jobs {
     for (const { number } of old) await this.#options.journal.forget(number);
   }
 
-  #say(number: number, text: string): void {
+  #addLine(number: number, text: string): void {
     const record = this.#find(number);
     const line = text.length <= jobLineLengthMax ? text : `${text.slice(0, jobLineLengthMax)}...`;
     const lines = [...record.lines, line];
@@ -327,7 +334,7 @@ export class Jobs {
   #runningRecord(): JobRecord {
     const record = this.#records.findLast(({ state }) => state === "running");
     if (record !== undefined) return record;
-    throw new Error("Cannot cancel as no job runs here: see xenon jobs");
+    throw new Error("Cannot cancel: no job is running on this node: see xenon jobs");
   }
 
   #find(number: number | null): JobRecord {
@@ -336,7 +343,7 @@ export class Jobs {
       : this.#records.find((one) => one.number === number);
     if (record !== undefined) return record;
     const which = number === null ? "a job" : `job ${number}`;
-    throw new Error(`Cannot find ${which} on this node: xenon jobs lists those that it remembers`);
+    throw new Error(`Cannot find ${which} on this node: run xenon jobs to list them`);
   }
 
   #summary(record: JobRecord): JobSummary {
@@ -356,28 +363,27 @@ export class Jobs {
   }
 }
 
-/** Such a job only looks. */
 function isDryRun({ wish }: JobRecord): boolean {
   return (wish as { readonly dryRun?: unknown } | null)?.dryRun === true;
 }
 
-/** Who has the server, and what to do about it. A rebuild has it from its first check on. */
+/** Which job controls the server, and how to end it. A rebuild controls it from its first check. */
 function holdOf(record: JobRecord | undefined): string | null {
   if (record === undefined) return null;
   const { number, kind, state, apart } = record;
   if (state !== "running") return stuckAt(record);
   const replaces = ["rebuild", "restore"].includes(kind) && !isDryRun(record);
   if (apart === null && !replaces) return null;
-  return `job ${number} (${kind}) has the server: follow it with "xenon jobs follow ${number}", or ` +
-    `end it with "xenon jobs cancel ${number}"`;
+  return `job ${number} (${kind}) controls the server: follow it with "xenon jobs follow ${number}", or ` +
+    `cancel it with "xenon jobs cancel ${number}"`;
 }
 
 function stuckAt({ number, kind }: JobRecord): string {
-  return `job ${number} (${kind}) could not be undone: do what "xenon jobs follow ${number}" says, ` +
+  return `job ${number} (${kind}) could not be rolled back: follow the instructions in "xenon jobs follow ${number}" ` +
     "and restart the agent";
 }
 
-/** Why a job's signal was aborted; null while it is not. */
+/** Why a job's signal was aborted, or null. */
 function interruptOf(signal: AbortSignal): "canceled" | "agentEnds" | null {
   if (!signal.aborted) return null;
   return signal.reason instanceof JobInterrupt ? signal.reason.why : "canceled";

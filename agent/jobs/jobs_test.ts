@@ -5,7 +5,7 @@ import { type JobFiles, JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs, type JobTask } from "./jobs.ts";
 import { jobLinesMax, jobPageSchema } from "../rpc/wire_jobs.ts";
 
-/** A disk that keeps its files when the agent ends. */
+/** A fake disk that survives an agent restart. */
 function memoryFiles(): JobFiles & { readonly texts: Map<string, string> } {
   const texts = new Map<string, string>();
   return {
@@ -52,7 +52,7 @@ function untilInterrupted({ signal }: JobTask): Promise<string> {
   });
 }
 
-Deno.test("a job runs to its end and tells its lines, its step and its last sentence", async () => {
+Deno.test("a job runs to its end and reports its output, step and final message", async () => {
   const jobs = await openJobs({
     run: async (task) => {
       assert.deepEqual(task.wish, { to: "here" });
@@ -73,29 +73,29 @@ Deno.test("a job runs to its end and tells its lines, its step and its last sent
   assert.deepEqual(jobs.read(1, 1).lines, ["completed OK!"]);
 });
 
-Deno.test("a second job is refused while one runs, and nothing of it is written", async () => {
+Deno.test("a second job is refused while one runs, and is not journaled", async () => {
   const files = memoryFiles();
   const jobs = await openJobs({ files, run: untilInterrupted });
   await jobs.submit("copy", {});
-  await assert.rejects(jobs.submit("copy", {}), /as job 1 \(copy\) runs/);
+  await assert.rejects(jobs.submit("copy", {}), /while job 1 \(copy\) is running/);
   assert.equal(files.texts.size, 1);
   jobs.cancel(1);
   await ended(jobs);
 });
 
-Deno.test("a canceled job says so, and its end is in the journal", async () => {
+Deno.test("a canceled job is reported and journaled as canceled", async () => {
   const files = memoryFiles();
   const jobs = await openJobs({ files, run: untilInterrupted });
   await jobs.submit("copy", {});
   assert.equal(jobs.cancel(null), 1);
   assert.equal(jobs.current?.word, "CANCELED");
   assert.equal((await ended(jobs)).job.state, "canceled");
-  assert.throws(() => jobs.cancel(1), /is canceled already/);
+  assert.throws(() => jobs.cancel(1), /is already canceled/);
   const again = await openJobs({ files, run: untilInterrupted });
   assert.equal(again.list()[0]?.state, "canceled");
 });
 
-Deno.test("the next agent goes on with what the job remembered last", async () => {
+Deno.test("a restarted agent resumes the job from its last checkpoint", async () => {
   const files = memoryFiles();
   const first = await openJobs({
     files,
@@ -118,7 +118,7 @@ Deno.test("the next agent goes on with what the job remembered last", async () =
       return Promise.resolve("put back");
     },
   });
-  await assert.rejects(second.submit("copy", {}), /as job 1/, "also before it was resumed");
+  await assert.rejects(second.submit("copy", {}), /while job 1/, "also before it was resumed");
   assert.equal(second.view.apart, "job 1 rebuilds it", "the server is not touched meanwhile");
   second.resume();
   assert.equal((await ended(second)).job.sentence, "put back");
@@ -126,7 +126,7 @@ Deno.test("the next agent goes on with what the job remembered last", async () =
   assert.deepEqual(seen, [true, { moved: "/aside" }, { from: "b" }]);
 });
 
-Deno.test("a failure is the job's sentence and the node's last error", async () => {
+Deno.test("a failure becomes the job's message and the node's last error", async () => {
   const jobs = await openJobs({ run: () => Promise.reject(new Error("Cannot copy as it rains")) });
   await jobs.submit("copy", {});
   const page = await ended(jobs);
@@ -141,7 +141,7 @@ Deno.test("a failure that is longer than a line can still be read by commands", 
   assert.equal(job.sentence, lines.at(-1));
 });
 
-Deno.test("a talkative job keeps its newest lines and their numbers", async () => {
+Deno.test("a job with long output keeps its newest lines and their numbers", async () => {
   const jobs = await openJobs({
     run: (task) => {
       for (let line = 0; line < jobLinesMax + 10; line++) task.say(`line ${line}`);
@@ -155,13 +155,13 @@ Deno.test("a talkative job keeps its newest lines and their numbers", async () =
   assert.deepEqual(jobs.read(null, jobLinesMax + 10).lines, ["end"]);
 });
 
-Deno.test("a damaged journal stops the agent, as it may name moved data", async () => {
+Deno.test("a damaged journal stops the agent, because it may refer to moved data", async () => {
   const files = memoryFiles();
   files.texts.set("/state/job-1.json", "{}");
   await assert.rejects(openJobs({ files, run: untilInterrupted }), /moved aside/);
 });
 
-Deno.test("a job that cannot undo what it began keeps the server apart until a later agent has undone it", async () => {
+Deno.test("a job that cannot roll back controls the server until a restarted agent rolls it back", async () => {
   const files = memoryFiles();
   const apart = "job 1 rebuilds it";
   const first = await openJobs({
@@ -174,8 +174,11 @@ Deno.test("a job that cannot undo what it began keeps the server apart until a l
   await first.submit("copy", {});
   assert.equal((await ended(first)).job.state, "failed");
   assert.equal(first.view.apart, apart);
-  assert.match(first.view.holds ?? "", /^job 1 \(copy\) could not be undone.*restart the agent$/);
-  await assert.rejects(first.submit("copy", {}), /job 1 \(copy\) could not be undone/);
+  assert.match(
+    first.view.holds ?? "",
+    /^job 1 \(copy\) could not be rolled back.*restart the agent$/,
+  );
+  await assert.rejects(first.submit("copy", {}), /job 1 \(copy\) could not be rolled back/);
   const second = await openJobs({
     files,
     run: async (task) => {
@@ -193,7 +196,7 @@ Deno.test("a job that cannot undo what it began keeps the server apart until a l
   assert.equal(third.current, null);
 });
 
-Deno.test("a rebuild has the server from its first check to its end, a dry run never", async () => {
+Deno.test("a rebuild controls the server from its first check, and a dry run never does", async () => {
   const jobs = await openJobs({ run: untilInterrupted });
   await jobs.submit("rebuild", { dryRun: true });
   assert.equal(jobs.view.holds, null);
@@ -206,7 +209,7 @@ Deno.test("a rebuild has the server from its first check to its end, a dry run n
   assert.equal(jobs.view.holds, null);
 });
 
-Deno.test("a dry run that found something is not the node's last error", async () => {
+Deno.test("a failed dry run is not the node's last error", async () => {
   const jobs = await openJobs({ run: () => Promise.reject(new Error("Cannot copy as it rains")) });
   await jobs.submit("copy", { dryRun: true });
   assert.equal((await ended(jobs)).job.state, "failed");

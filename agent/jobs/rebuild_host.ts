@@ -1,4 +1,4 @@
-/** The node as a rebuild sees it: this agent's own status, and what the other members say of theirs. */
+/** Gives a rebuild this node's status and that of the other members. */
 import type { DonorCandidate } from "../../backup/donor.ts";
 import type { Host, LocalNode, Survey } from "../../backup/ports.ts";
 import { parse, union } from "../../mysql/gtid.ts";
@@ -9,7 +9,7 @@ import type { Peers } from "../ports.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 
-/** What is done to the server of this host and to its files. */
+/** Operations on the local server and its files. */
 export type RebuildTools = Pick<
   Host,
   | "variables"
@@ -27,7 +27,7 @@ export type RebuildTools = Pick<
 
 export interface RebuildHostOptions {
   readonly status: () => NodeStatus;
-  /** Has the server everything that the leader had when its receiver connected, and does that count? */
+  /** Whether the replica has caught up and is not an uncertain voter. */
   readonly inStep: () => boolean;
   readonly hurry: () => void;
   readonly peers: Peers;
@@ -38,7 +38,7 @@ export interface RebuildHostOptions {
 /** Agents answer from memory. */
 const statusMs = 2_000;
 
-/** The port of a rebuild over a running node. */
+/** Implements a rebuild's `Host` port with a running node. */
 export function createRebuildHost(options: RebuildHostOptions): Host {
   const { status, inStep, hurry, tools, calls } = options;
   return {
@@ -72,7 +72,7 @@ function localOf(status: NodeStatus, inStep: boolean): LocalNode {
   };
 }
 
-/** Asks the leader for the members where this node knows one, else the named donor. */
+/** Gets the members from the leader if one is known, otherwise from the named donor. */
 async function survey(options: RebuildHostOptions, from: string | null): Promise<Survey> {
   const own = options.status();
   const first = await listOf(options, own, from);
@@ -87,7 +87,8 @@ async function survey(options: RebuildHostOptions, from: string | null): Promise
     .toSorted((left, right) => right.term - left.term);
   const view = leading ?? first;
   return {
-    // Asked anew: a status is some moments old, and what came since would look like ours alone.
+    // Read the position again: the status is slightly old, and newer transactions would look
+    // errant.
     leader: leading === undefined
       ? null
       : { id: leading.id, executed: await options.calls.position(leading.id) },
@@ -104,7 +105,7 @@ function asPrimary(status: NodeStatus): NodeStatus {
   return isPrimary ? { ...status, role: "LEADER", leader: status.id } : status;
 }
 
-/** The record whose member list is the newest that can be had. */
+/** The available status with the newest member list. */
 async function listOf(
   options: RebuildHostOptions,
   own: NodeStatus,
@@ -113,7 +114,7 @@ async function listOf(
   if (own.leader !== "" && own.leader !== own.id) return await ask(options, own.leader) ?? own;
   if (own.members.length > 0) return own;
   const donor = from === null ? null : await ask(options, from);
-  // The donor's leader knows who is healthy.
+  // The donor's leader knows which members are healthy.
   if (donor === null || donor.leader === "" || donor.leader === donor.id) return donor;
   return await ask(options, donor.leader) ?? donor;
 }

@@ -1,4 +1,4 @@
-/** What a rebuild does to the server of this host: its process, its SQL, its program and its log. */
+/** The operations of a rebuild on the local server: its process, SQL, variables and logs. */
 import { fixedNames } from "../../backup/fixed_settings.ts";
 import { readInventory } from "../../backup/inventory.ts";
 import type { Inspection } from "../../backup/ports.ts";
@@ -23,9 +23,9 @@ export interface RebuildToolsOptions {
   readonly mysqld: string;
   readonly basedir: string;
   readonly defaultsFile: string;
-  /** The agent's account on the server of this host. */
+  /** The agent's account on the local server. */
   readonly endpoint: Endpoint;
-  /** Where transactions are saved, in a folder for each job. */
+  /** Transactions are saved here, in one directory per job. */
   readonly savedFolder: string;
 }
 
@@ -33,16 +33,15 @@ const connectMs = 2_000;
 const statementMs = 30_000;
 /** A server that has just started reads its whole data dictionary from disk. */
 const listMs = 600_000;
-/** A follower's server normally stops within a second; its data is about to be replaced. */
+/** A replica normally stops within a second, and its data is about to be replaced. */
 const termMs = 10_000;
 const killedMs = 10_000;
 const serversMax = 5;
 
-/** The real tools of this host. */
 export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
   const { server } = options;
-  // What was started is known by its process id at once, and by its command line some time later: on a
-  // busy machine the script that wraps a server program may need a second for it.
+  // A started server's pid is known at once. Its command line can take a second to appear, if a
+  // wrapper script starts it on a busy host.
   let started: ServerProcess | null = null;
   return {
     variables: () => variables(options),
@@ -79,22 +78,22 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
 }
 
 /**
- * The data is about to be replaced, so its pages are not written out, only the logs: should the server
- * run on it again, it recovers as after a crash. See "innodb_fast_shutdown" in the manual. A server that
- * does not answer stops as it is set.
+ * The data is about to be replaced, so only the logs are flushed (innodb_fast_shutdown = 2). If the
+ * server runs on this data again, it does crash recovery. An unresponsive server stops with its own
+ * setting.
  */
 async function stopCold(endpoint: Endpoint): Promise<void> {
   try {
     await using connection = await connect(endpoint);
     await connection.query("SET GLOBAL innodb_fast_shutdown = 2", { deadlineMs: connectMs });
   } catch {
-    // It only takes longer.
+    // The shutdown will only be slower.
   }
 }
 
 /**
- * A second process on the same data, which waits for the lock of the files, would take its place; so
- * would one that was started a moment ago and is not known by its command line yet.
+ * Stops every mysqld on this data. A second process that waits for the file lock would otherwise
+ * take over, as would a newly started one whose command line is not visible yet.
  */
 async function stopAll(server: MysqlServer, started: ServerProcess | null): Promise<void> {
   for (let tries = 0; tries < serversMax; tries++) {
@@ -103,17 +102,19 @@ async function stopAll(server: MysqlServer, started: ServerProcess | null): Prom
     server.kill(started);
     await server.waitGone(started, killedMs);
   }
-  throw new Error("Cannot stop the server as somebody starts it again and again");
+  throw new Error("Cannot stop the server: another process keeps restarting it");
 }
 
-/** Asks the running server; where it does not answer, its program reads the option files. */
+/**
+ * Reads the variables from the running server, and from the option files through `mysqld --help`.
+ */
 async function variables(options: RebuildToolsOptions): Promise<ServerVariables> {
   const [help, live] = await Promise.all([
     readVariables({ mysqld: options.mysqld, words: [`--defaults-file=${options.defaultsFile}`] }),
-    // A server that does not run has none.
+    // A stopped server has no live variables.
     liveVariables(options.endpoint).catch(() => []),
   ]);
-  // What the next start would find, whatever the running server was started with.
+  // For these variables, the value at the next start counts.
   const fixed = [...help].filter(([name]) =>
     fixedNames.includes(name) || name === "super_read_only"
   );
@@ -152,7 +153,7 @@ async function forgetSource(endpoint: Endpoint): Promise<void> {
   }
 }
 
-/** The copy's own history is not what its tool says: it begins anew with that. */
+/** Resets the restored server's GTID history to the set that the backup tool reported. */
 async function setPurged(endpoint: Endpoint, gtids: string): Promise<void> {
   await using connection = await connect(endpoint);
   const dialect = await dialectHere(connection);
@@ -171,7 +172,7 @@ async function dialectHere(connection: Connection) {
   return dialectOf(read.version);
 }
 
-/** Beside the server program, and where packages put it. */
+/** Looks next to mysqld and in the package locations. */
 async function binlogTools({ mysqld, basedir }: RebuildToolsOptions): Promise<readonly string[]> {
   const real = await Deno.realPath(mysqld);
   const folders = [real, mysqld].map((path) => path.slice(0, path.lastIndexOf("/")));

@@ -33,7 +33,7 @@ function toolsIn(folder: string, mysqld: string) {
   return { server, tools };
 }
 
-Deno.test("a stop that answered waiting commits is found in every format of the error log", async () => {
+Deno.test("a forced shutdown is detected in every error log format", async () => {
   using folder = temporaryFolder();
   const { tools } = toolsIn(folder.path, "/nonexistent");
   assert.equal(await tools.forcedShutdown(), null);
@@ -41,14 +41,14 @@ Deno.test("a stop that answered waiting commits is found in every format of the 
     Deno.writeTextFileSync(`${folder.path}/error.log`, `before\n${line}\nafter\n`);
     assert.match(
       await tools.forcedShutdown() ?? "",
-      /MY-011145 of 2026-11-23T15:00:00.123456Z: the server was stopped while commits waited/,
+      /MY-011145 at 2026-11-23T15:00:00.123456Z: the server was stopped while commits waited/,
     );
   }
   Deno.writeTextFileSync(`${folder.path}/error.log`, "[MY-010116] Starting\n");
   assert.equal(await tools.forcedShutdown(), null);
 });
 
-Deno.test("a server that was started runs before its command line says so, and is ended then too", async () => {
+Deno.test("a started server is detected and stopped before its command line is visible", async () => {
   using folder = temporaryFolder();
   const mysqld = `${folder.path}/mysqld`;
   const script = '#!/bin/sh\n[ "$1" != --version ] || exec echo Ver 9.7.0\nexec sleep 60\n';

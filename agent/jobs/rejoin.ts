@@ -1,14 +1,14 @@
 /**
- * `[raft] rejoin = "rebuild"`: a node that stays INVALID, because it holds transactions that the leader
- * has not, rebuilds itself. What stands against it is decided by the checks of the rebuild; here is
- * only when one is tried. Pure but for the timer that is handed in.
+ * Implements `[raft] rejoin = "rebuild"`: a node that stays INVALID, because it has transactions
+ * that the primary lacks, rebuilds itself. This file decides only when to try; the rebuild's own
+ * checks may still refuse.
  */
 import type { Clock, Log } from "../ports.ts";
 
 export interface RejoinMemory {
-  /** Since when the node has been seen INVALID without a gap; null while it is not. */
+  /** Since when the node has been INVALID continuously, or null. */
   readonly invalidSince: number | null;
-  /** Rebuilds in a row that did not help. */
+  /** Consecutive rebuilds that did not help. */
   readonly failures: number;
   readonly triedAt: number | null;
 }
@@ -18,29 +18,29 @@ export const noRejoin: RejoinMemory = { invalidSince: null, failures: 0, triedAt
 export interface RejoinFacts {
   readonly at: number;
   readonly role: string;
-  /** Empty while nobody is known to lead. */
+  /** Empty while there is no leader. */
   readonly leader: string;
   readonly jobRuns: boolean;
-  /** Nobody else has its data: that is for a person to decide. */
+  /** The data may exist only here, so an operator must decide. */
   readonly onlyCopy: boolean;
 }
 
-/** An election settles within this time; what is INVALID after it stays so. */
+/** An election ends within this time, so a node that is still INVALID will stay so. */
 const settledMs = 5_000;
 const firstWaitMs = 60_000;
 const waitMsMax = 1_800_000;
 
-/** What is remembered from now on, and whether to begin a rebuild. */
+/** The next state, and whether to start a rebuild. */
 export function rejoinDue(
   memory: RejoinMemory,
   seen: RejoinFacts,
 ): { readonly memory: RejoinMemory; readonly begin: boolean } {
   const { at, role, leader, jobRuns, onlyCopy } = seen;
   if (jobRuns || onlyCopy) return { memory: { ...memory, invalidSince: null }, begin: false };
-  // A node that follows again has been helped, or helped itself.
+  // A healthy node resets the backoff.
   if (role !== "INVALID") {
-    const well = role === "FOLLOWER" || role === "LEADER";
-    return { memory: well ? noRejoin : { ...memory, invalidSince: null }, begin: false };
+    const healthy = role === "FOLLOWER" || role === "LEADER";
+    return { memory: healthy ? noRejoin : { ...memory, invalidSince: null }, begin: false };
   }
   const since = memory.invalidSince ?? at;
   const next = { ...memory, invalidSince: since };
@@ -49,7 +49,7 @@ export function rejoinDue(
   return { memory: { ...next, failures: memory.failures + 1, triedAt: at }, begin: true };
 }
 
-/** Twice as long after each rebuild that did not help: its reason needs a person. */
+/** Doubles after each unsuccessful rebuild, whose cause probably needs an operator. */
 function backOffMs(failures: number): number {
   return Math.min(waitMsMax, firstWaitMs * 2 ** Math.min(failures - 1, 10));
 }
@@ -57,28 +57,32 @@ function backOffMs(failures: number): number {
 export interface RejoinOptions {
   readonly clock: Clock;
   readonly log: Log;
-  /** Does the configuration say so now? */
+  /** Whether the current configuration enables automatic rebuilds. */
   readonly wanted: () => boolean;
   readonly look: () => Omit<RejoinFacts, "at">;
-  /** Begins a rebuild; rejects when that cannot be. */
+  /** Starts a rebuild, or rejects. */
   readonly begin: () => Promise<unknown>;
 }
 
-const lookEveryMs = 1_000;
+const checkEveryMs = 1_000;
 
-/** Watches the node until the result is called. */
+/** Monitors the node until the returned function is called. */
 export function watchRejoin(
   { clock, log, wanted, look, begin }: RejoinOptions,
 ): () => void {
   let memory = noRejoin;
-  let cancel = clock.after(lookEveryMs, round);
+  let cancel = clock.after(checkEveryMs, round);
   function round(): void {
-    cancel = clock.after(lookEveryMs, round);
+    cancel = clock.after(checkEveryMs, round);
     if (!wanted()) return void (memory = noRejoin);
     const due = rejoinDue(memory, { at: clock.now(), ...look() });
     memory = due.memory;
     if (!due.begin) return;
-    log.write("warning", 'Rebuilding this node, as it is INVALID and raft.rejoin is "rebuild"', {});
+    log.write(
+      "warning",
+      'Rebuilding this node because it is INVALID and raft.rejoin is "rebuild"',
+      {},
+    );
     begin().catch((error) => log.write("error", `Cannot rejoin: ${String(error)}`, {}));
   }
   return () => cancel();

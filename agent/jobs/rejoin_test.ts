@@ -3,7 +3,7 @@ import { noRejoin, rejoinDue, type RejoinFacts, watchRejoin } from "./rejoin.ts"
 
 const invalid = { role: "INVALID", leader: "c:1", jobRuns: false, onlyCopy: false };
 
-/** Seconds at which a rebuild begins, when the node looks like this at each second. */
+/** The seconds at which a rebuild starts, given the node's state at each second. */
 function begun(looks: (second: number) => Omit<RejoinFacts, "at">, seconds: number): number[] {
   let memory = noRejoin;
   const found: number[] = [];
@@ -15,7 +15,7 @@ function begun(looks: (second: number) => Omit<RejoinFacts, "at">, seconds: numb
   return found;
 }
 
-Deno.test("rejoinDue() begins when the node stays INVALID, and less and less often without success", () => {
+Deno.test("rejoinDue() starts a rebuild when the node stays INVALID, and backs off after failures", () => {
   assert.deepEqual(begun(() => invalid, 600), [5, 65, 185, 425]);
 });
 
@@ -25,11 +25,11 @@ Deno.test("rejoinDue() waits for a leader, and while a job runs", () => {
   assert.deepEqual(begun((second) => ({ ...invalid, jobRuns: second < 10 }), 20), [15]);
 });
 
-Deno.test("rejoinDue() never throws away data that nobody else has", () => {
+Deno.test("rejoinDue() never discards data that exists only here", () => {
   assert.deepEqual(begun(() => ({ ...invalid, onlyCopy: true }), 600), []);
 });
 
-Deno.test("rejoinDue() takes a node that was INVALID for a moment, and forgets one that is well", () => {
+Deno.test("rejoinDue() ignores a brief INVALID state, and resets when the node is healthy", () => {
   assert.deepEqual(
     begun((second) => second % 4 === 3 ? { ...invalid, role: "CANDIDATE" } : invalid, 40),
     [],
@@ -38,7 +38,7 @@ Deno.test("rejoinDue() takes a node that was INVALID for a moment, and forgets o
   assert.deepEqual(begun(again, 60), [5, 36]);
 });
 
-Deno.test("watchRejoin() begins by itself where that is wanted, and stops when told", () => {
+Deno.test("watchRejoin() starts rebuilds only while it is enabled and running", () => {
   let now = 0;
   let wanted = false;
   let timer: (() => void) | null = null;

@@ -1,7 +1,8 @@
 /**
- * Keeps a temporary server away from the keyring of the real one. A manifest beside the server program applies
- * to every server of a host, and the keyring component reads its configuration from the plugin directory. So a
- * temporary server gets a plugin directory of its own, whose configuration names a private keyring file.
+ * Isolates a temporary server from the real server's keyring. A manifest next to mysqld applies to
+ * every server on the host, and the keyring component reads its configuration from the plugin
+ * directory. A temporary server therefore gets its own plugin directory, whose configuration names
+ * a private keyring file.
  */
 import { Buffer } from "node:buffer";
 import type { Isolation, IsolationRequest } from "../../backup/isolation.ts";
@@ -39,7 +40,7 @@ export async function isolateScratch(
   ];
   const seeds = await Promise.all(files.map(async ({ real, own }) => {
     const keys = sharesKeys ? await readKeys(real) : Buffer.alloc(0);
-    // The server that verifies a backup goes on with the keyring of the one that received it.
+    // The server that verifies a backup reuses the keyring of the server that received it.
     if (await realDirectories.realPath(own) === null) await writeKeys(own, keys, owner);
     return keys;
   }));

@@ -1,17 +1,17 @@
 /**
- * The donor's part of a copy over ssh: on request of a joiner's agent it checks its tools and its
- * login, and sends one copy at a time. A joiner that no longer asks is gone, and its copy is ended.
+ * The donor's side of an XtraBackup stream over ssh. On a recipient's request it checks its tools
+ * and login, and sends one stream at a time. It stops the stream if the recipient stops polling.
  */
 import type { Clock, Log } from "../ports.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { Checked, Destination, SendRequest, Sent } from "../rpc/wire_sender.ts";
 import { serve } from "../rpc/serve.ts";
 
-/** What the sender needs of this host. */
+/** The host operations that the sender uses. */
 export interface SenderTools {
-  /** What speaks against a copy to there: tools of this host, and the login. */
+  /** Checks this host's tools and its ssh login to the destination. */
   check(destination: Destination): Promise<Checked>;
-  /** Sends a copy; never rejects. */
+  /** Sends the stream. Never rejects. */
   send(
     request: SendRequest,
     control: { readonly signal: AbortSignal; readonly onBytes: (bytes: number) => void },
@@ -24,8 +24,8 @@ export interface SenderOptions {
   readonly tools: SenderTools;
 }
 
-/** A joiner asks every half second; one that is silent for so long has gone. */
-const unaskedMsMax = 30_000;
+/** A recipient polls every half second, and counts as gone after this long. */
+const unpolledMsMax = 30_000;
 
 interface Sending {
   readonly id: string;
@@ -35,17 +35,16 @@ interface Sending {
   readonly forget: () => void;
 }
 
-/** Sends copies to other nodes, one at a time. */
 export class Sender implements AsyncDisposable {
   readonly #options: SenderOptions;
-  /** The copy that is under way, or the last one. */
+  /** The current or last transfer. */
   #sending: Sending | null = null;
 
   constructor(options: SenderOptions) {
     this.#options = options;
   }
 
-  /** Does a copy of this server go to another host now? */
+  /** Whether a transfer is running. */
   get busy(): boolean {
     return this.#sending?.state.state === "running";
   }
@@ -59,7 +58,7 @@ export class Sender implements AsyncDisposable {
     });
   }
 
-  /** The agent ends, and what it sends too. */
+  /** Stops the transfer when the agent stops. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#sending?.abort.abort();
     await this.#sending?.ended;
@@ -67,23 +66,26 @@ export class Sender implements AsyncDisposable {
 
   async #check(destination: Destination): Promise<Checked> {
     const checked = await this.#options.tools.check(destination);
-    const busy = this.busy ? ["the donor sends a copy to another host: wait until it is done"] : [];
+    const busy = this.busy ? ["the donor is streaming to another host: wait until it is done"] : [];
     return { ...checked, problems: [...busy, ...checked.problems] };
   }
 
   #send(request: SendRequest): unknown {
-    if (this.busy) throw new RpcError("refused", "A copy goes to another host already");
+    if (this.busy) throw new RpcError("refused", "The donor is already streaming to another host");
     const { log, tools } = this.#options;
     const { id, destination } = request;
     const abort = new AbortController();
-    log.write("info", `Sending a copy to ${destination.host}`, { copy: id });
+    log.write("info", `Streaming a backup to ${destination.host}`, { copy: id });
     const work = tools.send(request, {
       signal: abort.signal,
       onBytes: (bytes) => this.#change(id, { state: "running", bytes }),
     });
     const ended = work.then(({ because, bytes }) => {
-      const said = because === null ? "arrived" : `failed: ${because}`;
-      log.write(because === null ? "info" : "warning", `The copy ${said}`, { copy: id, bytes });
+      const outcome = because === null ? "completed" : `failed: ${because}`;
+      log.write(because === null ? "info" : "warning", `The transfer ${outcome}`, {
+        copy: id,
+        bytes,
+      });
       this.#sending?.forget();
       this.#change(id, because === null ? { state: "done", bytes } : { state: "failed", because });
     });
@@ -107,9 +109,9 @@ export class Sender implements AsyncDisposable {
     return {};
   }
 
-  /** Ends a copy that nobody asks about; the result calls that off. */
+  /** Aborts the transfer unless it is polled in time. The returned function cancels the timer. */
   #watch(abort: AbortController): () => void {
-    return this.#options.clock.after(unaskedMsMax, () => abort.abort());
+    return this.#options.clock.after(unpolledMsMax, () => abort.abort());
   }
 
   #change(id: string, state: Sent): void {
@@ -118,6 +120,6 @@ export class Sender implements AsyncDisposable {
 
   #find(id: string): Sending {
     if (this.#sending?.id === id) return this.#sending;
-    throw new RpcError("refused", "This agent knows nothing of that copy: it was started anew");
+    throw new RpcError("refused", "Unknown transfer: the donor's agent has restarted");
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The copy method "xtrabackup": the donor's agent runs the tool and sends its stream over ssh to this
- * host, where the files are unpacked, checked for completeness and prepared.
+ * The "xtrabackup" method: the donor's agent runs XtraBackup and streams its output over ssh to
+ * this host, where the files are unpacked, checked for completeness and prepared.
  */
 import type {
   Copied,
@@ -18,17 +18,17 @@ import type { Clock, Peers } from "../ports.ts";
 import type { Destination, Sent } from "../rpc/wire_sender.ts";
 import { callPeer, type PeerResult } from "../rpc/call_peer.ts";
 
-/** What the joiner's side needs of its host. */
+/** The host operations that the recipient uses. */
 export interface ReceiverTools {
-  /** The version of xtrabackup here; null where there is none. */
+  /** The local xtrabackup version; null if it is not installed. */
   version(): Promise<string | null>;
-  /** Makes the empty folder that the copy comes into. */
+  /** Creates the empty target directory. */
   makeTarget(wish: CopyRequest): Promise<void>;
-  /** Ends what still unpacks into a target when its sender is gone. */
+  /** Kills processes that are still unpacking into the target. */
   endReceivers(target: string): Promise<void>;
-  /** Is everything there? Gives the position; rejects with what is missing. */
+  /** Verifies that the backup is complete, and returns its position. */
   judge(target: string): Promise<Copied>;
-  /** Applies the log that came with the data, and hands the files over to their owner. */
+  /** Applies the redo log and sets the owner of the files. */
   prepare(wish: CopyRequest, signal: AbortSignal): Promise<void>;
 }
 
@@ -36,20 +36,22 @@ export interface XtrabackupOptions {
   readonly peers: Peers;
   readonly clock: Clock;
   readonly tools: ReceiverTools;
-  /** How donors log in here. */
+  /** The ssh login that donors use on this host. */
   readonly destination: Destination;
   readonly newId: () => string;
 }
 
 const checkMs = 28_000;
 const callMs = 5_000;
-/** The old data waits for this. A donor that does not hear it gives up when nobody asks any more. */
+/**
+ * Short, because the rollback waits for it. A donor that misses the call stops when polling ends.
+ */
 const stopMs = 1_000;
-const askEveryMs = 500;
-/** An agent that is started anew answers again sooner; longer silence means that it is gone. */
+const pollEveryMs = 500;
+/** Longer than an agent restart takes. */
 const silentMsMax = 20_000;
 
-/** The method as rebuilds and backups use it. */
+/** Used by rebuilds and backups. */
 export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
   const early = new EarlyCopy((asked, control) => copy(options, asked, control));
   return {
@@ -73,7 +75,7 @@ async function check(
   { donor }: CopyRequest,
 ): Promise<readonly string[]> {
   const place = sshTargetProblem(destination);
-  if (place !== null) return [`donors cannot log in here as ${place}: correct [backup] ssh-*`];
+  if (place !== null) return [`donors cannot log in here: ${place}; correct [backup] ssh-*`];
 
   const [here, answer] = await Promise.all([
     tools.version(),
@@ -85,14 +87,14 @@ async function check(
   ]);
   const own = here === null
     ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
-    : unfit(here, donor.version);
+    : versionProblems(here, donor.version);
   if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.because}`];
   const { problems, toolVersion } = answer.ok;
-  const theirs = toolVersion === null ? [] : unfit(toolVersion, donor.version);
+  const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);
   return [...own, ...[...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`)];
 }
 
-function unfit(tool: string, serverVersion: string): readonly string[] {
+function versionProblems(tool: string, serverVersion: string): readonly string[] {
   const server = parseVersion(serverVersion);
   const because = server.ok ? toolVersionProblem(tool, server.version) : server.because;
   return because === null ? [] : [because];
@@ -116,7 +118,7 @@ async function copy(
     deadlineMs: callMs,
   });
   if ("failed" in begun) {
-    throw new Error(`Donor ${donor.id} does not begin the copy: ${begun.failed.because}`);
+    throw new Error(`Donor ${donor.id} did not start the transfer: ${begun.failed.because}`);
   }
   control.say(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
   try {
@@ -129,7 +131,7 @@ async function copy(
   }
 }
 
-/** Asks the donor how far it is until everything was sent. */
+/** Polls the donor until everything is sent. */
 async function follow(
   { peers, clock }: XtrabackupOptions,
   { id, wish, control }: {
@@ -146,38 +148,38 @@ async function follow(
     const call = { method: "backup.sent", params: { id }, deadlineMs: callMs, signal } as const;
     const answer = await callPeer(peers, donor.id, call);
     signal.throwIfAborted();
-    const sent = heard(answer, donor.id);
+    const sent = readProgress(answer, donor.id);
     if (sent !== null) {
       heardAt = clock.now();
-      if (sent.state === "failed") throw new Error(`The copy failed as ${sent.because}`);
+      if (sent.state === "failed") throw new Error(`The transfer failed: ${sent.because}`);
       control.progress(progressOf(sent, donor.dataBytes));
       if (sent.state === "done") return;
     } else if (clock.now() - heardAt > silentMsMax) {
-      throw new Error(`The copy failed as the donor's agent ${donor.id} does not answer any more`);
+      throw new Error(`The transfer failed: the donor's agent ${donor.id} is unreachable`);
     }
     await pause(clock, control.signal);
   }
 }
 
-/** Null where nobody answered, which may pass. */
-function heard(answer: PeerResult<"backup.sent">, donor: string): Sent | null {
+/** Null if the donor is unreachable, which may be temporary. */
+function readProgress(answer: PeerResult<"backup.sent">, donor: string): Sent | null {
   if ("ok" in answer) return answer.ok;
   const { kind, because } = answer.failed;
   if (kind === "rpc" || kind === "decode") {
-    throw new Error(`The copy failed on donor ${donor}: ${because}`);
+    throw new Error(`The transfer failed on donor ${donor}: ${because}`);
   }
   return null;
 }
 
 function progressOf({ bytes }: Extract<Sent, { bytes: number }>, total: number | null) {
-  // The stream carries logs too, so it may be more than the data that was measured.
+  // The stream includes redo logs, so it can exceed the measured data size.
   const bytesTotal = total === null ? null : Math.max(total, bytes);
   return { bytesDone: bytes, bytesTotal } satisfies CopyProgress;
 }
 
 async function pause(clock: Clock, signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const stop = clock.after(askEveryMs, resolve);
+  const stop = clock.after(pollEveryMs, resolve);
   const abort = () => resolve();
   signal.addEventListener("abort", abort);
   await promise;

@@ -19,7 +19,7 @@ const wish: CopyRequest = {
 };
 const copied = { gtids: "", bytes: 900 };
 
-/** Time passes when somebody waits for it. */
+/** A clock that advances only when the test runs a timer. */
 class PatientClock {
   #now = 0;
   #timers: { readonly at: number; readonly call: () => void }[] = [];
@@ -31,7 +31,7 @@ class PatientClock {
     return () => void (this.#timers = this.#timers.filter((one) => one !== timer));
   };
 
-  /** Runs the next timer, once everything else has come to rest. */
+  /** Runs the next timer after pending work has settled. */
   async pass(): Promise<void> {
     await new Promise<void>((resolve) => setImmediate(resolve));
     const [next] = this.#timers.toSorted((left, right) => left.at - right.at);
@@ -45,13 +45,13 @@ class PatientClock {
 interface Stage {
   readonly sender?: Partial<SenderTools>;
   readonly receiver?: Partial<ReceiverTools>;
-  /** True while nobody answers. */
+  /** True while the donor is unreachable. */
   readonly away?: () => boolean;
-  /** True while calls are taken and not answered. */
+  /** True while calls are accepted but not answered. */
   readonly frozen?: () => boolean;
 }
 
-/** A donor and a joiner that meet in memory. */
+/** A donor and a recipient connected in memory. */
 function open(stage: Stage) {
   const { sender = {}, receiver = {}, away = () => false, frozen = () => false } = stage;
   const clock = new PatientClock();
@@ -134,7 +134,7 @@ async function settled<T>(clock: PatientClock, promise: Promise<T>): Promise<T> 
   return await ends;
 }
 
-Deno.test("check() lists what both hosts lack, and a tool of another series", async () => {
+Deno.test("check() lists missing tools on both hosts, and a mismatched tool version", async () => {
   const { method } = open({
     sender: { check: () => Promise.resolve({ problems: ["no way"], toolVersion: "2.4.29" }) },
     receiver: { version: () => Promise.resolve(null) },
@@ -146,11 +146,11 @@ Deno.test("check() lists what both hosts lack, and a tool of another series", as
   assert.match(problems[2] ?? "", /install Percona XtraBackup 8\.0/);
 });
 
-Deno.test("check() is content with two hosts that have what is needed", async () => {
+Deno.test("check() passes if both hosts have the tools", async () => {
   assert.deepEqual(await open({}).method.check(wish, control()), []);
 });
 
-Deno.test("copy() follows the donor and judges what came", async () => {
+Deno.test("copy() polls the donor and verifies the result", async () => {
   const bytes: number[] = [];
   const sent = Promise.withResolvers<void>();
   const { method, clock } = open({
@@ -171,7 +171,7 @@ Deno.test("copy() follows the donor and judges what came", async () => {
   assert.deepEqual([bytes[0], bytes.at(-1)], [400, 950]);
 });
 
-Deno.test("a copy that was begun is sent once the donor is ready, and no rebuild waits for it in vain", async () => {
+Deno.test("an early transfer starts once the donor is ready, and never blocks a rebuild", async () => {
   const ready = Promise.withResolvers<void>();
   const { method, clock, donor, ended } = open({});
   const { signal } = new AbortController();
@@ -187,12 +187,12 @@ Deno.test("a copy that was begun is sent once the donor is ready, and no rebuild
   await assert.rejects(method.copy(wish, control()), /abort/i);
 });
 
-Deno.test("copy() tells the donor's reason and ends what still unpacks", async () => {
+Deno.test("copy() reports the donor's error and stops the unpacking", async () => {
   const { method, clock, ended } = open({
     sender: { send: () => Promise.resolve({ because: "the disk of joiner is full", bytes: 3 }) },
   });
   const copying = settled(clock, method.copy(wish, control()));
-  await assert.rejects(copying, /The copy failed as the disk of joiner is full/);
+  await assert.rejects(copying, /The transfer failed: the disk of joiner is full/);
   assert.deepEqual(ended, [wish.target]);
 });
 
@@ -220,7 +220,7 @@ Deno.test("copy() that is canceled while the donor's agent is frozen waits a sec
   assert.equal(endedAt, 3_000);
 });
 
-Deno.test("copy() outlives a short silence of the donor's agent, and gives up after a long one", async () => {
+Deno.test("copy() survives a short outage of the donor's agent, but not a long one", async () => {
   for (const [silentMs, outcome] of [[5_000, "done"], [60_000, "lost"]] as const) {
     const sent = Promise.withResolvers<void>();
     const { method, clock } = open({
@@ -235,11 +235,11 @@ Deno.test("copy() outlives a short silence of the donor's agent, and gives up af
     clock.after(silentMs, sent.resolve);
     const copying = settled(clock, method.copy(wish, control()));
     if (outcome === "done") assert.equal(await copying, copied);
-    else await assert.rejects(copying, /the donor's agent donor:8801 does not answer any more/);
+    else await assert.rejects(copying, /the donor's agent donor:8801 is unreachable/);
   }
 });
 
-Deno.test("a donor ends a copy that nobody asks about", async () => {
+Deno.test("a donor stops a transfer that is no longer polled", async () => {
   const { clock, donor } = open({});
   const destination = { user: "mysql", host: "joiner", port: 22, toolFolder: "/usr/bin" };
   const params = { id: "x", destination, target: "/data/copy", parallel: 1, throttle: 1 };
@@ -258,9 +258,9 @@ Deno.test("a donor sends one copy at a time", async () => {
   await donor.methods()["backup.send"]?.(params, context);
   const problems = await method.check(wish, control());
   assert.deepEqual(problems, [
-    "donor donor:8801: the donor sends a copy to another host: wait until it is done",
+    "donor donor:8801: the donor is streaming to another host: wait until it is done",
   ]);
-  await assert.rejects(method.copy(wish, control()), /goes to another host already/);
+  await assert.rejects(method.copy(wish, control()), /already streaming to another host/);
   await donor[Symbol.asyncDispose]();
   assert.equal(donor.busy, false);
 });

@@ -1,32 +1,32 @@
 /**
- * One event as one line: time, level, a sentence, then key=value. Pure, so that the shape of the
- * log is tested without a log. A value can never start a new line or look like another key.
+ * Formats a log event as one line: time, level, message, then key=value pairs. A value can never
+ * start a new line or pass for another key. Pure.
  */
 export type LogLevel = "DEBUG" | "INFO" | "WARNING" | "ERROR";
 
-/** From the most talkative to the quietest. */
+/** From the most verbose to the least. */
 const LOG_LEVELS: readonly LogLevel[] = ["DEBUG", "INFO", "WARNING", "ERROR"];
 
-/** Longer lines are cut: an error may carry the whole output of a child process. */
+/** Longer lines are truncated, because an error may contain a child process's whole output. */
 export const LOG_LINE_CHARACTERS_MAX = 4096;
 
 export type LogValue = string | number | boolean | bigint | null;
 export type LogFields = Readonly<Record<string, LogValue>>;
 
 export interface LogEvent {
-  /** ISO 8601 with milliseconds, for people; nothing is decided by it. */
+  /** ISO 8601 with milliseconds, for display only. */
   readonly time: string;
   readonly level: LogLevel;
   readonly sentence: string;
   readonly fields: LogFields;
 }
 
-/** The line without its end of line. `json` gives one JSON object with the same facts. */
+/** The line without a newline. `json` gives one JSON object with the same fields. */
 export function formatLine(event: LogEvent, format: "text" | "json"): string {
   return format === "json" ? formatJson(event) : formatText(event);
 }
 
-/** True when a line of `level` belongs into a log that starts at `least`. */
+/** Whether `level` is at or above the threshold `least`. */
 export function isLogged(level: LogLevel, least: LogLevel): boolean {
   return LOG_LEVELS.indexOf(level) >= LOG_LEVELS.indexOf(least);
 }
@@ -36,13 +36,13 @@ function formatText(event: LogEvent): string {
   return cut(`${event.time} [${event.level}] ${plain(event.sentence)}${fields.join("")}`);
 }
 
-/** A cut JSON text would be no JSON, so the sentence and the values are cut instead. */
+/** Truncates the message and the values separately, so that the line stays valid JSON. */
 function formatJson(event: LogEvent): string {
   const { time, level, sentence, fields } = event;
   const whole = JSON.stringify({ time, level, sentence, ...fields }, bigintAsText);
   if (whole.length <= LOG_LINE_CHARACTERS_MAX) return whole;
   const shares = 2 + Object.keys(fields).length;
-  // Six characters at most stand for one character in JSON.
+  // A JSON escape takes at most six characters.
   const each = Math.floor(LOG_LINE_CHARACTERS_MAX / shares / 6);
   const short = Object.entries(fields).slice(0, 64).map(([key, value]) =>
     [key, typeof value === "string" ? cut(value, each) : value] as const
@@ -60,7 +60,7 @@ function quoted(value: LogValue): string {
   return /^[^\s"=\p{Cc}]+$/u.test(text) ? text : JSON.stringify(plain(text));
 }
 
-/** Control characters, ends of line among them, become visible escapes. */
+/** Escapes control characters, including newlines. */
 function plain(text: string): string {
   return text.replace(
     /[\p{Cc}\u2028\u2029]/gu,

@@ -8,7 +8,7 @@ const event: LogEvent = {
   fields: { role: "LEADER", id: "10.0.0.1:8801", view: 183, epoch: 2 },
 };
 
-Deno.test("formatLine() writes time, level, sentence and then key=value", () => {
+Deno.test("formatLine() writes time, level, message and then key=value", () => {
   assert.equal(
     formatLine(event, "text"),
     "2026-11-23T15:00:00.123Z [INFO] Promoted, writes are open " +
@@ -28,7 +28,7 @@ Deno.test("formatLine() quotes values that could be mistaken for more fields or 
   assert.equal(line.split("\n").length, 1);
 });
 
-Deno.test("formatLine() keeps a sentence with control characters on one line", () => {
+Deno.test("formatLine() keeps a message with control characters on one line", () => {
   const line = formatLine(
     { ...event, sentence: "one\ntwo\u001b[31m\u2028three", fields: {} },
     "text",
@@ -45,7 +45,7 @@ Deno.test("formatLine() never exceeds the longest line in either format", () => 
   }
 });
 
-Deno.test("formatLine() writes JSON with the same facts", () => {
+Deno.test("formatLine() writes JSON with the same fields", () => {
   assert.deepEqual(JSON.parse(formatLine(event, "json")), {
     time: event.time,
     level: "INFO",

@@ -1,12 +1,12 @@
 /**
- * The newest lines of an agent's log, kept in memory so that `xenon cluster log` can show those of
- * all nodes together. Bounded twice: many short lines, or few long ones.
+ * Keeps the agent's recent log lines in memory for `xenon cluster log`. The buffer is limited both
+ * in lines and in characters.
  */
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { serve } from "../rpc/serve.ts";
 
 export interface KeptLine {
-  /** ISO 8601 in UTC by this host's clock, as the line itself begins. */
+  /** ISO 8601 in UTC by this host's clock, as at the start of the line. */
   readonly time: string;
   readonly line: string;
 }
@@ -14,15 +14,17 @@ export interface KeptLine {
 /** The answer to `node.log`. */
 export interface LogPage {
   readonly lines: readonly KeptLine[];
-  /** The clock of the node when it answered; every host has its own. */
+  /** The node's clock at the time of the reply. */
   readonly now: string;
-  /** Time of the oldest line that would have been there but is not kept any more; else null. */
+  /**
+   * If requested lines were dropped, the time from which the result is complete; otherwise null.
+   */
   readonly forgotBefore: string | null;
 }
 
 const linesMax = 4000;
 const charactersMax = 1 << 20;
-/** Well below what one answer may carry, as JSON escapes some characters. */
+/** Well below the reply size limit, to allow for JSON escapes. */
 const pageCharactersMax = 400_000;
 
 /** Keeps lines in the order in which they were written. */
@@ -32,7 +34,7 @@ export class LogRing {
   #characters = 0;
   #forgotBefore: string | null = null;
 
-  /** Adds a line and forgets the oldest ones that no longer fit. */
+  /** Adds a line and drops the oldest ones that no longer fit. */
   keep(line: KeptLine): void {
     this.#lines.push(line);
     this.#characters += line.line.length;
@@ -41,21 +43,21 @@ export class LogRing {
       this.#first++;
       this.#forgotBefore = this.#lines[this.#first]?.time ?? null;
     }
-    // The forgotten part is cut off now and then, not at every line.
+    // Compact the array only occasionally.
     if (this.#first > linesMax) {
       this.#lines = this.#lines.slice(this.#first);
       this.#first = 0;
     }
   }
 
-  /** The lines of a span of time, both ends included; the newest where they are too many. */
+  /** The lines in an inclusive time range. If there are too many, returns the newest. */
   page(span: { readonly since: string; readonly until: string }): Omit<LogPage, "now"> {
     const lines: KeptLine[] = [];
     let forgotBefore = this.#forgotBefore;
     let characters = 0;
     for (let at = this.#lines.length - 1; at >= this.#first; at--) {
       const line = this.#lines[at];
-      // A clock that was set back makes the order of times another one than that of the lines.
+      // The times may be out of order if the clock was set back.
       if (line === undefined || line.time > span.until || line.time < span.since) continue;
       characters += line.line.length;
       if (characters > pageCharactersMax) {
@@ -69,12 +71,12 @@ export class LogRing {
   }
 }
 
-/** `node.log` over a ring; `now` gives the wall clock as ISO 8601. */
+/** Serves `node.log`. `now` returns the wall clock in ISO 8601. */
 export function logMethods(ring: LogRing, now: () => string): RpcMethods {
   return serve({ "node.log": (span) => ({ ...ring.page(span), now: now() }) });
 }
 
-/** Lines of a log file in the form of text; others are no use and left out. */
+/** Parses a log file in text format, skipping lines without a timestamp. */
 export function linesOf(text: string): readonly KeptLine[] {
   return text.split("\n").flatMap((line) => {
     const time = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) \[/.exec(line)?.[1];

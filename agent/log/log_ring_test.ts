@@ -10,7 +10,7 @@ function at(second: number): string {
   return new Date(second * 1000).toISOString();
 }
 
-Deno.test("a ring gives the lines of a span, both ends included, and forgets nothing early", () => {
+Deno.test("the buffer returns the lines of an inclusive time range", () => {
   const ring = new LogRing();
   for (let second = 1; second <= 5; second++) ring.keep({ time: at(second), line: `${second}` });
   const page = ring.page({ since: at(2), until: at(4) });
@@ -18,7 +18,7 @@ Deno.test("a ring gives the lines of a span, both ends included, and forgets not
   assert.equal(page.forgotBefore, null);
 });
 
-Deno.test("a full ring forgets the oldest lines and says from when on it still has all", () => {
+Deno.test("a full buffer drops the oldest lines and reports from when it is complete", () => {
   const ring = new LogRing();
   for (let second = 1; second <= 9000; second++) ring.keep({ time: at(second), line: "x" });
   const page = ring.page(always);
@@ -28,7 +28,7 @@ Deno.test("a full ring forgets the oldest lines and says from when on it still h
   assert.equal(ring.page({ since: at(5001), until: always.until }).forgotBefore, null);
 });
 
-Deno.test("long lines cannot fill the memory, and an answer carries only the newest of them", () => {
+Deno.test("long lines cannot exhaust memory, and a reply has only the newest of them", () => {
   const ring = new LogRing();
   const line = "x".repeat(4000);
   for (let second = 1; second <= 1000; second++) ring.keep({ time: at(second), line });
@@ -38,7 +38,7 @@ Deno.test("long lines cannot fill the memory, and an answer carries only the new
   assert.equal(page.forgotBefore, at(901));
 });
 
-Deno.test("node.log returns a result that matches its schema, and refuses a span that is none", async () => {
+Deno.test("node.log returns a result that matches its schema, and refuses an invalid range", async () => {
   const ring = new LogRing();
   ring.keep({ time: at(1), line: "first" });
   const method = logMethods(ring, () => at(9))["node.log"];
@@ -57,7 +57,7 @@ Deno.test("node.log returns a result that matches its schema, and refuses a span
   );
 });
 
-Deno.test("linesOf() takes the lines of a log file that carry a time", () => {
+Deno.test("linesOf() keeps only the lines that have a timestamp", () => {
   const text = "cut off [INFO] a\n2026-11-25T18:00:00.123Z [INFO] b role=LEADER\n{}\n";
   assert.deepEqual(linesOf(text), [
     { time: "2026-11-25T18:00:00.123Z", line: "2026-11-25T18:00:00.123Z [INFO] b role=LEADER" },

@@ -1,8 +1,8 @@
 /**
- * Writes log lines to stderr or to a file. Nothing waits for them: a reader that stopped reading
- * must not freeze an agent that holds a lease. Lines wait in a bounded queue, and a full queue
- * drops lines and says how many. (The decision against a logging library: its sinks either lose
- * the last lines or block the process, and this is all of the rest.)
+ * Writes log lines to standard error or a file without blocking: a stalled reader must not freeze
+ * an agent that holds a lease. Lines wait in a bounded queue; when it is full, lines are dropped
+ * and counted. No logging library is used, because their sinks either lose the last lines or block
+ * the process.
  */
 import type { KeptLine } from "./log_ring.ts";
 import { formatLine, isLogged, type LogEvent, type LogFields, type LogLevel } from "./log_line.ts";
@@ -11,10 +11,10 @@ import { messageOf } from "../../lib/message_of.ts";
 /** At most this many lines wait for a slow reader. */
 const WAITING_LINES_MAX = 1000;
 
-/** How much of a log file is read back at the start of an agent. */
+/** How much of the log file is read back at startup. */
 const LOG_END_BYTES = 256 * 1024;
 
-/** Where lines go; a file or stderr, or a list in tests. */
+/** A file, standard error, or a list in tests. */
 export interface LogSink {
   write(bytes: Uint8Array): Promise<number>;
   close(): void;
@@ -23,9 +23,9 @@ export interface LogSink {
 export interface LogOptions {
   readonly level: LogLevel;
   readonly format: "text" | "json";
-  /** Facts that stand on every line: role, id, view, epoch. Asked for each line. */
+  /** The fields of every line: role, id, view and epoch. Called for each line. */
   readonly identity?: () => LogFields;
-  /** Takes every line as text, whatever becomes of it in the sink. */
+  /** Receives every line as text, even if the sink drops it. */
   readonly keep?: (line: KeptLine) => void;
   /** Opens the sink; called again by `reopen()`. */
   readonly open: () => LogSink;
@@ -33,22 +33,22 @@ export interface LogOptions {
 
 export interface Logger {
   write(level: Lowercase<LogLevel>, sentence: string, facts?: LogFields): void;
-  /** Resolves when everything said so far is written, or after `deadlineMs`. Call before exit. */
+  /** Resolves when all lines are written, or after `deadlineMs`. Call it before exiting. */
   flush(deadlineMs: number): Promise<void>;
-  /** Opens the file again, for rotation by rename. One that cannot be opened leaves the former. */
+  /** Reopens the file after a rotation. On failure the old file stays in use. */
   reopen(): void;
   [Symbol.dispose](): void;
 }
 
-/** Opens the log. A reader that is too slow costs lines, never the agent's time. */
+/** A slow reader loses lines but never delays the agent. */
 export function createLogger(options: LogOptions): Logger {
   const waiting: string[] = [];
   let sink = options.open();
   let dropped = 0;
   let writing: Promise<void> | null = null;
 
-  function write(word: Lowercase<LogLevel>, sentence: string, facts: LogFields = {}): void {
-    const level = word.toUpperCase() as LogLevel;
+  function write(name: Lowercase<LogLevel>, sentence: string, facts: LogFields = {}): void {
+    const level = name.toUpperCase() as LogLevel;
     if (!isLogged(level, options.level)) return;
     const event = eventOf(level, sentence, { ...options.identity?.(), ...facts });
     options.keep?.({ time: event.time, line: formatLine(event, "text") });
@@ -62,19 +62,19 @@ export function createLogger(options: LogOptions): Logger {
   }
 
   async function drain(): Promise<void> {
-    // A pause of one microtask joins the lines of one event into one write.
+    // Waiting one microtask joins the lines of one event into one write.
     await Promise.resolve();
     while (waiting.length > 0) {
       await writeAll(sink, waiting.splice(0).join(""));
-      if (dropped > 0) sayDropped();
+      if (dropped > 0) logDropped();
     }
     writing = null;
   }
 
-  function sayDropped(): void {
+  function logDropped(): void {
     const lines = dropped;
     dropped = 0;
-    push(eventOf("WARNING", "Log lines were dropped as their reader was too slow", { lines }));
+    push(eventOf("WARNING", "Log lines were dropped because their reader was too slow", { lines }));
   }
 
   return {
@@ -87,11 +87,11 @@ export function createLogger(options: LogOptions): Logger {
       } catch (error) {
         write(
           "warning",
-          `${messageOf(error)}. Lines go on to the former file: correct that and send SIGHUP`,
+          `${messageOf(error)}. Logging continues in the old file: fix that and send SIGHUP`,
         );
         return;
       }
-      // A write under way may still use the former file; it is closed after it.
+      // Close the old file after any write in progress.
       (writing ?? Promise.resolve()).finally(() => former.close());
     },
     [Symbol.dispose]: () => sink.close(),
@@ -102,7 +102,7 @@ function eventOf(level: LogLevel, sentence: string, fields: LogFields): LogEvent
   return { time: new Date().toISOString(), level, sentence, fields };
 }
 
-/** Standard error: the journal of the service manager reads it. */
+/** Standard error, which systemd sends to the journal. */
 export function openStderr(): LogSink {
   return { write: (bytes) => Deno.stderr.write(bytes), close: () => {} };
 }
@@ -120,13 +120,13 @@ function openToAppend(path: string): Deno.FsFile {
     const because = messageOf(cause).replace(/: open '.*'$/, "");
     throw new Error(
       `Cannot open log file ${JSON.stringify(path)}: ${because}; ` +
-        "the agent's account must be able to write it (log.file, owner and mode of file and folder)",
+        "the agent's account must be able to write it (log.file, owner and mode of the file and its directory)",
       { cause },
     );
   }
 }
 
-/** The end of a log file that an earlier run wrote, from its first whole line on; empty without one. */
+/** The end of an existing log file, starting at a whole line; empty if there is no file. */
 export async function readLogEnd(path: string): Promise<string> {
   try {
     using file = await Deno.open(path);
@@ -138,18 +138,18 @@ export async function readLogEnd(path: string): Promise<string> {
     const text = new TextDecoder().decode(bytes.subarray(0, length));
     return start === 0 ? text : text.slice(text.indexOf("\n") + 1);
   } catch {
-    // Without its past a log is still a log.
+    // The earlier lines are optional.
     return "";
   }
 }
 
-/** A log that cannot be written (full disk, closed pipe) must not end the agent: lines are lost. */
+/** A write error (full disk, closed pipe) loses the lines but must not end the agent. */
 async function writeAll(sink: LogSink, text: string): Promise<void> {
   const bytes = new TextEncoder().encode(text);
   try {
     for (let done = 0; done < bytes.length;) done += await sink.write(bytes.subarray(done));
   } catch {
-    // There is no second place to complain to.
+    // There is nowhere else to report it.
   }
 }
 

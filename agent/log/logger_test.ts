@@ -21,7 +21,7 @@ Deno.test("createLogger() writes lines in order with the identity of the node", 
   assert.match(lines[1] ?? "", /\[ERROR\] Second role=LEADER view=7$/);
 });
 
-Deno.test("createLogger() drops lines rather than wait for a reader, and says how many", async () => {
+Deno.test("createLogger() drops and counts lines instead of waiting for a reader", async () => {
   const gate = Promise.withResolvers<void>();
   const sink = memorySink(gate.promise);
   const logger = createLogger({ level: "INFO", format: "text", open: () => sink });
@@ -36,7 +36,7 @@ Deno.test("createLogger() drops lines rather than wait for a reader, and says ho
   assert.equal(lines.length, 1002);
 });
 
-Deno.test("createLogger() goes on when its sink fails", async () => {
+Deno.test("createLogger() continues when its sink fails", async () => {
   const sink = memorySink();
   let full = true;
   const broken: LogSink = {
@@ -82,13 +82,13 @@ Deno.test("reopen() continues in a new file after a rotation", async () => {
   }
 });
 
-Deno.test("reopen() stays with the former file when the new one cannot be opened, and says so", async () => {
+Deno.test("reopen() keeps the old file and warns if the new one cannot be opened", async () => {
   const folder = await Deno.makeTempDir({ prefix: "xenon-log-" });
   try {
     const path = `${folder}/xenon.log`;
     using logger = createLogger({ level: "INFO", format: "text", open: () => openLogFile(path) });
     await Deno.rename(path, `${path}.1`);
-    // A folder cannot be opened by root either.
+    // Even root cannot open a directory for writing.
     await Deno.mkdir(path);
     logger.reopen();
     logger.write("info", "Goes on");

@@ -1,32 +1,31 @@
 /**
- * What a node without a leader says again and again: it stands, asks, and nobody answers. The first rounds
- * are lines of the log, the others are counted, so that the cause stays in what is kept.
+ * Summarizes the messages that a node without a leader repeats at every failed election. The first
+ * rounds are logged and the rest are counted, so that the cause is not pushed out of the log.
  */
 import type { State } from "../../raft/state.ts";
 import type { Millis } from "../../raft/types.ts";
 
-/** An election may need a second and a third round, and each has its time in the log. */
-const toldMax = 3;
+/** An election may need two or three rounds, and the time of each should be logged. */
+const loggedMax = 3;
 const firstCountMs = 60_000;
 const countEveryMsMax = 3_600_000;
-/** More different ones are news. */
-const sentencesMax = 6;
+/** More distinct messages than this restart the counting. */
+const messagesMax = 6;
 
-interface Said {
-  /** As it was said last. */
+interface Repeat {
+  /** The latest wording. */
   readonly sentence: string;
   readonly times: number;
 }
 
-/** Gives what belongs into the log. */
 export class RepeatFilter {
-  /** By the sentence without its terms. */
-  #said = new Map<string, Said>();
+  /** Keyed by the message without its term numbers. */
+  #repeats = new Map<string, Repeat>();
   #since = 0;
-  #untold = 0;
+  #suppressed = 0;
   #countEveryMs = firstCountMs;
 
-  /** The line for a new sentence, or null for a known one; now and then what all of them come to. */
+  /** Returns the line to log: a new message, a periodic summary, or null for a repeat. */
   hear(
     sentence: string,
     state: Pick<State, "role"> & { leader?: unknown },
@@ -35,23 +34,23 @@ export class RepeatFilter {
     const leaderless = state.role === "candidate" ||
       (state.role === "follower" && state.leader === null);
     const kind = sentence.replace(/\bterm \d+/g, "term");
-    if (!leaderless || (!this.#said.has(kind) && this.#said.size >= sentencesMax)) {
-      this.#said.clear();
+    if (!leaderless || (!this.#repeats.has(kind) && this.#repeats.size >= messagesMax)) {
+      this.#repeats.clear();
     }
     if (!leaderless) return sentence;
-    const times = (this.#said.get(kind)?.times ?? 0) + 1;
-    this.#said.set(kind, { sentence, times });
-    if (times <= toldMax) {
+    const times = (this.#repeats.get(kind)?.times ?? 0) + 1;
+    this.#repeats.set(kind, { sentence, times });
+    if (times <= loggedMax) {
       this.#since = at;
-      this.#untold = 0;
+      this.#suppressed = 0;
       this.#countEveryMs = firstCountMs;
       return sentence;
     }
-    this.#untold++;
+    this.#suppressed++;
     const seconds = Math.round((at - this.#since) / 1000);
     if (at - this.#since < this.#countEveryMs) return null;
     this.#countEveryMs += Math.min(2 * this.#countEveryMs, countEveryMsMax);
-    const sentences = [...this.#said.values()].map((one) => one.sentence);
-    return `The same for ${seconds} s, ${this.#untold} times: ${sentences.join("; ")}`;
+    const sentences = [...this.#repeats.values()].map((one) => one.sentence);
+    return `Repeated ${this.#suppressed} times in ${seconds} s: ${sentences.join("; ")}`;
   }
 }

@@ -4,7 +4,7 @@ import { RepeatFilter } from "./repeats.ts";
 const nobody = { role: "follower", leader: null } as const;
 const led = { role: "follower", leader: {} } as const;
 
-Deno.test("a node without a leader logs its first rounds, then how often it was said", () => {
+Deno.test("a node without a leader logs its first elections, then only summaries", () => {
   const repeats = new RepeatFilter();
   const lines: string[] = [];
   const say = (sentence: string, state: typeof nobody | typeof led, at: number) => {
@@ -22,7 +22,7 @@ Deno.test("a node without a leader logs its first rounds, then how often it was 
     `No leader in term ${round}: no answer from a and b`,
   ]);
   const count = (seconds: number, term: number) =>
-    `The same for ${seconds} s, ${2 * seconds} times: No leader in term 4: a is gone; ` +
+    `Repeated ${2 * seconds} times in ${seconds} s: No leader in term 4: a is gone; ` +
     `Standing for term ${term}; No leader in term ${term}: no answer from a and b`;
   assert.deepEqual(lines.slice(0, 8), [
     "Following a in term 4",
@@ -36,7 +36,7 @@ Deno.test("a node without a leader logs its first rounds, then how often it was 
   ]);
 });
 
-Deno.test("who hears a leader, or leads, says everything", () => {
+Deno.test("a leader, or a follower with a leader, logs every message", () => {
   const repeats = new RepeatFilter();
   const leading = { role: "leader" } as const;
   for (let at = 0; at < 9; at++) {

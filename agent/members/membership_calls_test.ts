@@ -61,9 +61,9 @@ Deno.test("a change times out if no new leader is elected", async () => {
 Deno.test("a node outside a cluster reports that, rather than a missing leader", async () => {
   const node = new Leader([]);
   node.leader = "";
-  await assert.rejects(node.remove(other), /this node is in no cluster.*cluster add/);
+  await assert.rejects(node.remove(other), /this node is not in a cluster.*cluster add/);
   node.member = true;
-  await assert.rejects(node.remove(other), /nobody leads just now/);
+  await assert.rejects(node.remove(other), /there is no leader/);
 });
 
 const deadlineMs = 5_000;

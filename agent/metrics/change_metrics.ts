@@ -1,9 +1,11 @@
-/** Changes of leadership as numbers: how many by cause, and how the last one went. */
+/** Metrics of leadership changes: counts by cause, and the timing of the last one. */
 import type { Change } from "../history/changes.ts";
 import { type CampaignCause, campaignCauses } from "../history/part.ts";
 import { counter, gauge, type Metric } from "./exposition.ts";
 
-/** They are there from the start, at zero: else the first of a kind would be no increase. */
+/**
+ * These series start at zero; otherwise Prometheus would not see the first change as an increase.
+ */
 const usualCauses = [
   "server_unavailable",
   "server_restarted",
@@ -15,12 +17,15 @@ const usualCauses = [
   "handed_over",
 ] as const;
 
-/** A former leader that comes back tells the cause by then; its successor only knows what it saw. */
-const toldMsMax = 60_000;
+/**
+ * How long to wait for the former leader's record of the cause. Its successor knows only the
+ * symptom.
+ */
+const causeWaitMs = 60_000;
 
 /**
- * Counts what is new in the history since the first look, each change once, when its cause is known. So the
- * numbers only grow, though the history forgets and corrects itself.
+ * Counts each new change in the history once, when its cause is known. The counters only grow,
+ * although the history drops and revises records.
  */
 export class ChangeCounts {
   readonly #counts = new Map<string, number>(usualCauses.map((cause) => [cause, 0]));
@@ -29,7 +34,7 @@ export class ChangeCounts {
   /** The next change to count, and since when it has been known. */
   #next: { readonly term: number; readonly since: number } | null = null;
 
-  /** The newest change comes first, as the history has them. */
+  /** `changes` is ordered newest first. */
   seen(cluster: string | null, changes: readonly Change[], at: number): void {
     if (cluster !== this.#cluster) {
       this.#cluster = cluster;
@@ -40,8 +45,8 @@ export class ChangeCounts {
     for (const { term, before, cause: { name } } of changes.toReversed()) {
       if (term <= this.#countedTerm) continue;
       if (this.#next?.term !== term) this.#next = { term, since: at };
-      const told = !campaignCauses.includes(name as CampaignCause);
-      if (!told && at - this.#next.since < toldMsMax) return;
+      const hasRecord = !campaignCauses.includes(name as CampaignCause);
+      if (!hasRecord && at - this.#next.since < causeWaitMs) return;
       this.#countedTerm = term;
       if (before !== null) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
     }
@@ -50,13 +55,13 @@ export class ChangeCounts {
   get metric(): Metric {
     return counter(
       "xenon_leadership_changes_total",
-      "Changes of leadership by cause, counted a minute after them at the latest.",
+      "Leadership changes by cause, counted within a minute.",
       [...this.#counts].map(([cause, value]) => ({ value, labels: { cause } })),
     );
   }
 }
 
-/** How the newest leadership that opened its server came about. */
+/** Describes the latest change that produced a writable primary. */
 export function lastChangeMetrics(changes: readonly Change[]): readonly Metric[] {
   const last = changes.find(({ opened }) => opened);
   if (last === undefined) return [];
@@ -64,28 +69,28 @@ export function lastChangeMetrics(changes: readonly Change[]): readonly Metric[]
   return [
     gauge(
       "xenon_last_change_timestamp_seconds",
-      "When the present leader, or the last one, began to stand for election.",
+      "When the current or last leader began its election.",
       Date.parse(at) / 1_000,
     ),
     gauge(
       "xenon_last_change_seconds",
-      "From then until its server took writes.",
+      "Time from the start of that election until the primary was writable.",
       steps.length === 0 ? null : (steps.at(-1)?.ms ?? 0) / 1_000,
     ),
     gauge(
       "xenon_last_change_step_seconds",
-      "How long each step of that took.",
+      "Duration of each step of the last leadership change.",
       [...stepTimes(last)].map(([step, ms]) => ({ value: ms / 1_000, labels: { step } })),
     ),
     gauge(
       "xenon_writes_away_last_seconds",
-      "How long writes were away at that change.",
+      "Write downtime of the last leadership change.",
       writesAway === null ? null : writesAway.ms / 1_000,
     ),
   ];
 }
 
-/** Each lasts until the next one begins; several of one name are one. */
+/** A step lasts until the next begins. Steps with the same name are summed. */
 function stepTimes({ steps }: Change): ReadonlyMap<string, number> {
   const times = new Map<string, number>();
   steps.slice(0, -1).forEach(({ name, ms }, index) => {

@@ -20,7 +20,7 @@ function change(term: number, cause: string, more: Partial<Change> = {}): Change
   };
 }
 
-/** What was counted, without the causes that nothing happened for. */
+/** The nonzero counts. */
 function counted(counts: ChangeCounts): Readonly<Record<string, number>> {
   const { samples } = counts.metric;
   return Object.fromEntries(
@@ -28,7 +28,7 @@ function counted(counts: ChangeCounts): Readonly<Record<string, number>> {
   );
 }
 
-Deno.test("a change is counted once, with what its former leader says, or after a minute without", () => {
+Deno.test("a change is counted once, with the former leader's cause or after a minute without it", () => {
   const counts = new ChangeCounts();
   const known = [change(2, "silence"), change(1, "founding", { before: null })];
   counts.seen("c", known, 0);
@@ -45,12 +45,12 @@ Deno.test("a change is counted once, with what its former leader says, or after 
   assert.deepEqual(counted(counts), { server_unavailable: 1 });
   counts.seen("c", later, 100_000);
   assert.deepEqual(counted(counts), { server_unavailable: 1, silence: 1, handed_over: 1 });
-  // The history forgets its oldest records; a counter never falls.
+  // The history drops its oldest records, but a counter never decreases.
   counts.seen("c", [], 101_000);
   assert.deepEqual(counted(counts), { server_unavailable: 1, silence: 1, handed_over: 1 });
 });
 
-Deno.test("another cluster begins with terms of its own", () => {
+Deno.test("the terms of a different cluster are counted separately", () => {
   const counts = new ChangeCounts();
   counts.seen("c", [change(90, "silence")], 0);
   counts.seen("d", [change(2, "silence")], 1_000);
@@ -58,7 +58,7 @@ Deno.test("another cluster begins with terms of its own", () => {
   assert.deepEqual(counted(counts), { handed_over: 1 });
 });
 
-Deno.test("the last change tells how long each of its steps took", () => {
+Deno.test("the last change reports the duration of each step", () => {
   const step = (name: string, ms: number) => ({ name, ms, sentence: "" });
   const steps = [
     step("asking", 0),

@@ -1,4 +1,4 @@
-/** Errant transactions of one server, as numbers. Pure. */
+/** Metrics of a server's errant transactions. Pure. */
 import { count, parse } from "../../mysql/gtid.ts";
 import type { State } from "../../raft/state.ts";
 import { gauge, type Metric } from "./exposition.ts";

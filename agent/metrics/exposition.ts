@@ -1,8 +1,8 @@
-/** Numbers for monitoring, in the text format of Prometheus. */
+/** The Prometheus text exposition format. */
 
-/** One name with its values. */
+/** A metric family. */
 export interface Metric {
-  /** In base units, which end the name: `_seconds`, `_bytes`; a counter ends in `_total`. */
+  /** Ends in a base unit such as `_seconds` or `_bytes`; a counter ends in `_total`. */
   readonly name: string;
   readonly type: "gauge" | "counter" | "histogram";
   readonly help: string;
@@ -11,13 +11,13 @@ export interface Metric {
 
 export interface Sample {
   readonly value: number;
-  /** Of names and addresses that are few: each new value is another series for ever. */
+  /** Label values must be few, because each one creates a permanent series. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** Of a histogram's parts. */
+  /** For the parts of a histogram. */
   readonly suffix?: "_bucket" | "_sum" | "_count";
 }
 
-/** What a gauge may hold: yes or no, a number, several with labels; null where nobody knows it. */
+/** A flag, a number, labeled samples, or null if unknown. */
 export type Value = boolean | number | null | readonly Sample[];
 
 export function gauge(name: string, help: string, value: Value): Metric {
@@ -28,13 +28,13 @@ export function counter(name: string, help: string, value: Value): Metric {
   return { name, type: "counter", help, samples: samplesOf(value) };
 }
 
-/** One sample for each of the possible words: 1 for the present one, 0 for the others. */
+/** One sample per possible value: 1 for the current one, 0 for the others. */
 export function oneOf(
   label: string,
-  words: readonly string[],
+  values: readonly string[],
   present: string,
 ): readonly Sample[] {
-  return words.map((word) => ({ value: Number(word === present), labels: { [label]: word } }));
+  return values.map((word) => ({ value: Number(word === present), labels: { [label]: word } }));
 }
 
 /** One sample of 1 for each of these label sets. */
@@ -45,7 +45,7 @@ export function present(sets: readonly Readonly<Record<string, string>>[]): read
 /** The content type of the text. */
 export const expositionType = "text/plain; version=0.0.4; charset=utf-8";
 
-/** Metrics without a sample are left out. */
+/** Omits metrics without samples. */
 export function expose(metrics: readonly Metric[]): string {
   return metrics.filter(({ samples }) => samples.length > 0).map(familyText).join("");
 }

@@ -1,8 +1,8 @@
-/** Rebuilds, backups and restores as numbers, by their kind. Pure. */
+/** Metrics of rebuilds, backups and restores, by kind. Pure. */
 import type { JobSummary } from "../rpc/wire_jobs.ts";
 import { gauge, type Metric, type Sample } from "./exposition.ts";
 
-/** The newest job comes first, and none of them only looked. */
+/** `jobs` is ordered newest first and has no dry runs. */
 export function jobMetrics(jobs: readonly JobSummary[]): readonly Metric[] {
   const kinds = [...new Set(jobs.map(({ kind }) => kind))].sort();
   const each = (value: (jobs: readonly JobSummary[]) => number | null): readonly Sample[] =>
@@ -13,17 +13,17 @@ export function jobMetrics(jobs: readonly JobSummary[]): readonly Metric[] {
   return [
     gauge(
       "xenon_job_running",
-      "1 while such a job runs.",
+      "1 while a job of this kind is running.",
       each((own) => Number(own.some(({ state }) => state === "running"))),
     ),
     gauge(
       "xenon_job_failed",
-      "1 where the last such job that ended had failed.",
+      "1 if the last finished job of this kind failed.",
       each((own) => Number(own.find(({ state }) => state !== "running")?.state === "failed")),
     ),
     gauge(
       "xenon_job_success_timestamp_seconds",
-      "When the last such job was done.",
+      "When a job of this kind last succeeded.",
       each((own) => {
         const endedAt = own.find(({ state }) => state === "done")?.endedAt ?? null;
         return endedAt === null ? null : Date.parse(endedAt) / 1_000;

@@ -17,7 +17,7 @@ function job(kind: string, state: JobSummary["state"], endedAt: string | null): 
   };
 }
 
-Deno.test("the newest job of each kind counts, and the last one that was done", () => {
+Deno.test("the metrics use the latest job and the latest success of each kind", () => {
   const text = expose(jobMetrics([
     job("backup", "running", null),
     job("rebuild", "canceled", "2026-07-31 05:00:00"),

@@ -1,17 +1,16 @@
-/** How late the agent comes to its work: a timer that should ring every so often, and does so later. */
+/** Measures the event loop delay as the lateness of a periodic timer. */
 import type { Clock } from "../ports.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import type { Metric, Sample } from "./exposition.ts";
 
-/** As often as a follower has a reason to wake anyway. */
 const everyMs = 200;
-/** In seconds. Heartbeats and leases are a matter of some hundred milliseconds. */
+/** Bucket limits in seconds. Heartbeats and leases last a few hundred milliseconds. */
 const limits = [0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
 
-/** Measures until it is disposed of. */
+/** Measures until it is disposed. */
 export class LoopDelay implements Disposable {
   readonly #clock: Clock;
-  /** One for each limit, and one for what is beyond all of them. */
+  /** One count per bucket, plus one for +Inf. */
   readonly #counts: number[] = Array.from({ length: limits.length + 1 }, () => 0);
   readonly #task: Periodic;
   #sum = 0;
@@ -20,7 +19,7 @@ export class LoopDelay implements Disposable {
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#dueAt = clock.now() + everyMs;
-    this.#task = new Periodic({ clock, run: () => this.#ring(), intervalMs: everyMs }).start();
+    this.#task = new Periodic({ clock, run: () => this.#sample(), intervalMs: everyMs }).start();
   }
 
   get metric(): Metric {
@@ -32,7 +31,7 @@ export class LoopDelay implements Disposable {
     return {
       name: "xenon_event_loop_delay_seconds",
       type: "histogram",
-      help: "How late timers of the agent ring, looked at five times a second.",
+      help: "Lateness of the agent's timers, sampled five times a second.",
       samples: [
         ...buckets,
         { value: this.#sum, suffix: "_sum" },
@@ -45,7 +44,7 @@ export class LoopDelay implements Disposable {
     this.#task.stop();
   }
 
-  #ring(): void {
+  #sample(): void {
     const now = this.#clock.now();
     const seconds = Math.max(0, now - this.#dueAt) / 1_000;
     const found = limits.findIndex((limit) => seconds <= limit);

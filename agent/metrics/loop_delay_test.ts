@@ -3,7 +3,7 @@ import { FakeClock } from "../../tests/fakes/clock.ts";
 import { expose } from "./exposition.ts";
 import { LoopDelay } from "./loop_delay.ts";
 
-Deno.test("a process that stood still shows for how long", async () => {
+Deno.test("a stalled event loop is measured", async () => {
   const clock = new FakeClock();
   const delay = new LoopDelay(clock);
   await clock.advance(600);

@@ -1,4 +1,4 @@
-/** How a node is, as numbers: its part in the cluster, what a failover would cost, and its server. Pure. */
+/** Metrics of a node: its role, the cluster's failure tolerance, and its server. Pure. */
 import type { State } from "../../raft/state.ts";
 import { type NodeStatus, roles } from "../status/wire_status.ts";
 import { counter, gauge, type Metric, oneOf, present } from "./exposition.ts";
@@ -7,13 +7,13 @@ import { errantMetrics } from "./errant_metrics.ts";
 export interface NodeFacts {
   readonly status: NodeStatus;
   readonly state: State;
-  /** It leads, and its server takes writes. */
+  /** The node is the writable primary. */
   readonly open: boolean;
 }
 
 const healths = ["alive", "blocked", "hung", "dead", "unknown"] as const;
 
-/** Everything but history, jobs and the process. */
+/** All metrics except those of the history, the jobs and the process. */
 export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
   const { status } = facts;
   return [
@@ -31,15 +31,15 @@ function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
     gauge("xenon_build_info", "Version of the agent.", present([{ version }])),
     gauge(
       "xenon_cluster_info",
-      "UUID of the cluster that the node is in.",
+      "UUID of the node's cluster.",
       present(cluster === null ? [] : [{ uuid: cluster }]),
     ),
-    gauge("xenon_observing", "1 while the node is in no cluster.", cluster === null),
-    gauge("xenon_role", "1 for the present role.", oneOf("role", roles, status.role)),
-    gauge("xenon_term", "Term of the protocol: each election has a higher one.", status.term),
-    gauge("xenon_members", "Members of the cluster, idle ones too.", status.members.length),
+    gauge("xenon_observing", "1 while the node is not in a cluster.", cluster === null),
+    gauge("xenon_role", "1 for the current role.", oneOf("role", roles, status.role)),
+    gauge("xenon_term", "Raft term; it increases with each election.", status.term),
+    gauge("xenon_members", "Cluster members, including idle ones.", status.members.length),
     gauge("xenon_voters", "Members with a vote.", status.voters.length),
-    gauge("xenon_primary", "1 where this node leads and its server takes writes.", open),
+    gauge("xenon_primary", "1 if this node is the writable primary.", open),
     gauge("xenon_leader_known", "1 while this node knows a leader.", leader !== ""),
     gauge(
       "xenon_leader_info",
@@ -48,35 +48,35 @@ function roleMetrics({ status, state, open }: NodeFacts): readonly Metric[] {
     ),
     gauge(
       "xenon_writes_open",
-      "1 while a leader takes writes, as far as this node knows.",
+      "1 while this node knows a writable primary.",
       writesOpen,
     ),
     gauge(
       "xenon_pause_left_seconds",
-      "How long failovers stay paused; 0 while they are not.",
+      "Remaining time of the failover pause; 0 without one.",
       (status.pause?.leftMs ?? 0) / 1_000,
     ),
     gauge(
       "xenon_cooldown_left_seconds",
-      "How long this leader stays patient with a slow server; 0 without a cooldown.",
+      "Remaining time of the cooldown, which tolerates a slow primary; 0 without one.",
       (status.cooldown?.leftMs ?? 0) / 1_000,
     ),
     counter(
       "xenon_elections_total",
-      "How often this node stood for election since its agent started.",
+      "Elections that this node has started since its agent started.",
       counters.candidatePromotes,
     ),
   ];
 }
 
-/** Only a leader hears from all others. */
+/** Only the leader hears from all other members. */
 function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
   const { margin, away, mysql: { semiSync } } = status;
   const needed = semiSync.source ? semiSync.k : 0;
   return [
     gauge(
       "xenon_writes_waiting",
-      "1 while commits wait, as too few replicas acknowledge them.",
+      "1 while commits wait because too few replicas acknowledge them.",
       state.server.health === "blocked" || semiSync.clients < needed,
     ),
     gauge("xenon_acknowledgements_needed", "Acknowledgements that a commit waits for.", needed),
@@ -87,17 +87,17 @@ function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
     ),
     gauge(
       "xenon_margin_losses",
-      "Nodes that can still be lost so that a lossless failover stays possible.",
+      "Node failures that the cluster can still tolerate without losing data.",
       margin.losses,
     ),
     gauge(
       "xenon_margin_reason",
-      "1 for each reason why the margin is not larger, with the voter that it is about.",
+      "1 for each reason that lowers the failure tolerance, with the affected voter.",
       present(margin.reasons.map(({ name: reason, node }) => ({ reason, node: node ?? "" }))),
     ),
     gauge(
       "xenon_writes_away_estimate_seconds",
-      "How long writes would be away if the host of the leader died now.",
+      "Estimated write downtime if the primary's host failed now.",
       away === null ? null : away.ms / 1_000,
     ),
   ];
@@ -109,12 +109,12 @@ function fitnessMetrics({ unfit, troubles }: NodeStatus): readonly Metric[] {
   return [
     gauge(
       "xenon_unfit",
-      "1 for each reason why this node could not lead now.",
+      "1 for each reason why this node cannot become the primary.",
       present([...reasons].map((reason) => ({ reason }))),
     ),
     gauge(
       "xenon_trouble",
-      "1 for each trouble that would spoil the next failover.",
+      "1 for each health warning that could affect the next failover.",
       present([...names].map((trouble) => ({ trouble }))),
     ),
   ];
@@ -124,7 +124,7 @@ function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
   const { mysql, mysqld, ageMs } = status;
   const { version } = mysql;
   const alive = mysql.state === "ALIVE";
-  // Outside a cluster a server without a source is no replica.
+  // Outside a cluster, a server without a source is not a replica.
   const hasSource = status.cluster !== null || mysql.sourceLogFile + mysql.lastError !== "";
   const replicates = status.role !== "LEADER" && alive && hasSource;
   const behind = mysql.secondsBehind === "" ? null : Number(mysql.secondsBehind);
@@ -136,20 +136,24 @@ function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
     ),
     gauge(
       "xenon_mysql_health",
-      "1 for the present health of the server; blocked: commits wait.",
+      "1 for the current health of the server; blocked means that commits wait.",
       oneOf("health", healths, state.server.health),
     ),
     gauge(
       "xenon_mysql_read_only",
-      "1 while the server refuses writes of clients.",
+      "1 while the server refuses client writes.",
       mysql.option === "" || !alive ? null : mysql.option === "READONLY",
     ),
     gauge(
       "xenon_mysql_monitored",
-      "1 where the agent starts a dead server again.",
+      "1 if the agent restarts the server after a crash.",
       mysqld.monitor === "ON",
     ),
-    gauge("xenon_mysql_facts_age_seconds", "Age of what is known of the server.", ageMs / 1_000),
+    gauge(
+      "xenon_mysql_facts_age_seconds",
+      "Time since the last successful poll of the server.",
+      ageMs / 1_000,
+    ),
     gauge(
       "xenon_replication_receiver_running",
       "1 while the receiver runs.",
@@ -162,7 +166,7 @@ function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
     ),
     gauge(
       "xenon_replication_lag_seconds",
-      "How far the applier is behind the leader, as MySQL says.",
+      "Replication lag as reported by MySQL.",
       replicates ? behind : null,
     ),
   ];

@@ -5,7 +5,7 @@ import { decodeNodeStatus, type NodeStatus } from "../status/wire_status.ts";
 import { expose } from "./exposition.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 
-/** The lines of a node, by what stands before the value. */
+/** A node's samples, keyed by name and labels. */
 function shown(changes: Partial<NodeStatus>, state: object, open = false): Map<string, string> {
   const decoded = decodeNodeStatus({ ...fakeStatus("a:1"), ...changes });
   assert.ok(decoded.kind === "decoded");
@@ -20,7 +20,7 @@ function shown(changes: Partial<NodeStatus>, state: object, open = false): Map<s
 const server = { health: "alive" };
 const { mysql } = fakeStatus("a:1");
 
-Deno.test("a leader tells the margin with its reasons, and whether writes wait", () => {
+Deno.test("a leader reports the failure tolerance, its reasons, and whether writes wait", () => {
   const semiSync = { source: true, replica: false, k: 1, clients: 0 };
   const told = shown(
     {
@@ -48,7 +48,7 @@ Deno.test("a leader tells the margin with its reasons, and whether writes wait",
   for (const [name, value] of Object.entries(wanted)) assert.equal(told.get(name), value, name);
 });
 
-Deno.test("a follower tells what it knows of the leader, its lag, and why it could not lead", () => {
+Deno.test("a follower reports its leader, its lag, and why it is ineligible", () => {
   const reasons = [{ name: "transactions_uncertain" }, { name: "server_unfit" }];
   const told = shown({
     unfit: { sentence: "", reasons },
@@ -75,7 +75,7 @@ Deno.test("a follower tells what it knows of the leader, its lag, and why it cou
   for (const [name, value] of Object.entries(wanted)) assert.equal(told.get(name), value, name);
 });
 
-Deno.test("who knows no leader says so, and a witness has no server", () => {
+Deno.test("a missing leader is reported, and a witness has no server metrics", () => {
   const told = shown(
     { role: "WITNESS", leader: "", cluster: null },
     { role: "follower", leader: null, server },

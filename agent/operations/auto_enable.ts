@@ -1,29 +1,30 @@
-/** A node that was switched off for a while is switched on again by its own agent, also by one started later. */
+/** Re-enables a node when `raft disable --for` expires, even after an agent restart. */
 import type { Clock, Log } from "../ports.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
 import type { Store } from "../state/store.ts";
 
 export interface AutoEnableOptions {
   readonly clock: Clock;
-  /** The wall clock: the host may be restarted meanwhile. */
+  /** Wall-clock time, because the host may reboot meanwhile. */
   readonly date: () => number;
   readonly store: Store;
   readonly log: Log;
   readonly enable: () => Promise<OperatorAnswer>;
 }
 
-const lookEveryMs = 1_000;
+const checkEveryMs = 1_000;
 
-/** One for each agent. */
 export class AutoEnable {
   readonly #options: AutoEnableOptions;
 
   constructor(options: AutoEnableOptions) {
     this.#options = options;
-    this.#lookLater();
+    this.#schedule();
   }
 
-  /** Null: an operator switches it on. On disk when it returns. */
+  /**
+   * Persists when to re-enable the node. With null it stays disabled until an operator enables it.
+   */
   async plan(forMs: number | null): Promise<void> {
     const { store, date } = this.#options;
     const disabledUntil = forMs === null ? null : date() + forMs;
@@ -31,15 +32,15 @@ export class AutoEnable {
     await store.remember({ disabledUntil });
   }
 
-  #lookLater(): void {
-    this.#options.clock.after(lookEveryMs, () => {
-      this.#look().catch((error) => {
-        this.#options.log.write("error", `Cannot switch this node on again: ${error}`, {});
-      }).finally(() => this.#lookLater());
+  #schedule(): void {
+    this.#options.clock.after(checkEveryMs, () => {
+      this.#check().catch((error) => {
+        this.#options.log.write("error", `Cannot re-enable this node: ${error}`, {});
+      }).finally(() => this.#schedule());
     });
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { store, date, log, enable } = this.#options;
     const { disabledUntil } = store.current.memory;
     if (disabledUntil === null || date() < disabledUntil) return;
@@ -48,7 +49,7 @@ export class AutoEnable {
     await this.plan(null);
     log.write(
       "info",
-      "Switched on again, as the time is over: this node votes and acknowledges",
+      "The disable period has ended: this node votes and acknowledges again",
       {},
     );
   }

@@ -3,7 +3,7 @@ import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import { Store } from "../state/store.ts";
 import { AutoEnable } from "./auto_enable.ts";
 
-Deno.test("a node is switched on again when its time is over, by the next agent too", async () => {
+Deno.test("a node is re-enabled when the time has passed, also after an agent restart", async () => {
   const disk = { text: null as string | null };
   const files = {
     read: () => Promise.resolve(disk.text),

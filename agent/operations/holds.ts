@@ -16,7 +16,7 @@ import type { Watch } from "../watch/watch.ts";
 import { serve } from "../rpc/serve.ts";
 import type { Params } from "../rpc/methods.ts";
 
-const lookMs = 3_000;
+const pollMs = 3_000;
 
 export interface HoldOptions {
   readonly config: Config;
@@ -27,7 +27,7 @@ export interface HoldOptions {
   readonly administration: Pick<Administration, "changeReplication">;
   readonly watch: Pick<Watch, "hurry">;
   readonly state: () => State;
-  /** Why a job has the server; null while none does. */
+  /** Why a job controls the server, or null. */
   readonly held: () => string | null;
 }
 
@@ -51,7 +51,6 @@ export function threadMemory(
   };
 }
 
-/** The two methods. */
 export function holdMethods(options: HoldOptions): RpcMethods {
   return serve({
     "mysql.hold": (params) => hold(options, params),
@@ -77,7 +76,7 @@ async function hold(options: HoldOptions, { forMs, reason }: Params<"mysql.hold"
     throw error;
   }
   const end = `${new Date(until).toISOString()} (${formatDuration(forMs)})`;
-  log.write("warning", `An operator holds the applier until ${end}`, { reason });
+  log.write("warning", `An operator put the applier on hold until ${end}`, { reason });
   const manual = store.current.memory.threads?.applier === "operator" || replication.until;
   return {
     sentences: [
@@ -89,14 +88,14 @@ async function hold(options: HoldOptions, { forMs, reason }: Params<"mysql.hold"
   };
 }
 
-async function release(options: HoldOptions, wish: Params<"mysql.release">) {
+async function release(options: HoldOptions, request: Params<"mysql.release">) {
   const { store, log } = options;
   const facts = await replicaFacts(options);
   const [held, delayed] = [describeHolds(facts) !== null, describeDelay(facts)];
-  const clears = wish.clearDelay && delayed !== null;
+  const clears = request.clearDelay && delayed !== null;
   const stays = delayed === null || clears
     ? []
-    : [`The delay stays, as ${delayed}; "xenon mysql release --clear-delay" removes it`];
+    : [`The delay stays (${delayed}); "xenon mysql release --clear-delay" removes it`];
   if (!held && !clears) return { sentences: ["Replication was not held", ...stays] };
   await change(options, (now) => [...clears ? clearDelay(now) : [], ...resumeApplier(now)]);
   const { threads } = store.current.memory;
@@ -109,18 +108,18 @@ async function release(options: HoldOptions, wish: Params<"mysql.release">) {
   });
   options.watch.hurry();
   const done = `replication is released${clears ? ", and its delay is removed" : ""}`;
-  log.write("warning", `An operator decided: ${done}`, {});
+  log.write("warning", `Operator change: ${done}`, {});
   return { sentences: [`The relay log is being applied: ${done}`, ...stays] };
 }
 
 async function replicaFacts({ config, state, database, held }: HoldOptions): Promise<ServerFacts> {
   if (config.witness) throw refusal("a witness has no MySQL server");
   if (memberOf(state().durable.membership, config.id) === undefined) {
-    throw refusal("this node is in no cluster, so the agent does not manage its replication");
+    throw refusal("this node is not in a cluster, so the agent does not manage its replication");
   }
   const job = held();
   if (job !== null) throw refusal(job);
-  const look = await database.look(lookMs);
+  const look = await database.look(pollMs);
   if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.because}`);
   return look.facts;
 }

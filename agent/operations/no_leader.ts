@@ -1,8 +1,8 @@
-/** Why what only a leader can do cannot be done. */
+/** The error for a request that needs a leader when there is none. */
 
-/** For a node that knows no leader; one that is in no cluster will never know one. */
+/** A node outside a cluster will never have a leader, so it gets different advice. */
 export function noLeaderError(member: boolean): string {
   return member
-    ? "nobody leads just now: xenon cluster status says why"
-    : 'this node is in no cluster: "xenon cluster add" founds one, or on a member takes it in';
+    ? "there is no leader: run xenon cluster status to see why"
+    : 'this node is not in a cluster: run "xenon cluster add" here to bootstrap one, or on a member to add this node';
 }

@@ -1,6 +1,6 @@
 /**
- * Everything an operator may ask of one node's server, put together: the commands about its process and
- * its settings, its accounts, the durable switches, and the removal of binary logs.
+ * Combines the operator commands for one node's server: its process, settings, accounts and
+ * persistent switches, scheduled switchovers, and binary log purging.
  */
 import { successorsOf, transferCandidate } from "../../raft/transfer.ts";
 import { isManaged } from "../../raft/managed.ts";
@@ -25,7 +25,7 @@ import type { SuccessorsAnswer } from "../rpc/wire_cluster.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
 import { serve } from "../rpc/serve.ts";
 
-/** What the configuration says about binary logs. */
+/** The configuration of binary log purging. */
 export interface PurgeSettings {
   readonly enabled: boolean;
   readonly intervalMs: number;
@@ -48,14 +48,13 @@ export interface OperationsOptions {
   readonly watch: Watch;
   readonly state: () => State;
   readonly monitored: () => boolean;
-  /** Why the server is left alone, as a job has it; null while none does. */
+  /** Why a job controls the server, or null. */
   readonly held: () => string | null;
   readonly open: () => boolean;
-  /** Gives the leadership up whatever happens; says why nobody took over. */
+  /** Gives up the leadership unconditionally. Returns the reason if no node took over. */
   readonly leave: () => Promise<string | null>;
 }
 
-/** The operator's side of one node. */
 export class Operations {
   readonly #options: OperationsOptions;
   readonly #purge: BinlogPurger;
@@ -95,7 +94,7 @@ export class Operations {
       ...serve({
         "raft.successors": async () => ({
           successors: this.#successors(),
-          // The close asks again, over a connection that is open already.
+          // The demotion checks this again, over a connection that is already open.
           busy: await this.#options.administration.largeTransaction().catch(() => null),
         }),
       }),
@@ -118,7 +117,7 @@ export class Operations {
     this.#unitStop.stop();
   }
 
-  /** What every status must reasonMessage besides the protocol's sentence. */
+  /** Notes that are appended to the node's status message. */
   notes(): readonly string[] {
     const { store, state, watch, config, monitored, held } = this.#options;
     return notesOf({
@@ -155,7 +154,7 @@ export class Operations {
   #successors(): SuccessorsAnswer["successors"] {
     const { config, clock, state } = this.#options;
     const now = state();
-    if (now.role !== "leader") throw new RpcError("refused", "this node does not lead");
+    if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
     return successorsOf(config, now, clock.now()).map(({ refused, ...successor }) => ({
       ...successor,
       refused: refused === null
@@ -167,7 +166,7 @@ export class Operations {
   #successor(): { readonly id: string } | { readonly because: string } {
     const { config, clock, state } = this.#options;
     const now = state();
-    if (now.role !== "leader") return { because: "this node does not lead any more" };
+    if (now.role !== "leader") return { because: "this node is no longer the leader" };
     const found = transferCandidate(config, now, clock.now());
     if ("because" in found) return { because: reasonMessage(found.because) };
     if (found.replicates) return found;

@@ -1,12 +1,13 @@
 /**
- * Removes binary logs that no member needs any more: on the leader, and on each other node, as a
- * replica's own logs grow as fast. Every node decides for itself by what all members say about
- * themselves; where one does not answer, everything is kept.
+ * Purges binary logs that no member needs any more. It runs on every node, because a replica's logs
+ * grow as fast as the primary's. Each node decides from the GTID sets that all members report, and
+ * keeps everything if one is unreachable.
  *
- * What may go is first noted and goes a whole interval later. By then what the members executed is on
- * their disks too, and a node that is just being copied had time to join.
+ * A file is purged one full interval after it first became removable. By then the members have
+ * their executed transactions on disk, and a node being rebuilt has had time to join.
  *
- * Files within the minimum retention stay for readers outside the cluster, unless the disk is short of space.
+ * Files within the minimum retention stay for readers outside the cluster, unless the disk is short
+ * of space.
  */
 import { plural } from "../../lib/plural.ts";
 import { planRetention, type Retention } from "../../mysql/plans/plan_retention.ts";
@@ -29,7 +30,7 @@ export interface PurgeOptions {
   /** Retention is left to MySQL's own expiry settings: nothing is purged, however full the disk. */
   readonly leftToMysql: () => boolean;
   readonly date: () => number;
-  /** How long one member may take to answer. */
+  /** The timeout for one member's status. */
   readonly requestMs: () => number;
   readonly clock: Clock;
   readonly peers: Peers;
@@ -37,49 +38,48 @@ export interface PurgeOptions {
   readonly log: Log;
   readonly enabled: () => boolean;
   readonly membership: () => Membership | null;
-  /** The newest facts of the own server; null while it does not answer. */
+  /** The latest poll of the local server; null while it is not responding. */
   readonly facts: () => ServerFacts | null;
-  /** Transactions that only this server has. */
+  /** This server's errant transactions. */
   readonly errant: () => string;
 }
 
-/** What one member said. */
-interface Asked extends MemberPosition {
-  /** A copy of its server is being made, or of another server for it. */
+/** One member's reported position. */
+interface MemberReport extends MemberPosition {
+  /** The member is the donor or the target of a running rebuild or backup. */
   readonly copying: boolean;
 }
 
-/** After a copy was made, the node that got it may need some time to join. */
+/** How long a rebuilt or restored node may need to join. */
 const joinMs = 3_600_000;
 
-/** What is said of a member that did not answer is not kept longer than that after it does. */
-const lookAgainMs = 5_000;
+/** How often an unreachable member is rechecked, so that its warning is cleared soon. */
+const recheckMs = 5_000;
 
 const purgedEarly =
   "binary logs were purged before raft.purge-binlog-retention because their disk " +
   "was short of space, so readers outside the cluster may miss transactions: add space";
 
-/** The rounds of one node. */
 export class BinlogPurger {
   readonly #options: PurgeOptions;
   #held: string | null = null;
-  /** The member that said nothing, where that is what is in the way. */
-  #silent: string | null = null;
-  /** The target of the last round: it has waited for one interval when it is still right. */
-  #ripe: string | null = null;
+  /** The unreachable member that blocks the purge, if any. */
+  #unreachable: string | null = null;
+  /** The previous round's target, which has now waited one interval. */
+  #pendingTarget: string | null = null;
   #copiedAt = -Infinity;
   #purgedEarlyAt = -Infinity;
   /** When each closed file was first seen, which bounds the age of one whose time cannot be read. */
   #closedAt: ReadonlyMap<string, number> = new Map();
   #cancel: () => void = () => {};
-  #cancelLook: () => void = () => {};
+  #cancelRecheck: () => void = () => {};
   #stopped = false;
 
   constructor(options: PurgeOptions) {
     this.#options = options;
   }
 
-  /** What is in the way of files that could go; null when nothing is. */
+  /** What blocks the purge of otherwise removable files, or null. */
   get held(): string | null {
     return this.#held;
   }
@@ -92,13 +92,13 @@ export class BinlogPurger {
 
   start(): void {
     this.#startRounds();
-    this.#startLooks();
+    this.#startRechecks();
   }
 
-  #startLooks(): void {
-    this.#cancelLook = this.#options.clock.after(lookAgainMs, () => {
+  #startRechecks(): void {
+    this.#cancelRecheck = this.#options.clock.after(recheckMs, () => {
       this.lookAgain().finally(() => {
-        if (!this.#stopped) this.#startLooks();
+        if (!this.#stopped) this.#startRechecks();
       });
     });
   }
@@ -118,20 +118,25 @@ export class BinlogPurger {
   stop(): void {
     this.#stopped = true;
     this.#cancel();
-    this.#cancelLook();
+    this.#cancelRecheck();
   }
 
-  /** Forgets a silent member that answers again or is gone. What may go is for the next round to say. */
+  /**
+   * Clears the warning about an unreachable member that is back or removed. The next round decides
+   * what to purge.
+   */
   async lookAgain(): Promise<void> {
-    const id = this.#silent;
+    const id = this.#unreachable;
     if (id === null) return;
     const members = this.#options.membership()?.members ?? [];
     const gone = !members.some((member) => member.id === id);
     const answers = gone || (await this.#askMember(id)).executed !== null;
-    if (answers && this.#silent === id) this.#keep(null);
+    if (answers && this.#unreachable === id) this.#keep(null);
   }
 
-  /** Looks once what may go, and removes what might have gone at the last look already. */
+  /**
+   * Finds the removable files, and purges those that were already removable in the previous round.
+   */
   async round(): Promise<void> {
     const { enabled, leftToMysql, membership, facts, log, administration } = this.#options;
     const own = facts();
@@ -139,8 +144,8 @@ export class BinlogPurger {
     const member = members?.members.some(({ id }) => id === this.#options.self) === true;
     if (!enabled() || members === null || !member || own === null) return this.#keep(null);
     if (leftToMysql()) return this.#keep(null);
-    const asked = await this.#ask(members, own);
-    if (asked.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
+    const reports = await this.#ask(members, own);
+    if (reports.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
     const { expired, removable } = await this.#retention(logs);
     const plan = planPurge({
@@ -148,22 +153,22 @@ export class BinlogPurger {
       logs: logs.slice(0, removable + 2),
       purged: own.purged,
       errant: this.#options.errant(),
-      members: asked,
+      members: reports,
     });
     if (plan.kind !== "purge") {
       const because = heldBy(plan);
-      const silent = asked.find(({ executed }) => executed === null);
-      return this.#keep(because, because === null ? null : silent?.id);
+      const unreachable = reports.find(({ executed }) => executed === null);
+      return this.#keep(because, because === null ? null : unreachable?.id);
     }
     if (this.#options.clock.now() - this.#copiedAt < joinMs) {
-      return this.#keep("a copy of a server was made lately, and its node may still need them");
+      return this.#keep("a server was recently rebuilt or backed up, and may still need them");
     }
     const order = logs.map(({ name }) => name);
-    const ripe = order.indexOf(this.#ripe ?? "");
-    const due = Math.min(ripe, order.indexOf(plan.to));
+    const pending = order.indexOf(this.#pendingTarget ?? "");
+    const due = Math.min(pending, order.indexOf(plan.to));
     this.#held = null;
-    this.#silent = null;
-    this.#ripe = plan.to;
+    this.#unreachable = null;
+    this.#pendingTarget = plan.to;
     if (due <= 0) return;
     const to = order[due] ?? "";
     await administration.purge(to);
@@ -190,17 +195,17 @@ export class BinlogPurger {
     });
   }
 
-  #keep(because: string | null, silent: string | null = null): void {
+  #keep(because: string | null, unreachable: string | null = null): void {
     if (because !== null && because !== this.#held) {
       this.#options.log.write("warning", `Binary logs are kept: ${because}`, {});
     }
     this.#held = because;
-    this.#silent = silent;
-    this.#ripe = null;
+    this.#unreachable = unreachable;
+    this.#pendingTarget = null;
   }
 
-  /** All members that have data, this node included. */
-  async #ask(membership: Membership, own: ServerFacts): Promise<readonly Asked[]> {
+  /** The positions of all members with data, including this node. */
+  async #ask(membership: Membership, own: ServerFacts): Promise<readonly MemberReport[]> {
     const withData = membership.members.filter(({ kind }) => kind !== "witness");
     return await Promise.all(withData.map(({ id }) => {
       if (id !== this.#options.self) return this.#askMember(id);
@@ -208,7 +213,7 @@ export class BinlogPurger {
     }));
   }
 
-  async #askMember(id: string): Promise<Asked> {
+  async #askMember(id: string): Promise<MemberReport> {
     const { peers, requestMs } = this.#options;
     const unknown = (because: string) => ({ id, executed: null, because, copying: false });
     const answer = await callPeer(peers, id, {

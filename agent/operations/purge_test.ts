@@ -10,7 +10,7 @@ import { BinlogPurger } from "./purge.ts";
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
 const intervalMs = 300_000;
 
-/** Three members; this one is "a" and has a file for each ten transactions. */
+/** Three members. This node is "a" and has one file per ten transactions. */
 class World {
   readonly clock = new FakeClock();
   readonly logged: string[] = [];
@@ -74,7 +74,7 @@ function membershipOf(...ids: readonly string[]): Membership {
   return { cluster: "c", epoch: 1, members } as unknown as Membership;
 }
 
-Deno.test("what nobody needs is removed one interval after that was seen", async () => {
+Deno.test("unneeded files are purged one interval after they are found", async () => {
   const world = new World();
   world.rounds.start();
   await world.clock.advance(intervalMs);
@@ -86,16 +86,16 @@ Deno.test("what nobody needs is removed one interval after that was seen", async
   assert.equal(world.clock.waiting, 0);
 });
 
-Deno.test("what became needed meanwhile stays: the later look counts", async () => {
+Deno.test("files that became needed again during the interval are kept", async () => {
   const world = new World();
   await world.rounds.round();
-  // A member came back with an older copy.
+  // A member came back with older data.
   world.executed.b = 15;
   await world.rounds.round();
   assert.deepEqual(world.names, ["2", "3", "4", "5"]);
 });
 
-Deno.test("a member that does not answer holds everything, and that is said once", async () => {
+Deno.test("an unreachable member blocks the purge, with one warning", async () => {
   const world = new World();
   await world.rounds.round();
   world.executed.c = null;
@@ -105,14 +105,14 @@ Deno.test("a member that does not answer holds everything, and that is said once
   assert.equal(world.rounds.held, "nobody knows what c has: no answer");
   assert.equal(world.logged.length, 1);
   world.executed.c = 45;
-  // It must be seen twice again.
+  // The interval starts again.
   await world.rounds.round();
   assert.deepEqual([world.names.length, world.rounds.held], [5, null]);
   await world.rounds.round();
   assert.deepEqual(world.names, ["4", "5"]);
 });
 
-Deno.test("while a server is copied, and an hour after, nothing goes", async () => {
+Deno.test("nothing is purged during a rebuild or backup, or for an hour afterwards", async () => {
   const world = new World();
   world.backup = "BACKUPING";
   await world.rounds.round();
@@ -120,14 +120,14 @@ Deno.test("while a server is copied, and an hour after, nothing goes", async () 
   await world.rounds.round();
   await world.rounds.round();
   assert.deepEqual(world.names.length, 5);
-  assert.match(world.rounds.held ?? "", /a copy of a server was made lately/);
+  assert.match(world.rounds.held ?? "", /recently rebuilt or backed up/);
   world.clock.freeze(3_600_000);
   await world.rounds.round();
   await world.rounds.round();
   assert.deepEqual(world.names, ["4", "5"]);
 });
 
-Deno.test("a node that was told not to, or that is no member, removes nothing and says nothing", async () => {
+Deno.test("nothing is purged or logged if purging is off or the node is not a member", async () => {
   const changes: readonly ((world: World) => void)[] = [
     (world) => world.enabled = false,
     (world) =>
@@ -165,7 +165,7 @@ Deno.test("files stay for the retention, counted from their last write", async (
   assert.deepEqual(await twoRounds(world), ["3", "4", "5"]);
 });
 
-Deno.test("a file whose time cannot be read is as old as the agent has seen it closed", async () => {
+Deno.test("a file without a readable time is dated from when the agent first saw it closed", async () => {
   const world = new World();
   world.retentionMs = dayMs;
   assert.equal((await twoRounds(world)).length, 5);
@@ -173,7 +173,7 @@ Deno.test("a file whose time cannot be read is as old as the agent has seen it c
   assert.deepEqual(await twoRounds(world), ["4", "5"]);
 });
 
-Deno.test("a disk short of space costs as few files as needed, and none that a member needs", async () => {
+Deno.test("low disk space purges as few files as possible, and none that a member needs", async () => {
   const world = new World();
   world.retentionMs = dayMs;
   world.disk = { freeBytes: 95, totalBytes: 1_000 };
@@ -190,7 +190,7 @@ function statusOf(id: string, said: { readonly executed: string; readonly backup
   return { ...status, backup: { ...status.backup, state: said.backup } };
 }
 
-Deno.test("a member that answers again or is gone is not said to be silent any more", async () => {
+Deno.test("the warning is cleared when the unreachable member is back or removed", async () => {
   const returns: readonly ((world: World) => void)[] = [
     (world) => world.executed.c = 45,
     (world) => world.membership = membershipOf("a", "b"),

@@ -1,6 +1,7 @@
 /**
- * A switch over at a given time. The agent of the leader keeps the order, so nobody's terminal must stay open,
- * and it ends with the leadership that it was given to: a failover before that time has moved the leader already.
+ * Scheduled switchovers. The leader's agent stores the schedule, so no terminal has to stay open.
+ * The schedule ends with that leadership, because an earlier failover has already moved the
+ * primary.
  */
 import { successorsOf } from "../../raft/transfer.ts";
 import { formatDuration, reasonMessage } from "../../raft/reason_messages.ts";
@@ -16,7 +17,7 @@ import type { Params } from "../rpc/methods.ts";
 export interface SwitchoverSchedulerOptions {
   readonly config: Config;
   readonly clock: Clock;
-  /** The wall clock of this host, which is the one that counts. */
+  /** This host's wall clock decides when the time has come. */
   readonly date: () => number;
   readonly store: Store;
   readonly peers: Peers;
@@ -24,16 +25,15 @@ export interface SwitchoverSchedulerOptions {
   readonly state: () => State;
 }
 
-/** How often the wall clock is looked at: somebody may set it. */
-const lookMsMax = 10_000;
-/** Once the time has come: nobody may lead just then. */
-const lookMsMin = 1_000;
+/** The longest sleep, because the wall clock may be changed. */
+const checkMsMax = 10_000;
+/** The retry interval if there is no leader at the scheduled time. */
+const checkMsMin = 1_000;
 const aheadMsMax = 7 * 86_400_000;
-/** Whoever ordered it for a quiet minute does not want it in a busy one. */
+/** A switchover scheduled for a quiet time must not run much later. */
 const lateMsMax = 60_000;
-const handoverMs = 25_000;
+const switchoverMs = 25_000;
 
-/** One for each agent. */
 export class SwitchoverScheduler {
   readonly #options: SwitchoverSchedulerOptions;
   #cancel = () => {};
@@ -46,13 +46,13 @@ export class SwitchoverScheduler {
     return serve({
       "raft.orderSwitchover": (params) => this.#order(params),
       "raft.cancelSwitchover": async () => ({
-        cancelled: shownOrder(await this.#forget("an operator took it back")),
+        cancelled: shownOrder(await this.#forget("an operator cancelled it")),
       }),
     });
   }
 
   start(): void {
-    this.#lookLater();
+    this.#schedule();
   }
 
   stop(): void {
@@ -62,22 +62,25 @@ export class SwitchoverScheduler {
   async #order({ at, to }: Params<"raft.orderSwitchover">) {
     const { config, clock, date, state, store, log } = this.#options;
     const now = state();
-    if (now.role !== "leader") throw new RpcError("refused", "this node does not lead");
+    if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
     const leftMs = at - date();
     if (leftMs <= 0) {
-      throw new RpcError("refused", `by its clock it is ${isoOf(date())}: that time is over`);
+      throw new RpcError(
+        "refused",
+        `that time has passed: the leader's clock shows ${isoOf(date())}`,
+      );
     }
     if (leftMs > aheadMsMax) {
-      throw new RpcError("refused", `that is in ${formatDuration(leftMs)}, and the most is 7 days`);
+      throw new RpcError("refused", `that is in ${formatDuration(leftMs)}; the limit is 7 days`);
     }
     const successors = successorsOf(config, now, clock.now());
     if (to !== null && !successors.some(({ id }) => id === to)) {
-      throw new RpcError("refused", `${to} is no other voter with a server`);
+      throw new RpcError("refused", `${to} is not another voter with a MySQL server`);
     }
     const order = { at, to, term: now.durable.term, refused: null };
     await store.remember({ switchover: order });
-    log.write("info", `An operator ordered a switch over: ${wordsOf(order)}`, {});
-    this.#lookLater();
+    log.write("info", `An operator scheduled a switchover: ${wordsOf(order)}`, {});
+    this.#schedule();
     return { date: date(), order: shownOrder(order) };
   }
 
@@ -86,74 +89,81 @@ export class SwitchoverScheduler {
     const { switchover } = store.current.memory;
     if (switchover === null) return null;
     await store.remember({ switchover: null });
-    log.write("info", `No switch over at ${isoOf(switchover.at)}: ${because}`, {});
+    log.write(
+      "info",
+      `Dropped the switchover scheduled for ${isoOf(switchover.at)}: ${because}`,
+      {},
+    );
     return switchover;
   }
 
-  /** No timer runs without an order. */
-  #lookLater(): void {
+  /** Sets the timer, if a switchover is scheduled. */
+  #schedule(): void {
     this.#cancel();
     const { clock, date, store, log } = this.#options;
     const { switchover: order } = store.current.memory;
     if (order === null) return;
     const leftMs = order.at - date();
-    const waitMs = leftMs > 0 ? leftMs + 1 : order.refused === null ? lookMsMin : lookMsMax;
-    this.#cancel = clock.after(Math.min(lookMsMax, waitMs), () => {
-      this.#look(order).catch((error) => {
-        log.write("error", `Cannot keep the order of a switch over: ${String(error)}`, {});
-      }).finally(() => this.#lookLater());
+    const waitMs = leftMs > 0 ? leftMs + 1 : order.refused === null ? checkMsMin : checkMsMax;
+    this.#cancel = clock.after(Math.min(checkMsMax, waitMs), () => {
+      this.#check(order).catch((error) => {
+        log.write("error", `Cannot run the scheduled switchover: ${String(error)}`, {});
+      }).finally(() => this.#schedule());
     });
   }
 
-  async #look(order: ScheduledSwitchover): Promise<void> {
+  async #check(order: ScheduledSwitchover): Promise<void> {
     const { date, state, store, log } = this.#options;
     const now = state();
     const ledBy = now.role === "follower" ? now.leader?.id : undefined;
     if (ledBy !== undefined || (now.role === "leader" && now.durable.term !== order.term)) {
-      await this.#forget("the leader has changed since it was ordered");
+      await this.#forget("the leader has changed since it was scheduled");
       return;
     }
     if (now.role !== "leader" || order.refused !== null || date() < order.at) return;
     const late = date() - order.at > lateMsMax;
-    const refused = late ? "this agent did not run then" : await this.#handOver(order);
-    // Taken back, or given anew, meanwhile.
+    const refused = late ? "the agent was not running at that time" : await this.#switchOver(order);
+    // The switchover was cancelled or rescheduled meanwhile.
     if (store.current.memory.switchover !== order) return;
     if (refused === null) return await store.remember({ switchover: null });
     await store.remember({ switchover: { ...order, refused } });
-    log.write("warning", `I go on leading: ${wordsOf({ ...order, refused })}`, {});
+    log.write("warning", `The leader is unchanged: ${wordsOf({ ...order, refused })}`, {});
   }
 
-  /** What `cluster switchover` does: looks first, then lets the successor ask. Gives why not. */
-  async #handOver({ to }: ScheduledSwitchover): Promise<string | null> {
+  /**
+   * Like `cluster switchover`: checks the successors, then asks one to take over. Returns the
+   * reason for a failure.
+   */
+  async #switchOver({ to }: ScheduledSwitchover): Promise<string | null> {
     const { config, clock, state, peers, log } = this.#options;
     const now = state();
-    if (now.role !== "leader") return "this node did not lead any more";
+    if (now.role !== "leader") return "this node was no longer the leader";
     const all = successorsOf(config, now, clock.now()).filter(({ id }) => to === null || id === to);
     const successor = all.find(({ refused }) => refused === null);
     if (successor === undefined) {
       const reasons = all.flatMap(({ refused }) =>
         refused === null ? [] : [reasonMessage(refused)]
       );
-      return reasons.join("; ") || `${to ?? "nobody"} is another voter with a server`;
+      return reasons.join("; ") || "no other voter with a MySQL server matches";
     }
-    log.write("info", `Handing over to ${successor.id}, as ordered`, {});
-    const call = { method: "raft.tryToLeader", params: {}, deadlineMs: handoverMs } as const;
+    log.write("info", `Starting the scheduled switchover to ${successor.id}`, {});
+    const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
     const answer = await callPeer(peers, successor.id, call);
     return "ok" in answer ? null : answer.failed.because;
   }
 }
 
-/** The order as a status has it. */
+/** The schedule as shown in the status. */
 export function shownOrder(order: ScheduledSwitchover | null) {
   return order === null ? null : { at: isoOf(order.at), to: order.to, refused: order.refused };
 }
 
-/** Stands behind the sentence of the leader. */
+/** The note that is appended to the leader's status message. */
 export function wordsOf({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
-  const whom = to === null ? "" : ` to ${to}`;
+  const target = to === null ? "" : ` to ${to}`;
   return refused === null
-    ? `it hands over${whom} at ${isoOf(at)}, as ordered`
-    : `the switch over${whom} ordered for ${isoOf(at)} did not happen: ${refused}`;
+    ? `a switchover${target} is scheduled for ${isoOf(at)}`
+    : `the switchover${target} scheduled for ${isoOf(at)} did not happen: ${refused}`;
 }
 
 function isoOf(ms: number): string {

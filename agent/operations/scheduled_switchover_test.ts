@@ -1,4 +1,4 @@
-/** An order that a leader keeps, and what ends it. */
+/** Scheduling, running and cancelling a switchover. */
 import assert from "node:assert/strict";
 import { FakeClock } from "../../tests/fakes/clock.ts";
 import { Store } from "../state/store.ts";
@@ -12,7 +12,7 @@ const membership = {
   members: ["a:1", "b:1"].map((id) => ({ id, member: id, kind: "voter" })),
 };
 
-/** The agent of a leader, its disk, and a successor that says yes or no. */
+/** A leader's agent, its state file, and a successor that accepts or refuses. */
 class Stage {
   readonly clock = new FakeClock();
   readonly asked: string[] = [];
@@ -85,7 +85,7 @@ class Stage {
   }
 }
 
-Deno.test("the leader hands over at the time, also when its agent was started again", async () => {
+Deno.test("the leader switches over at the scheduled time, also after an agent restart", async () => {
   const stage = new Stage();
   const first = await stage.start();
   await first.order(30 * minute, "b:1");
@@ -100,7 +100,7 @@ Deno.test("the leader hands over at the time, also when its agent was started ag
   assert.equal(stage.clock.waiting, 0, "nothing runs without an order");
 });
 
-Deno.test("a refusal at the time stays to be read until it is taken back", async () => {
+Deno.test("a failure stays in the status until the switchover is cancelled", async () => {
   const stage = new Stage();
   const leader = await stage.start();
   stage.answer = { failed: { kind: "rpc", because: "month end runs" } };
@@ -108,12 +108,15 @@ Deno.test("a refusal at the time stays to be read until it is taken back", async
   await stage.clock.advance(10 * minute);
   assert.equal(stage.asked.length, 1, "asked once");
   assert.equal(leader.kept()?.refused, "month end runs");
-  assert.match(stage.said.at(-1) ?? "", /^I go on leading: .* did not happen: month end runs$/);
+  assert.match(
+    stage.said.at(-1) ?? "",
+    /^The leader is unchanged: .* did not happen: month end runs$/,
+  );
   await leader.cancel();
   assert.equal(leader.kept(), null);
 });
 
-Deno.test("a change of leadership, or the operator, ends the order", async () => {
+Deno.test("a leadership change or an operator cancels the schedule", async () => {
   const stage = new Stage();
   const leader = await stage.start();
   await leader.order(minute);
@@ -124,11 +127,11 @@ Deno.test("a change of leadership, or the operator, ends the order", async () =>
   stage.state = { role: "follower", leader: { id: "b:1" } };
   await stage.clock.advance(2 * minute);
   assert.deepEqual([stage.asked, leader.kept()], [[], null]);
-  assert.match(stage.said.at(-1) ?? "", /the leader has changed since it was ordered/);
-  await assert.rejects(async () => await leader.order(minute), /does not lead/);
+  assert.match(stage.said.at(-1) ?? "", /the leader has changed since it was scheduled/);
+  await assert.rejects(async () => await leader.order(minute), /is not the leader/);
 });
 
-Deno.test("while nobody leads at the time the order waits without haste", async () => {
+Deno.test("without a leader at the scheduled time, the check is repeated at a slow rate", async () => {
   const stage = new Stage();
   const leader = await stage.start();
   await leader.order(minute);
@@ -147,7 +150,7 @@ Deno.test("while nobody leads at the time the order waits without haste", async 
   assert.deepEqual([stage.asked, leader.kept()], [["b:1 raft.tryToLeader"], null]);
 });
 
-Deno.test("an agent that was away at the time does not hand over later", async () => {
+Deno.test("an agent that was down at the scheduled time does not switch over later", async () => {
   const stage = new Stage();
   const first = await stage.start();
   await first.order(minute);
@@ -155,15 +158,18 @@ Deno.test("an agent that was away at the time does not hand over later", async (
   await stage.clock.advance(5 * minute);
   const next = await stage.start();
   await stage.clock.advance(minute);
-  assert.deepEqual([stage.asked, next.kept()?.refused], [[], "this agent did not run then"]);
+  assert.deepEqual([stage.asked, next.kept()?.refused], [
+    [],
+    "the agent was not running at that time",
+  ]);
 });
 
-Deno.test("a time that is over, too far or for nobody is refused with the reason", async () => {
+Deno.test("a past time, a distant time and an invalid target are refused with a reason", async () => {
   const leader = await new Stage().start();
   await assert.rejects(
     async () => await leader.order(-1),
-    /by its clock it is .*: that time is ov/,
+    /that time has passed: the leader's clock/,
   );
-  await assert.rejects(async () => await leader.order(8 * 24 * 60 * minute), /the most is 7 days/);
-  await assert.rejects(async () => await leader.order(minute, "x:1"), /x:1 is no other voter/);
+  await assert.rejects(async () => await leader.order(8 * 24 * 60 * minute), /the limit is 7 days/);
+  await assert.rejects(async () => await leader.order(minute, "x:1"), /x:1 is not another voter/);
 });

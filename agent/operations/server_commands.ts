@@ -1,9 +1,9 @@
 /**
- * "mysql start", "shutdown", "kill" and "sysvar" as an agent serves them.
+ * The agent's side of "mysql start", "shutdown", "kill" and "sysvar".
  *
- * A shutdown on the leader hands over first, and only a closed server is asked to stop: one that may
- * still acknowledge would tell waiting clients "committed" on its way down. An operator's shutdown is
- * remembered, so that neither the monitor nor the next agent starts the server again.
+ * A shutdown on the leader switches over first. Only a fenced server is shut down cleanly, because
+ * MySQL reports waiting commits as successful during a shutdown. An operator's shutdown is
+ * persisted, so that neither the monitor nor a restarted agent starts the server again.
  */
 import { planSetGlobal } from "../../mysql/sql/set_global.ts";
 import type {
@@ -25,24 +25,27 @@ import type { Report } from "../rpc/methods.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 import { serve } from "../rpc/serve.ts";
 
-/** What these commands see of the node around them. */
+/** The node's leadership, as these commands need it. */
 export interface Leadership {
-  /** Does this node lead, in whatever stage? */
+  /** Whether this node is the leader, in any stage. */
   readonly leads: () => boolean;
-  /** Who could take over from this leader, or why nobody could. */
+  /** The best successor, or why there is none. */
   readonly successor: () => { readonly id: string } | { readonly because: string };
-  /** Is this node the only voter? */
+  /** Whether this node is the only voter. */
   readonly alone: () => boolean;
-  /** Gives the leadership up whatever happens, the server closed; says why nobody took over. */
+  /**
+   * Gives up the leadership unconditionally and fences the server. Returns the reason if no node
+   * took over.
+   */
   readonly leave: () => Promise<string | null>;
 }
 
-/** What these commands need of the watch over the server. */
+/** The parts of the server monitor that these commands use. */
 export interface WatchedServer {
   readonly identity: ServerIdentity | null;
-  /** Monotonic time of the last answered look, -Infinity before. */
+  /** Monotonic time of the last successful poll; -Infinity while there is none. */
   readonly answeredAt: number;
-  /** The state of the server in a word or a sentence. */
+  /** A short description of the server's health. */
   readonly condition: string;
   startNow(): Promise<void>;
 }
@@ -59,27 +62,29 @@ export interface ServerCommandsOptions {
   readonly watch: WatchedServer;
   readonly leadership: Leadership;
   readonly monitored: () => boolean;
-  /** Why the server is left alone, as a job has it; null while none does. */
+  /** Why a job controls the server, or null. */
   readonly held: () => string | null;
   readonly fenceMs: number;
-  /** Is this node in a cluster? */
+  /** Whether this node is in a cluster. */
   readonly member: () => boolean;
   readonly unitStop: Pick<UnitStop, "record">;
 }
 
 const pollMs = 50;
-const sayEveryMs = 5_000;
-/** Crash recovery, and a clean stop that writes a large buffer pool, take minutes. */
+const reportEveryMs = 5_000;
+/** Crash recovery, or a shutdown that flushes a large buffer pool, can take minutes. */
 const workMs = 1_800_000;
-/** A process that dies at once is never seen by the watch. */
+/** The monitor never sees a process that exits immediately. */
 const appearMs = 3_000;
 const killMs = 20_000;
-const handoverMs = 25_000;
+const switchoverMs = 25_000;
 const successorMs = 3_000;
-/** A follower is closed already; an old leader has no clients any more. */
+/**
+ * A generous limit is safe here: a replica is already read-only, and a former primary has no
+ * clients.
+ */
 const fenceMsMin = 5_000;
 
-/** The commands about the server of one agent. */
 export class ServerCommands {
   readonly #options: ServerCommandsOptions;
   readonly #work: ServerWork;
@@ -104,7 +109,7 @@ export class ServerCommands {
     if (this.#options.witness) throw new RpcError("refused", "a witness has no MySQL server");
   }
 
-  /** What a job replaces is neither started nor stopped beside it: neither would know of the other. */
+  /** Refuses while a job controls the server, because the two would interfere. */
   #needFreeServer(): void {
     this.#needServer();
     const held = this.#options.held();
@@ -113,16 +118,16 @@ export class ServerCommands {
 
   #start(): WorkPage {
     this.#needFreeServer();
-    return this.#work.begin("start", (say) => this.#startServer(say));
+    return this.#work.begin("start", (report) => this.#startServer(report));
   }
 
-  async #startServer(say: (sentence: string) => void): Promise<string> {
+  async #startServer(report: (sentence: string) => void): Promise<string> {
     const { watch, clock, store } = this.#options;
     await store.remember({ stopped: false, unitStop: null });
     const begunAt = clock.now();
     const ran = watch.identity !== null;
     if (!ran) {
-      say("Starting mysqld");
+      report("Starting mysqld");
       await watch.startNow();
     }
     let pid = 0;
@@ -132,131 +137,132 @@ export class ServerCommands {
         pid = identity.pid;
         return watch.answeredAt > (ran ? -Infinity : begunAt);
       }
-      // Seen and gone again, or gone before anybody could see it.
+      // The process appeared and exited, or exited before it was seen.
       if (pid > 0 || clock.now() - begunAt >= appearMs) throw new Error(this.#ended());
       return false;
-    }, (seconds) => say(`mysqld has not answered for ${seconds} s: ${watch.condition}`));
+    }, (seconds) => report(`mysqld has not answered for ${seconds} s: ${watch.condition}`));
     if (!answers) throw new Error(`mysqld ${pid} does not answer: ${watch.condition}`);
-    const how = ran ? "runs already" : "runs";
-    return `mysqld ${how} (pid ${pid}) and answers; it opens for writes only as the elected leader`;
+    const how = ran ? "was already running" : "is running";
+    return `mysqld ${how} (pid ${pid}) and responds; it becomes writable only if this node is elected`;
   }
 
   #ended(): string {
-    const again = this.#options.monitored() ? "; the monitor tries again" : "";
-    return `mysqld ended during its start${again}; ${this.#options.server.whyItDied()}`;
+    const again = this.#options.monitored() ? "; the monitor will retry" : "";
+    return `mysqld exited during startup${again}; ${this.#options.server.whyItDied()}`;
   }
 
   #shutdown(force: boolean): WorkPage {
     this.#needFreeServer();
 
-    return this.#work.begin("shutdown", (say) => this.#stopServer(force, say));
+    return this.#work.begin("shutdown", (report) => this.#stopServer(force, report));
   }
 
-  async #stopServer(force: boolean, say: (sentence: string) => void): Promise<string> {
+  async #stopServer(force: boolean, report: (sentence: string) => void): Promise<string> {
     const { leadership, store } = this.#options;
-    const abandon = leadership.leads() && !await this.#handOver(force, say);
+    const abandon = leadership.leads() && !await this.#switchOver(force, report);
     await store.remember({ stopped: true, unitStop: null });
     if (abandon) {
-      say("Giving the leadership up although nobody takes over: the cluster accepts no writes");
+      report("Resigning without a successor: the cluster will accept no writes");
       await leadership.leave();
     }
     await this.#refuseLeading();
     const identity = await this.#findServer();
     if (identity === null) return `mysqld was not running; ${staysDown}`;
-    await this.#closeAndStop(identity, say);
+    await this.#stopAndWait(identity, report);
     return `mysqld is stopped; ${staysDown}`;
   }
 
   /**
-   * systemd waits for this before it signals the server. Its stop cannot be refused, so without a successor
-   * the server is fenced. Nothing here waits for the unit or for other work, as the agent stops the unit too.
+   * systemd waits for this before it signals mysqld. Its stop cannot be refused, so without a
+   * successor the server is fenced. This must not wait for the unit or for other work, because the
+   * agent itself may be stopping the unit.
    */
   async #prestop(pid: number): Promise<string> {
     const { member, watch, server, store, held, leadership, unitStop, log } = this.#options;
     const { identity } = watch;
-    if (!member()) return "Nothing to do: this node is in no cluster";
+    if (!member()) return "Nothing to do: this node is not in a cluster";
     if (identity === null || server.belongsTo?.(identity, pid) !== true) {
       return `Nothing to do: process ${pid} is not the server of this agent`;
     }
     if (!leadership.leads() && (store.current.memory.stopped || held() !== null)) {
       return "Nothing to do: xenon already controls this stop";
     }
-    const say = (sentence: string) => log.write("info", sentence, {});
-    say("systemd is stopping MySQL");
-    const switched = leadership.leads() && await this.#handOver(true, say);
+    const report = (sentence: string) => log.write("info", sentence, {});
+    report("systemd is stopping MySQL");
+    const switched = leadership.leads() && await this.#switchOver(true, report);
     await unitStop.record(identity);
-    // Also if it was elected in the meantime.
+    // The node may also have been elected meanwhile.
     if (leadership.leads()) await leadership.leave();
-    await this.#close(identity, say, () => Promise.resolve());
+    await this.#fenceAndStop(identity, report, () => Promise.resolve());
     return `${switched ? "Switchover done; " : ""}MySQL is read-only and may stop`;
   }
 
-  /** True when another node leads; false when the operator wants to go on without one. */
-  async #handOver(force: boolean, say: (sentence: string) => void): Promise<boolean> {
+  /** True once another node leads; false if the shutdown goes ahead without a successor. */
+  async #switchOver(force: boolean, report: (sentence: string) => void): Promise<boolean> {
     const { leadership, peers } = this.#options;
     if (leadership.alone()) return false;
-    // Right after a change of leadership the followers may still be on their way.
+    // Right after a failover, the replicas may still be connecting.
     await this.#until(successorMs, () => "id" in leadership.successor());
     const successor = leadership.successor();
     let because = "because" in successor ? successor.because : "";
     if ("id" in successor) {
-      say(`Handing the leadership over to ${successor.id}`);
-      const call = { method: "raft.tryToLeader", params: {}, deadlineMs: handoverMs } as const;
+      report(`Switching over to ${successor.id}`);
+      const call = { method: "raft.tryToLeader", params: {}, deadlineMs: switchoverMs } as const;
       const answer = await callPeer(peers, successor.id, call);
       if ("ok" in answer) {
-        if (await this.#until(handoverMs, () => !leadership.leads())) return true;
-        because = "the hand-over did not end in time";
+        if (await this.#until(switchoverMs, () => !leadership.leads())) return true;
+        because = "the switchover timed out";
       } else because = answer.failed.because;
     }
     if (force) return false;
     throw new Error(
-      `Nothing was changed, as this node leads and nobody takes over: ${because}; ` +
-        'repair that first, or say "xenon mysql shutdown --force", which ends all writes',
+      `Nothing was changed: this node is the leader and no other node can take over: ${because}; ` +
+        'fix that first, or run "xenon mysql shutdown --force", which stops all writes',
     );
   }
 
-  /** A stopped server does not stand; one that was elected before that was known goes on leading. */
+  /** A node marked as stopped does not campaign, but one elected just before that keeps leading. */
   async #refuseLeading(): Promise<void> {
     if (!this.#options.leadership.leads()) return;
     await this.#options.store.remember({ stopped: false });
     throw new Error("this node was elected meanwhile: try again");
   }
 
-  /** Only a closed server may be asked to stop. */
-  async #close(
+  /** Fences the server and then calls `stop`, or kills it if the fence fails. */
+  async #fenceAndStop(
     identity: ServerIdentity,
-    say: (sentence: string) => void,
+    report: (sentence: string) => void,
     stop: () => Promise<void>,
   ): Promise<void> {
     const { database, server, fenceMs } = this.#options;
-    // The fence would leave it half done.
+    // The fence would interrupt a running operation.
     await database.finish();
     const fenced = await database.fence(Math.max(fenceMs, fenceMsMin));
     await this.#refuseLeading();
     if (fenced.kind === "mustKill") {
-      say(`Killing mysqld ${identity.pid}, as it cannot be closed: ${fenced.because}`);
+      report(`Killing mysqld ${identity.pid} because it cannot be fenced: ${fenced.because}`);
       server.kill(identity);
     } else {
-      say(`Stopping mysqld ${identity.pid}`);
+      report(`Stopping mysqld ${identity.pid}`);
       await database.letGo(stop);
     }
   }
 
-  async #closeAndStop(identity: ServerIdentity, say: (sentence: string) => void): Promise<void> {
+  async #stopAndWait(identity: ServerIdentity, report: (sentence: string) => void): Promise<void> {
     const { server } = this.#options;
-    await this.#close(identity, say, () => server.terminate(identity));
+    await this.#fenceAndStop(identity, report, () => server.terminate(identity));
     const gone = await this.#until(
       workMs,
       () => server.glance(identity) === "dead",
-      (seconds) => say(`mysqld ${identity.pid} has been stopping for ${seconds} s`),
+      (seconds) => report(`mysqld ${identity.pid} has been stopping for ${seconds} s`),
     );
     if (gone) return;
     throw new Error(
-      `mysqld ${identity.pid} does not stop: see its error log, or "xenon mysql kill"`,
+      `mysqld ${identity.pid} did not stop: see its error log, or run "xenon mysql kill"`,
     );
   }
 
-  /** Null when it does not run. Another server in its place is nobody's to stop. */
+  /** Null if the server is not running. Refuses if a foreign server runs in its place. */
   async #findServer(): Promise<ServerIdentity | null> {
     const { watch, server } = this.#options;
     const identity = watch.identity ?? await server.identify();
@@ -270,19 +276,20 @@ export class ServerCommands {
     const { server, log, store } = this.#options;
     const identity = await this.#findServer();
     if (identity === null) return { sentences: ["mysqld is not running"] };
-    log.write("warning", "Killing mysqld, as an operator asked for it", { pid: identity.pid });
+    log.write("warning", "Killing mysqld at an operator's request", { pid: identity.pid });
     server.kill(identity);
     if (!await this.#until(killMs, () => server.glance(identity) === "dead")) {
-      const because = `mysqld ${identity.pid} is not gone ${killMs / 1_000} s after SIGKILL: ` +
-        "it waits for a device, check its disk";
+      const because =
+        `mysqld ${identity.pid} is still present ${killMs / 1_000} s after SIGKILL: ` +
+        "it is blocked on I/O, so check its disk";
       throw new RpcError("refused", because);
     }
     const next = store.current.memory.stopped
       ? staysDown
       : this.#options.monitored()
-      ? "the monitor starts it again"
+      ? "the monitor will restart it"
       : 'the monitor is OFF: start it with "xenon mysql start"';
-    return { sentences: [`mysqld ${identity.pid} is killed; ${next}`] };
+    return { sentences: [`mysqld ${identity.pid} was killed; ${next}`] };
   }
 
   async #setGlobal(statement: string): Promise<Report> {
@@ -299,21 +306,21 @@ export class ServerCommands {
     }
   }
 
-  /** False when it does not come true in time; `tell` hears of every five seconds. */
+  /** Waits for a condition, calling `onProgress` every five seconds. False on a timeout. */
   async #until(
     limitMs: number,
     holds: () => boolean,
-    tell: (seconds: number) => void = () => {},
+    onProgress: (seconds: number) => void = () => {},
   ): Promise<boolean> {
     const { clock } = this.#options;
     const begunAt = clock.now();
-    let said = begunAt;
+    let reportedAt = begunAt;
     while (!holds()) {
       const now = clock.now();
       if (now - begunAt >= limitMs) return false;
-      if (now - said >= sayEveryMs) {
-        said = now;
-        tell(Math.round((now - begunAt) / 1_000));
+      if (now - reportedAt >= reportEveryMs) {
+        reportedAt = now;
+        onProgress(Math.round((now - begunAt) / 1_000));
       }
       await wait(clock, pollMs);
     }

@@ -15,12 +15,12 @@ import { RpcError } from "../rpc/wire_rpc.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
-/** A server whose process and leadership the test decides; it notes what is done to it, in order. */
+/** A fake server and leadership that record every action in order. */
 class World {
   readonly clock = new FakeClock();
   readonly done: string[] = [];
   runs = true;
-  /** Does it end soon when it is asked to? */
+  /** Whether a shutdown completes promptly. */
   stops = true;
   answers = true;
   leads = false;
@@ -131,7 +131,7 @@ class World {
     };
   }
 
-  /** Runs work to its end, a minute at most. */
+  /** Runs the operation to its end, for at most a minute. */
   async finish(call: (method: string) => Promise<WorkPage>): Promise<WorkPage> {
     for (let second = 0; second < 60; second++) {
       await this.clock.advance(1_000);
@@ -142,7 +142,7 @@ class World {
   }
 }
 
-/** The watch's view of that server. */
+/** The monitor's view of the fake server. */
 class Watched implements WatchedServer {
   readonly condition = "unknown: it recovers";
   readonly #world: World;
@@ -169,7 +169,7 @@ function memoryFiles() {
   return { read: () => Promise.resolve(null), writeDurably: () => Promise.resolve() };
 }
 
-Deno.test("a follower's server is fenced, remembered as stopped, and only then asked to stop", async () => {
+Deno.test("a replica is fenced and recorded as stopped before it is shut down", async () => {
   const world = new World();
   const call = await world.commands();
   await call("mysql.shutdown");
@@ -179,7 +179,7 @@ Deno.test("a follower's server is fenced, remembered as stopped, and only then a
   assert.match(sentences.at(-1) ?? "", /mysqld is stopped; it stays down until/);
 });
 
-Deno.test("a leader hands over before anything is done to its server", async () => {
+Deno.test("a leader switches over before its server is touched", async () => {
   const world = new World();
   world.leads = true;
   const call = await world.commands();
@@ -192,7 +192,7 @@ Deno.test("a leader hands over before anything is done to its server", async () 
   ]);
 });
 
-Deno.test("a leader that nobody relieves keeps its server, unless the operator forces it", async () => {
+Deno.test("a leader without a successor refuses a shutdown unless it is forced", async () => {
   const failures: readonly (readonly [World["candidate"], PeerAnswer])[] = [
     [{ because: "b does not answer" }, { ok: { sentences: [] } }],
     [{ id: "b" }, { failed: { kind: "rpc", because: "my applier stopped" } }],
@@ -212,7 +212,7 @@ Deno.test("a leader that nobody relieves keeps its server, unless the operator f
   }
 });
 
-Deno.test("a server that SQL cannot close is killed, never asked to stop", async () => {
+Deno.test("a server that cannot be fenced by SQL is killed instead of shut down", async () => {
   const world = new World();
   world.closes = { kind: "mustKill", because: "XA transactions are pending" };
   const call = await world.commands();
@@ -221,7 +221,7 @@ Deno.test("a server that SQL cannot close is killed, never asked to stop", async
   assert.deepEqual(world.done, ["fence", "kill"]);
 });
 
-Deno.test("a node that is elected while its server is being closed goes on leading", async () => {
+Deno.test("a node that is elected during the fence keeps leading", async () => {
   const world = new World();
   const call = await world.commands();
   world.fenced = () => world.leads = true;
@@ -233,7 +233,7 @@ Deno.test("a node that is elected while its server is being closed goes on leadi
   assert.ok(world.runs && !world.store.current.memory.stopped);
 });
 
-Deno.test("start forgets that an operator stopped the server, and waits until it answers", async () => {
+Deno.test("start clears the stopped flag and waits until the server responds", async () => {
   const world = new World();
   world.runs = false;
   const call = await world.commands();
@@ -242,12 +242,12 @@ Deno.test("start forgets that an operator stopped the server, and waits until it
   const { state, sentences } = await world.finish(call);
   assert.equal(world.store.current.memory.stopped, false);
   assert.deepEqual([state, sentences.length], ["done", 2]);
-  assert.match(sentences.at(-1) ?? "", /^mysqld runs \(pid 7\) and answers/);
+  assert.match(sentences.at(-1) ?? "", /^mysqld is running \(pid 7\) and responds/);
   await call("mysql.start");
-  assert.match((await world.finish(call)).sentences.at(-1) ?? "", /^mysqld runs already/);
+  assert.match((await world.finish(call)).sentences.at(-1) ?? "", /^mysqld was already running/);
 });
 
-Deno.test("a server that dies during its start says why, one that recovers is waited for", async () => {
+Deno.test("start reports a crash during startup, and waits for crash recovery", async () => {
   const dying = new World();
   dying.runs = false;
   dying.starts = () => {};
@@ -255,7 +255,7 @@ Deno.test("a server that dies during its start says why, one that recovers is wa
   await call("mysql.start");
   const { state, sentences } = await dying.finish(call);
   assert.equal(state, "failed");
-  assert.match(sentences.at(-1) ?? "", /ended during its start; the monitor.*out of memory/);
+  assert.match(sentences.at(-1) ?? "", /exited during startup; the monitor.*out of memory/);
 
   const slow = new World();
   slow.runs = false;
@@ -265,18 +265,18 @@ Deno.test("a server that dies during its start says why, one that recovers is wa
   const page = await slow.finish(ask);
   assert.equal(page.state, "running");
   assert.match(page.sentences.at(-1) ?? "", /has not answered for 60 s: unknown: it recovers/);
-  await assert.rejects(ask("mysql.shutdown"), /the server is busy: start runs/);
+  await assert.rejects(ask("mysql.shutdown"), /the server is busy: start is in progress/);
   slow.answers = true;
   assert.equal((await slow.finish(ask)).state, "done");
 });
 
-Deno.test("a start that is refused while the server stops does not bring it back", async () => {
+Deno.test("a start refused during a shutdown does not restart the server", async () => {
   const world = new World();
   world.stops = false;
   const call = await world.commands();
   await call("mysql.shutdown");
   await world.clock.advance(6_000);
-  await assert.rejects(call("mysql.start"), /the server is busy: shutdown runs/);
+  await assert.rejects(call("mysql.start"), /the server is busy: shutdown is in progress/);
   assert.ok(world.store.current.memory.stopped);
   world.runs = false;
   const { state, sentences } = await world.finish(call);
@@ -284,23 +284,23 @@ Deno.test("a start that is refused while the server stops does not bring it back
   assert.match(sentences.join(), /mysqld 7 has been stopping for 5 s/);
 });
 
-Deno.test("kill needs no fence, and says what happens next", async () => {
+Deno.test("kill needs no fence, and reports whether the server will restart", async () => {
   const world = new World();
   const call = await world.commands({ monitored: () => false });
   const { sentences } = await call("mysql.kill");
   assert.deepEqual(world.done, ["kill"]);
-  assert.match(sentences[0] ?? "", /mysqld 7 is killed; the monitor is OFF/);
+  assert.match(sentences[0] ?? "", /mysqld 7 was killed; the monitor is OFF/);
   assert.deepEqual((await call("mysql.kill")).sentences, ["mysqld is not running"]);
 
   const monitored = new World();
   const ask = await monitored.commands();
-  assert.match((await ask("mysql.kill")).sentences[0] ?? "", /; the monitor starts it again$/);
+  assert.match((await ask("mysql.kill")).sentences[0] ?? "", /; the monitor will restart it$/);
   monitored.runs = true;
   await monitored.store.remember({ stopped: true });
   assert.match((await ask("mysql.kill")).sentences[0] ?? "", /; it stays down until "xenon mysql/);
 });
 
-Deno.test("settings are read before they are sent, a leader's are guarded", async () => {
+Deno.test("settings are parsed before they are sent, and the primary's are protected", async () => {
   const world = new World();
   world.leads = true;
   const call = await world.commands();
@@ -312,7 +312,7 @@ Deno.test("settings are read before they are sent, a leader's are guarded", asyn
   assert.equal(world.done.length, 1);
 });
 
-Deno.test("a witness has no server to command", async () => {
+Deno.test("a witness refuses server commands", async () => {
   const world = new World();
   const call = await world.commands({ witness: true });
   for (const method of ["mysql.start", "mysql.shutdown", "mysql.kill"]) {
@@ -320,12 +320,12 @@ Deno.test("a witness has no server to command", async () => {
   }
 });
 
-Deno.test("a server that a job has is neither started nor stopped, and nothing is remembered", async () => {
+Deno.test("start and shutdown change nothing while a job controls the server", async () => {
   const world = new World();
-  const held = 'job 2 (rebuild) has the server: "xenon jobs cancel 2"';
+  const held = 'job 2 (rebuild) controls the server: "xenon jobs cancel 2"';
   const call = await world.commands({ held: () => held });
   for (const method of ["mysql.start", "mysql.shutdown", "mysql.kill"]) {
-    await assert.rejects(call(method), /job 2 \(rebuild\) has the server/);
+    await assert.rejects(call(method), /job 2 \(rebuild\) controls the server/);
   }
   const switches = switchMethods({
     witness: false,
@@ -340,7 +340,10 @@ Deno.test("a server that a job has is neither started nor stopped, and nothing i
       remote: "",
       signal: new AbortController().signal,
     });
-  await assert.rejects(turn("monitor") ?? Promise.resolve(), /job 2 \(rebuild\) has the server/);
+  await assert.rejects(
+    turn("monitor") ?? Promise.resolve(),
+    /job 2 \(rebuild\) controls the server/,
+  );
   await turn("purgeBinlog");
   const { stopped, monitor, purge } = world.store.current.memory;
   assert.deepEqual([world.done, stopped, monitor, purge], [[], false, null, false]);

@@ -1,24 +1,24 @@
 /**
- * Work on the server that takes longer than a call may: it goes on by itself, and commands ask how far it
- * is. One piece at a time, in memory only, as the server's state tells a later agent all that counts.
+ * Runs a server operation that outlasts an RPC call, such as a start or shutdown, and lets commands
+ * poll its progress. One runs at a time. It is kept only in memory, because a restarted agent can
+ * read the outcome from the server.
  */
 import type { Log } from "../ports.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
-/** What a command reads about the newest work. */
+/** The progress of the latest operation. */
 export interface WorkPage {
   readonly number: number;
   readonly what: string;
   readonly state: "running" | "done" | "failed";
-  /** One sentence a step; the last one is the result or the reason. */
+  /** One message per step; the last is the result or the error. */
   readonly sentences: readonly string[];
 }
 
-/** More sentences than this are a loop; the oldest go. */
+/** The oldest messages beyond this limit are dropped. */
 const sentencesMax = 200;
 
-/** The work of one agent on its server. */
 export class ServerWork {
   readonly #log: Log;
   #page: WorkPage = { number: 0, what: "nothing", state: "done", sentences: [] };
@@ -32,32 +32,35 @@ export class ServerWork {
   }
 
   /**
-   * Begins work; asked again for the same while it runs, shows that.
+   * Starts an operation, or returns its progress if the same one is already running.
    *
-   * @throws {RpcError} when other work runs.
+   * @throws {RpcError} if a different operation is running.
    */
-  begin(what: string, work: (say: (sentence: string) => void) => Promise<string>): WorkPage {
+  begin(what: string, work: (report: (message: string) => void) => Promise<string>): WorkPage {
     const { state, what: running, number } = this.#page;
     if (state === "running") {
       if (running === what) return this.#page;
-      throw new RpcError("refused", `the server is busy: ${running} runs, wait for its end`);
+      throw new RpcError(
+        "refused",
+        `the server is busy: ${running} is in progress; wait until it ends`,
+      );
     }
     this.#page = { number: number + 1, what, state: "running", sentences: [] };
-    work((sentence) => this.#say(sentence)).then(
-      (sentence) => this.#end("done", sentence),
+    work((message) => this.#report(message)).then(
+      (message) => this.#end("done", message),
       (error) => this.#end("failed", messageOf(error)),
     );
     return this.#page;
   }
 
-  #say(sentence: string): void {
-    this.#log.write("info", sentence, {});
-    const sentences = [...this.#page.sentences, sentence].slice(-sentencesMax);
+  #report(message: string): void {
+    this.#log.write("info", message, {});
+    const sentences = [...this.#page.sentences, message].slice(-sentencesMax);
     this.#page = { ...this.#page, sentences };
   }
 
-  #end(state: "done" | "failed", sentence: string): void {
-    this.#say(sentence);
+  #end(state: "done" | "failed", message: string): void {
+    this.#report(message);
     this.#page = { ...this.#page, state };
   }
 }

@@ -1,4 +1,4 @@
-/** The durable switches of one node: they survive a restart of its agent. */
+/** A node's persistent switches: the monitor, binary log purging and the semi-sync check. */
 import type { Log } from "../ports.ts";
 import type { NodeMemory, Store } from "../state/store.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
@@ -9,7 +9,7 @@ export interface SwitchesOptions {
   readonly witness: boolean;
   readonly store: Store;
   readonly log: Log;
-  /** Why the server is left alone, as a job has it; null while none does. */
+  /** Why a job controls the server, or null. */
   readonly held: () => string | null;
 }
 
@@ -23,22 +23,21 @@ const keys = {
 
 const sentences: Readonly<Record<SwitchName, { readonly on: string; readonly off: string }>> = {
   monitor: {
-    on: "mysqld is started again when it dies",
-    off: "mysqld is not started again when it dies",
+    on: "mysqld is restarted after a crash",
+    off: "mysqld is not restarted after a crash",
   },
   purgeBinlog: {
     on: "binary logs that no member needs any more are removed on this node",
     off: "no binary logs are removed on this node: watch its disk",
   },
   checkSemiSync: {
-    on: "semi-sync is verified and repaired while this node leads",
+    on: "semi-sync is verified and repaired while this node is the primary",
     off:
-      "semi-sync is NOT verified or repaired while this node leads: what switches it off by hand " +
-      "makes writes unsafe; a promotion still demands it",
+      "semi-sync is NOT verified or repaired while this node is the primary: disabling it by hand " +
+      "makes writes unsafe; a promotion still requires it",
   },
 };
 
-/** The method that turns them. */
 export function switchMethods({ witness, store, log, held }: SwitchesOptions): RpcMethods {
   return serve({
     "node.switch": async ({ name, on }) => {
@@ -47,7 +46,7 @@ export function switchMethods({ witness, store, log, held }: SwitchesOptions): R
       if (because !== null) throw new RpcError("refused", because);
       await store.remember({ [keys[name]]: on });
       const sentence = sentences[name][on ? "on" : "off"];
-      log.write(on ? "info" : "warning", `An operator decided: ${sentence}`, {});
+      log.write(on ? "info" : "warning", `Operator change: ${sentence}`, {});
       const stopped = name === "monitor" && on && store.current.memory.stopped
         ? ['an operator stopped it, so it stays down until "xenon mysql start"']
         : [];

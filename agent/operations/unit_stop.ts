@@ -1,6 +1,7 @@
 /**
- * Remembers that systemd stopped the server, so that the agent neither restarts it during a package upgrade
- * nor lets it be elected while it stops. Unlike `mysql shutdown`, this ends with the next start or boot.
+ * Records that systemd stopped the server, so that the agent neither restarts it during a package
+ * upgrade nor lets it be elected while it stops. Unlike `mysql shutdown`, this ends with the next
+ * start or boot.
  */
 import { messageOf } from "../../lib/message_of.ts";
 import type { Clock, Log, Server, ServerIdentity } from "../ports.ts";

@@ -1,6 +1,6 @@
 /**
- * The account commands as an agent serves them: whoever is asked passes them on to the leader, where they
- * are carried out and replicated from. Passwords travel sealed and are never part of a sentence.
+ * The agent's side of the account commands. Any node forwards them to the leader, whose server
+ * executes and replicates them. Passwords are encrypted in transit and never appear in messages.
  */
 import { shownAccount } from "../../mysql/accounts/users.ts";
 import type { AccountRequest } from "../../mysql/accounts/users.ts";
@@ -16,20 +16,23 @@ export interface UserCallsOptions {
   readonly peers: Peers;
   readonly administration: Administration;
   readonly log: Log;
-  /** Id of the present leader; empty when nobody is known to lead. */
+  /** Id of the current leader; empty if there is none. */
   readonly leader: () => string;
-  /** Does this node belong to a cluster? */
+  /** Whether this node is in a cluster. */
   readonly member: () => boolean;
-  /** Is this node the leader and open for writes? */
+  /** Whether this node is the writable primary. */
   readonly open: () => boolean;
 }
 
-/** A change with its acknowledgements, and the way to the leader. */
+/** Covers forwarding to the leader, the change and its acknowledgements. */
 const forwardMs = 28_000;
 
-const done = { create: "is made", password: "has its new password", drop: "is dropped" } as const;
+const done = {
+  create: "was created",
+  password: "has its new password",
+  drop: "was dropped",
+} as const;
 
-/** The account methods of one agent. */
 export class UserCalls {
   readonly #options: UserCallsOptions;
 
@@ -46,7 +49,7 @@ export class UserCalls {
     });
   }
 
-  /** Does it here where this node leads, else passes it on; another agent's call is not passed on again. */
+  /** Runs the call on the leader. A call from another agent is not forwarded again. */
   async #atLeader<M extends MethodName, Own>(
     call: MethodCall<M>,
     { from }: RpcContext,
@@ -56,10 +59,10 @@ export class UserCalls {
     const id = leader();
     if (id === self) {
       if (open()) return await here();
-      throw new RpcError("refused", `the leader ${self} is not open for writes yet, try again`);
+      throw new RpcError("refused", `the leader ${self} is not writable yet; try again`);
     }
     if (id === "") throw new RpcError("refused", noLeaderError(this.#options.member()));
-    if (from !== null) throw new RpcError("refused", `${self} does not lead any more, try again`);
+    if (from !== null) throw new RpcError("refused", `${self} is no longer the leader; try again`);
     const answer = await callPeer(peers, id, { ...call, deadlineMs: forwardMs });
     if ("ok" in answer) return answer.ok;
     const { kind, because } = answer.failed;

@@ -56,17 +56,17 @@ function node(
   return { methods: calls.methods(), asked, changed, logged };
 }
 
-Deno.test("the leader changes the account itself, and neither answer nor log holds the password", async () => {
+Deno.test("the leader changes the account, and neither reply nor log contains the password", async () => {
   const { methods, changed, logged } = node({ leader: "a" });
   const answer = await methods["user.change"]?.(wish, operator);
   assert.deepEqual(changed, [wish]);
   assert.deepEqual(answer, {
-    sentences: ['The account "app"@"%" is made on a and replicated from there'],
+    sentences: ['The account "app"@"%" was created on a and replicated from there'],
   });
-  assert.deepEqual(logged, ['The account "app"@"%" is made']);
+  assert.deepEqual(logged, ['The account "app"@"%" was created']);
 });
 
-Deno.test("another node passes the wish on to the leader, confidentially, and its answer back", async () => {
+Deno.test("a follower forwards the request to the leader confidentially", async () => {
   const { methods, asked, changed } = node({ leader: "c" });
   assert.deepEqual(await methods["user.change"]?.(wish, operator), { sentences: ["passed on"] });
   assert.deepEqual(changed, []);
@@ -75,16 +75,16 @@ Deno.test("another node passes the wish on to the leader, confidentially, and it
   ]);
 });
 
-Deno.test("a wish that was passed on once is not passed on again: two nodes cannot play ball", async () => {
+Deno.test("a forwarded request is not forwarded again", async () => {
   const { methods, asked } = node({ leader: "c" });
   const refused = methods["user.change"]?.(wish, colleague);
-  await assert.rejects(refused ?? Promise.resolve(), /a does not lead any more, try again/);
+  await assert.rejects(refused ?? Promise.resolve(), /a is no longer the leader; try again/);
   assert.deepEqual(asked, []);
 });
 
 const refusals: readonly (readonly [string, Scene, RegExp])[] = [
-  ["nobody leads", { leader: "" }, /nobody leads just now/],
-  ["the leader is not open yet", { leader: "a", open: false }, /not open for writes yet/],
+  ["nobody leads", { leader: "" }, /there is no leader/],
+  ["the leader is not open yet", { leader: "a", open: false }, /not writable yet/],
   [
     "the leader is silent",
     { leader: "c", answer: { failed: { kind: "timeout", because: "no answer" } } },
@@ -103,7 +103,7 @@ const refusals: readonly (readonly [string, Scene, RegExp])[] = [
 ];
 
 for (const [name, scene, because] of refusals) {
-  Deno.test(`a change is refused where ${name}`, async () => {
+  Deno.test(`a change is refused if ${name}`, async () => {
     const refused = node(scene).methods["user.change"]?.(wish, operator) ?? Promise.resolve();
     await assert.rejects(refused, (error) => {
       assert.ok(error instanceof RpcError && error.kind === "refused");
@@ -113,7 +113,7 @@ for (const [name, scene, because] of refusals) {
   });
 }
 
-Deno.test("a wish of the wrong shape is refused without showing any of it", async () => {
+Deno.test("a malformed request is refused without echoing it", async () => {
   const { methods } = node({ leader: "a" });
   for (const wrong of [null, {}, { ...wish, user: 7 }, { ...wish, kind: "secret word" }]) {
     await assert.rejects(async () => await methods["user.change"]?.(wrong, operator), (error) => {
@@ -131,10 +131,10 @@ Deno.test("the list comes from the leader too", async () => {
   });
 });
 
-Deno.test("a node that is in no cluster says so, and not that nobody leads", async () => {
+Deno.test("a node outside a cluster reports that, not a missing leader", async () => {
   const { methods } = node({ leader: "", member: false });
   await assert.rejects(
     Promise.resolve(methods["user.list"]?.({}, operator)),
-    /this node is in no cluster.*cluster add/,
+    /this node is not in a cluster.*cluster add/,
   );
 });

@@ -35,7 +35,7 @@ Deno.test("checkFiles() warns of a space in a secret without revealing the secre
       warnings: [
         "rpc.secret-file: it has a leading, trailing or no-break space, which is significant: " +
         "remove it if it is unintended",
-        "rpc.secret-file: it has letters of an old code page, save it as UTF-8",
+        "rpc.secret-file: it is not valid UTF-8; convert it",
       ],
     });
   } finally {

@@ -1,51 +1,51 @@
 /**
- * Whether a server was asked to stop while commits waited: it tells their clients "committed" then, and only a
- * warning in its error log tells of that.
+ * Detects a shutdown that happened while commits were waiting for acknowledgements. MySQL reports
+ * those commits to clients as successful, and the only trace is a warning in the error log.
  */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
-/** By number or name in the formats of the log, and by its words in logs without either. */
+/** Matches the error number or name, or the text in log formats that have neither. */
 const forcedLine =
   /MY-011145|ER_SEMISYNC_FORCED_SHUTDOWN|Forced shutdown\. Some updates might not be replicated/i;
-/** Every start that comes so far says it, in all formats. */
+/** Logged by every completed start, in all log formats. */
 const readyLine = /ready for connections/i;
 /** Logged at every verbosity, before the recovery of the binary log begins. */
 const recoveryLine = /MY-013577|InnoDB initialization has ended/;
 /** How much of the error log is searched, from its end. */
 const logBytesMax = 16 * 1024 * 1024;
 
-/** Names the last such stop that the error log tells of; null where it tells of none. */
+/** Describes the last forced shutdown in the error log, or returns null. */
 export async function forcedShutdown(errorLog: string): Promise<string | null> {
   return forcedIn(await tail(errorLog) ?? "", errorLog);
 }
 
-/** The last run of a server that is dead, and where it wrote its errors. */
+/** The last run of a stopped server, and where it logged its errors. */
 export interface LastRun {
-  /** The agent saw it end at once: nobody had asked it to stop. */
+  /** The agent saw the process end abruptly, without a shutdown. */
   readonly killed: boolean;
-  /** The file that the server or its options name; null where they go to standard error. */
+  /** The configured error log; null if errors go to standard error. */
   readonly errorLog: string | null;
   /** Where standard error goes if the agent starts the server. */
   readonly output: string;
-  /** The process id in the file that a killed server leaves behind; 0 where there is none. */
+  /** The pid in the file that a killed server leaves behind; 0 if there is none. */
   readonly pid: number;
-  /** What its service wrote to the journal; empty where there is none. */
+  /** The systemd journal of its unit; empty without a unit. */
   readonly journal: () => Promise<string>;
-  /** What its option files say. */
+  /** The settings in its option files. */
   readonly options: ServerVariables;
 }
 
 /**
- * Why clients may have been told "committed" when that run ended. Null only where its log proves that nobody
- * was, or the agent saw it: a log that is missing proves nothing.
+ * Why clients may have seen unacknowledged commits succeed at the end of that run. Null only if the
+ * log proves otherwise or the agent saw a crash; a missing log proves nothing.
  */
 export async function checkForcedShutdown(run: LastRun): Promise<string | null> {
   const unknown = (because: string) =>
-    run.killed ? null : 'a server that is asked to stop tells waiting clients "committed", and ' +
-      `whether this one did cannot be read: ${because}`;
-  const silent = silenced(run.options);
-  if (silent !== null) return unknown(silent);
+    run.killed ? null : "a clean shutdown reports waiting commits as successful, and " +
+      `the error log cannot rule that out: ${because}`;
+  const suppressed = suppression(run.options);
+  if (suppressed !== null) return unknown(suppressed);
   const read = await readLastRun(run);
   return "because" in read ? unknown(read.because) : forcedIn(read.text, read.log);
 }
@@ -67,24 +67,27 @@ async function readLastRun(
     const text = await wholeRun(errorLog).catch(messageOfFailure);
     return typeof text === "string" ? { text: lastRunOf(text), log: errorLog } : text;
   }
-  // That file may be of another start, whose errors went elsewhere.
+  // The output file may come from a different start, so its pid is checked.
   const printed = await tail(output).catch(() => null) ?? "";
   const begun = [...printed.matchAll(/starting as process (\d+)/g)].at(-1)?.[1];
   if (pid > 0 && Number(begun) === pid) return { text: lastRunOf(printed), log: output };
   const journal = await run.journal();
   if (readyLine.test(journal)) return { text: lastRunOf(journal), log: "the journal" };
-  return { because: "log_error names no file; write log_error = error.log into my.cnf" };
+  return { because: "log_error names no file; add log_error = error.log to my.cnf" };
 }
 
 function messageOfFailure(error: unknown): { readonly because: string } {
   return { because: messageOf(error) };
 }
 
-/** What keeps the warning out of the log. The verbosity does not: each promotion raises it. */
-function silenced(options: ServerVariables): string | null {
+/**
+ * A setting that keeps the warning out of the log. Verbosity is not checked, because each promotion
+ * raises it.
+ */
+function suppression(options: ServerVariables): string | null {
   const list = options.get("log_error_suppression_list") ?? "";
   if (/011145|11145|ER_SEMISYNC_FORCED_SHUTDOWN/i.test(list)) {
-    return "log_error_suppression_list has MY-011145; take it out of my.cnf";
+    return "log_error_suppression_list has MY-011145; remove it from my.cnf";
   }
   const services = options.get("log_error_services") ?? "";
   return services === "" || services.includes("log_sink_internal")
@@ -100,12 +103,15 @@ function lastRunOf(text: string): string {
 function forcedIn(text: string, log: string): string | null {
   const line = text.split("\n").findLast((one) => forcedLine.test(one));
   if (line === undefined) return null;
-  const at = /\d{4}-\d\d-\d\d[T ][\d:.]+\w*/.exec(line)?.[0] ?? "some time ago";
+  const at = /\d{4}-\d\d-\d\d[T ][\d:.]+\w*/.exec(line)?.[0] ?? "an unknown time";
   const name = JSON.stringify(log);
-  return `${name} has MY-011145 of ${at}: the server was stopped while commits waited`;
+  return `${name} has MY-011145 at ${at}: the server was stopped while commits waited`;
 }
 
-/** With the file before, if the log was rotated since the run began: that may have been after its end. */
+/**
+ * Includes the previous file if the log was rotated after the start, possibly even after the
+ * shutdown.
+ */
 async function wholeRun(path: string): Promise<string> {
   const text = await tail(path);
   if (text !== null && readyLine.test(text)) return text;
@@ -116,7 +122,7 @@ async function wholeRun(path: string): Promise<string> {
   return `${former ?? ""}\n${text ?? ""}`;
 }
 
-/** The newest file that was made of this one: "error.log.1", "error.log.1.gz" or "error.log-20261223". */
+/** The newest rotated file, such as "error.log.1", "error.log.1.gz" or "error.log-20261223". */
 async function rotated(path: string): Promise<string | null> {
   const cut = path.lastIndexOf("/");
   const [folder, name] = [path.slice(0, cut), path.slice(cut + 1)];
@@ -132,7 +138,7 @@ async function rotated(path: string): Promise<string | null> {
   return await new Response(file.readable.pipeThrough(new DecompressionStream("gzip"))).text();
 }
 
-/** Null where there is no such file. */
+/** Null if the file does not exist. */
 async function tail(path: string): Promise<string | null> {
   try {
     using file = await Deno.open(path);

@@ -10,8 +10,8 @@ const forced =
   "2026-11-23T15:00:00Z 9 [Warning] [MY-011145] [Repl] Semi-sync source: Forced shutdown.";
 const ready = "2026-11-23T14:00:00Z 0 [System] [MY-010931] [Server] mysqld: ready for connections.";
 const begun = "2026-11-23T15:01:00Z 0 [System] [MY-010116] [Server] mysqld starting as process 7";
-const told = /MY-011145 of 2026-11-23T15:00:00Z: the server was stopped while commits waited/;
-const unknown = /whether this one did cannot be read/;
+const told = /MY-011145 at 2026-11-23T15:00:00Z: the server was stopped while commits waited/;
+const unknown = /the error log cannot rule that out/;
 
 async function inFolder(test: (folder: string) => Promise<void>): Promise<void> {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-error-log-" });
@@ -37,7 +37,7 @@ function lastRun(folder: string, changes: Partial<LastRun> = {}): LastRun {
 const written = (path: string, lines: readonly string[]) =>
   Deno.writeTextFileSync(path, lines.map((line) => `${line}\n`).join(""));
 
-Deno.test("mayHaveTold() leaves out the runs before, and starts that let nobody in", () =>
+Deno.test("checkForcedShutdown() ignores earlier runs, and starts that accepted no connection", () =>
   inFolder(async (folder) => {
     const cases = [
       [[ready, forced], true],
@@ -58,18 +58,18 @@ Deno.test("mayHaveTold() leaves out the runs before, and starts that let nobody 
     }
   }));
 
-Deno.test("mayHaveTold() takes a log that is missing or cannot be read for no proof", () =>
+Deno.test("checkForcedShutdown() does not accept a missing or unreadable log as proof", () =>
   inFolder(async (folder) => {
     assert.match(
       await checkForcedShutdown(lastRun(folder)) ?? "",
-      /cannot be read: .*error\.log" is missing/,
+      /cannot rule that out: .*error\.log" is missing/,
     );
     Deno.mkdirSync(`${folder}/error.log`);
     assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", unknown);
     assert.equal(await forcedShutdown(`${folder}/none`), null);
   }));
 
-Deno.test("mayHaveTold() needs no log of a server that was seen to be killed, and believes one that is there", () =>
+Deno.test("checkForcedShutdown() needs no log after an observed crash, but reads one that exists", () =>
   inFolder(async (folder) => {
     const killed = lastRun(folder, { killed: true });
     assert.equal(await checkForcedShutdown(killed), null);
@@ -77,7 +77,7 @@ Deno.test("mayHaveTold() needs no log of a server that was seen to be killed, an
     assert.match(await checkForcedShutdown(killed) ?? "", told);
   }));
 
-Deno.test("mayHaveTold() looks into the log that was rotated away after the end of the server", () =>
+Deno.test("checkForcedShutdown() reads a log that was rotated after the shutdown", () =>
   inFolder(async (folder) => {
     written(`${folder}/error.log`, []);
     assert.equal(await checkForcedShutdown(lastRun(folder)), null, "rotated while the server ran");
@@ -92,12 +92,12 @@ Deno.test("mayHaveTold() looks into the log that was rotated away after the end 
     assert.equal(await checkForcedShutdown(lastRun(folder)), null, "a later run");
   }));
 
-Deno.test("mayHaveTold() believes what went to standard error only if it is of the last run", () =>
+Deno.test("checkForcedShutdown() uses standard error only if it is from the last run", () =>
   inFolder(async (folder) => {
     const run = lastRun(folder, { errorLog: null });
     assert.match(
       await checkForcedShutdown(run) ?? "",
-      /log_error names no file; write log_error = /,
+      /log_error names no file; add log_error = /,
     );
     written(run.output, [begun, ready]);
     assert.equal(await checkForcedShutdown(run), null);
@@ -122,13 +122,13 @@ Deno.test("mayHaveTold() believes what went to standard error only if it is of t
     );
   }));
 
-Deno.test("mayHaveTold() knows what keeps the warning out of the log", () =>
+Deno.test("checkForcedShutdown() detects settings that suppress the warning", () =>
   inFolder(async (folder) => {
     written(`${folder}/error.log`, [ready]);
     const withOption = (name: string, value: string) =>
       checkForcedShutdown(lastRun(folder, { options: new Map([[name, value]]) }));
     const list = "log_error_suppression_list";
-    assert.match(await withOption(list, "MY-010068,MY-011145") ?? "", /take it out of my\.cnf/);
+    assert.match(await withOption(list, "MY-010068,MY-011145") ?? "", /remove it from my\.cnf/);
     assert.equal(await withOption(list, "MY-010068"), null);
     const services = "log_error_services";
     assert.equal(await withOption(services, "log_filter_internal; log_sink_internal"), null);

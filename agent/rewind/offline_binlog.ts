@@ -1,6 +1,6 @@
 /**
- * The binary log of a server that does not run: read to its end, and cut. Every step can be repeated
- * after a crash: what is cut off is kept first, the server loses its UUID next, its transactions last.
+ * Reads and truncates the binary log of a stopped server. A rewind can be repeated after a crash at
+ * any step: it first saves the transactions, then removes the server_uuid, and truncates last.
  */
 import { makeDirectory, syncDirectory } from "../../backup/files/directory.ts";
 import { headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
@@ -16,40 +16,40 @@ import { isWritable } from "../host/writable.ts";
 
 const folderName = "taken-back";
 const recordName = "record.json";
-const pieceBytes = 4 * 1024 * 1024;
-/** Enough of every event to know what it is. */
+const chunkBytes = 4 * 1024 * 1024;
+/** Enough of an event's body to classify it. */
 const bodyBytesMax = 64 * 1024;
 
 export interface OfflineBinlogOptions {
   readonly folders: ServerDirectories;
-  /** A folder for each cut is made below. */
+  /** Each rewind creates a directory below this one. */
   readonly keepIn: string;
-  /** Local time in ISO form, for people. */
+  /** Local time in ISO format, for display. */
   readonly date: () => string;
   /**
-   * Why nothing may be cut off after all; null when it may. Asked before anything is put on record, and again
-   * right before the server's files change.
+   * Why the rewind must not proceed, or null. Checked before anything is recorded, and again right
+   * before the server's files are changed.
    */
   readonly refusal: (binaryLog: string) => Promise<string | null>;
 }
 
-/** What is kept below `keepIn`, the newest first. */
+/** The rewinds recorded below `keepIn`, newest first. */
 export async function listRewound(keepIn: string): Promise<readonly RewindRecord[]> {
   const found: RewindRecord[] = [];
   for await (const { name } of Deno.readDir(keepIn)) {
     if (!name.startsWith(folderName)) continue;
-    // A cut that a crash interrupted has none yet.
+    // An interrupted rewind may have no record yet.
     const text = await Deno.readTextFile(`${keepIn}/${name}/${recordName}`).catch(() => "");
     const record = readRewindRecord(text);
     if (record !== null) found.push(record);
   }
   found.sort((left, right) => right.at.localeCompare(left.at));
-  // A cut that was done anew after a crash has kept the same twice.
+  // A rewind that was repeated after a crash has saved the same transactions twice.
   const newest = new Map(found.toReversed().map((record) => [record.gtids, record]));
   return found.filter((record) => newest.get(record.gtids) === record);
 }
 
-/** Reads the newest file of the log; rejects with the reason where that cannot be. */
+/** Reads the newest binary log file, or rejects with the reason. */
 export async function openOfflineBinlog(
   { folders, keepIn, date, refusal }: OfflineBinlogOptions,
 ): Promise<OfflineBinlog> {
@@ -75,7 +75,8 @@ export async function openOfflineBinlog(
         await mayCut();
         await forgetUuid(folders.data);
       } catch (error) {
-        // Its server keeps all of it, so nothing here may say otherwise, or take up a full disk.
+        // The server still has the transactions, so remove the record, which may also be filling
+        // the disk.
         await Deno.remove(folder, { recursive: true }).catch(() => {});
         throw error;
       }
@@ -125,10 +126,10 @@ async function newestFile({ binaryLog }: ServerDirectories): Promise<string> {
 async function scanFile(path: string): Promise<LogScan> {
   using file = await Deno.open(path);
   const { size } = await file.stat();
-  const buffer = new Uint8Array(pieceBytes);
+  const buffer = new Uint8Array(chunkBytes);
   const begin = await readAt(file, 0, buffer);
   if (magic.some((byte, index) => begin[index] !== byte)) {
-    throw new Error(`${JSON.stringify(path)} is encrypted, or no binary log`);
+    throw new Error(`${JSON.stringify(path)} is encrypted or is not a binary log`);
   }
   const scan = new LogScan();
   while (scan.read(await readAt(file, scan.at, buffer), size));
@@ -141,34 +142,34 @@ async function readEnd(
   { scan, transactions }: { readonly scan: LogScan; readonly transactions: number },
 ): Promise<LogEnd> {
   using file = await Deno.open(path);
-  const buffer = new Uint8Array(pieceBytes);
+  const buffer = new Uint8Array(chunkBytes);
   const reader = new TailReader();
-  let [piece, from]: [Uint8Array, number] = [buffer.subarray(0, 0), 0];
+  let [chunk, from]: [Uint8Array, number] = [buffer.subarray(0, 0), 0];
   for (let at = scan.beginOf(transactions); at < scan.at;) {
-    // A new piece holds more than what is needed of an event, or the end of the file.
-    if (Math.min(at + headerBytes + bodyBytesMax, scan.at) > from + piece.length) {
-      [piece, from] = [await readAt(file, at, buffer), at];
+    // A new chunk contains enough of the next event, or the end of the file.
+    if (Math.min(at + headerBytes + bodyBytesMax, scan.at) > from + chunk.length) {
+      [chunk, from] = [await readAt(file, at, buffer), at];
     }
-    const header = readHeader(piece.subarray(at - from));
-    const body = piece.subarray(at - from + headerBytes, at - from + header.bytes);
+    const header = readHeader(chunk.subarray(at - from));
+    const body = chunk.subarray(at - from + headerBytes, at - from + header.bytes);
     reader.read(header, body.subarray(0, bodyBytesMax), at);
     at += header.bytes;
   }
   return { last: reader.last, closed: scan.closed };
 }
 
-/** Before 8.0.17 nothing tells after the start whether a transaction was undone. */
+/** Before 8.0.17 there is no way to verify after the start that a transaction was rolled back. */
 function refuseOld(text: string): void {
   const read = parseVersion(text);
   if (read.ok && has(read.version, "GTIDs in the undo log")) return;
-  throw new Error(`the log is of MySQL ${text}, and only 8.0.17 and later can prove the outcome`);
+  throw new Error(`the binary log is from MySQL ${text}, and a rewind needs 8.0.17 or later`);
 }
 
-/** What the file holds from `at` on, as much as `buffer` takes, and in it. */
+/** Fills `buffer` from offset `at`, and returns the filled part. */
 async function readAt(
   file: Deno.FsFile,
   at: number,
-  buffer: Uint8Array = new Uint8Array(pieceBytes),
+  buffer: Uint8Array = new Uint8Array(chunkBytes),
 ): Promise<Uint8Array> {
   await file.seek(at, Deno.SeekMode.Start);
   let length = 0;
@@ -183,11 +184,11 @@ async function readAt(
 interface Kept {
   /** The binary log. */
   readonly path: string;
-  /** Where its end is kept. */
+  /** The directory for the saved transactions. */
   readonly folder: string;
 }
 
-/** Copies what mysqlbinlog needs of the beginning, and everything from `at` on. */
+/** Copies the file header that mysqlbinlog needs, and everything from `at` on. */
 async function keepEnd(
   { path, folder, headEnd, at }: Kept & { readonly headEnd: number; readonly at: number },
 ): Promise<void> {
@@ -211,7 +212,7 @@ async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
 }
 
-/** For people, and for `xenon mysql takenback`. */
+/** Writes a README, and the record for `xenon mysql rewound`. */
 async function describeKept(
   { path, folder, gtids, date, readers }: Kept & {
     readonly gtids: GtidSet;
@@ -245,14 +246,14 @@ function ignoreMissing(error: unknown): undefined {
   if (!(error instanceof Deno.errors.NotFound)) throw error;
 }
 
-/** A cut that a crash interrupted may have removed it already. */
+/** An interrupted rewind may already have removed the file. */
 async function copyUuid(data: string, folder: string): Promise<void> {
   await Deno.copyFile(`${data}/${uuidFile}`, `${folder}/${uuidFile}`).catch(ignoreMissing);
 }
 
 /**
- * A server gives the numbers that it misses out again, and somebody may still hold the old transactions
- * of that name: under another UUID there is nothing to confuse.
+ * The server would reuse the rewound GTIDs while another server may still have the old
+ * transactions. A new server_uuid prevents that.
  */
 async function forgetUuid(data: string): Promise<void> {
   await Deno.remove(`${data}/${uuidFile}`).catch(ignoreMissing);
@@ -267,12 +268,12 @@ async function truncate(path: string, at: number): Promise<void> {
 
 function readme(name: string, gtids: string): string {
   return [
-    "This server wrote these transactions while it led, and no other one acknowledged them:",
+    "This server wrote these transactions as the primary, and no replica acknowledged them:",
     gtids,
     "",
-    "No client was told that they are committed. They were taken back, and the cluster went on",
-    `without them. Read them with: mysqlbinlog --verbose ${name}`,
-    "To apply any as new transactions, leave their old names out (mysqlbinlog --skip-gtids).",
+    "No client saw them committed. They were rewound, and the cluster continued without them.",
+    `To read them, run: mysqlbinlog --verbose ${name}`,
+    "To apply any of them as new transactions, omit their GTIDs (mysqlbinlog --skip-gtids).",
     "",
   ].join("\n");
 }

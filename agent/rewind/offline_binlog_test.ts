@@ -16,7 +16,7 @@ const transactions = [1, 2, 3].map((number) =>
 );
 const file = "binlog.000002";
 
-Deno.test("what is cut off is kept, the server loses its UUID, and doing it twice is harmless", async () => {
+Deno.test("a rewind saves the transactions, removes the server_uuid and is idempotent", async () => {
   using place = new Place(fakeBinaryLog({ transactions }));
   const kept = await cutTail(place.options, `${uuid}:2-3`);
   assert.equal(kept, `${place.keepIn}/taken-back`);
@@ -30,19 +30,19 @@ Deno.test("what is cut off is kept, the server loses its UUID, and doing it twic
     transactions: 2,
     file: `${kept}/${file}`,
   }]);
-  // The kept file is a binary log of its own, with exactly what was taken back.
+  // The saved file is a valid binary log with exactly the rewound transactions.
   const own = { ...place.options.folders, data: kept, binaryLog: indexOf(kept) };
   assert.equal(await heldIn({ ...place.options, folders: own }), `${uuid}:2-3`);
 });
 
-Deno.test("a cut that a crash interrupted is done anew, wherever it stood", async () => {
+Deno.test("a rewind interrupted at any step can be repeated", async () => {
   using place = new Place(fakeBinaryLog({ transactions }));
   Deno.mkdirSync(`${place.keepIn}/taken-back`);
   Deno.writeTextFileSync(`${place.keepIn}/taken-back/${file}`, "a piece");
   Deno.removeSync(`${place.data}/auto.cnf`);
   assert.equal(await cutTail(place.options, `${uuid}:3`), `${place.keepIn}/taken-back-2`);
   assert.equal(await heldIn(place.options), `${uuid}:1-2`);
-  // The crash came when everything was kept and nothing cut.
+  // The crash came after saving and before truncating.
   Deno.writeFileSync(`${place.data}/${file}`, fakeBinaryLog({ transactions }));
   const again = await cutTail(place.options, `${uuid}:3`);
   const listed = await listRewound(place.keepIn);
@@ -50,7 +50,7 @@ Deno.test("a cut that a crash interrupted is done anew, wherever it stood", asyn
   assert.ok(again.endsWith("-3"));
 });
 
-Deno.test("where the end cannot be kept, nothing is cut and nothing says so", async () => {
+Deno.test("if the transactions cannot be saved, nothing is truncated or recorded", async () => {
   using place = new Place(fakeBinaryLog({ transactions }));
   Deno.removeSync(`${place.data}/auto.cnf`);
   Deno.mkdirSync(`${place.data}/auto.cnf`);
@@ -59,7 +59,7 @@ Deno.test("where the end cannot be kept, nothing is cut and nothing says so", as
   assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
 });
 
-Deno.test("a cut that is refused is at no moment on record as taken back", async () => {
+Deno.test("a refused rewind is never recorded", async () => {
   using place = new Place(fakeBinaryLog({ transactions }));
   const seen: unknown[] = [];
   const refusal = () => {
@@ -71,7 +71,7 @@ Deno.test("a cut that is refused is at no moment on record as taken back", async
   assert.equal(await heldIn(place.options), `${uuid}:1-3`);
 });
 
-Deno.test("a refusal that comes after all leaves the server as it was", async () => {
+Deno.test("a refusal at the second check leaves the server unchanged", async () => {
   using place = new Place(fakeBinaryLog({ transactions }));
   const answers = [null, "somebody started the server meanwhile"];
   const refusal = () => Promise.resolve(answers.shift() ?? null);
@@ -81,7 +81,7 @@ Deno.test("a refusal that comes after all leaves the server as it was", async ()
   assert.deepEqual([...Deno.readDirSync(place.keepIn)], []);
 });
 
-Deno.test("a torn end, an encrypted log and one of an old server are told apart", async () => {
+Deno.test("a torn end, an encrypted log and an old server's log are distinguished", async () => {
   const whole = fakeBinaryLog({ transactions });
   for (let missing = 1; missing < 60; missing++) {
     using place = new Place(whole.subarray(0, whole.length - missing));
@@ -91,7 +91,10 @@ Deno.test("a torn end, an encrypted log and one of an old server are told apart"
   using encrypted = new Place(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e, 0, 0));
   await assert.rejects(openOfflineBinlog(encrypted.options), /encrypted/);
   using old = new Place(fakeBinaryLog({ transactions, version: "8.0.16" }));
-  await assert.rejects(openOfflineBinlog(old.options), /8\.0\.16, and only 8\.0\.17 and later/);
+  await assert.rejects(
+    openOfflineBinlog(old.options),
+    /8\.0\.16, and a rewind needs 8\.0\.17 or later/,
+  );
 });
 
 Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {

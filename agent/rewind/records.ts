@@ -1,13 +1,13 @@
-/** What was taken back on this host, as its records tell it and as commands see it. See rewind.ts. */
+/** Records of the rewinds on this host. See rewind.ts. */
 import * as v from "valibot";
 
-/** One time that a server's log was cut. */
+/** One rewind. */
 export interface RewindRecord {
-  /** Local time in ISO form. */
+  /** Local time in ISO format. */
   readonly at: string;
   readonly gtids: string;
   readonly transactions: number;
-  /** A binary log with exactly these; `mysqlbinlog` reads it. */
+  /** A binary log with exactly these transactions, readable by `mysqlbinlog`. */
   readonly file: string;
   /** Replicas and readers outside the cluster that were connected shortly before. */
   readonly readers?: readonly string[];
@@ -27,7 +27,7 @@ export const rewindSchema = v.object({
   readers: v.exactOptional(v.array(v.string())),
 });
 
-/** Null for a text that is no record. */
+/** Null if the text is not a valid record. */
 export function readRewindRecord(text: string): RewindRecord | null {
   try {
     const result = v.safeParse(rewindSchema, JSON.parse(text));

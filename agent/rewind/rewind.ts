@@ -1,10 +1,10 @@
 /**
- * What a former leader wrote and nobody acknowledged is taken back before its server starts again: until
- * that start those commits are only prepared, and cut off the binary log they are rolled back. So the
- * node follows at once, without a new copy.
+ * Rewinds a former primary's unacknowledged transactions before its server restarts. Until the
+ * start they are only prepared, so crash recovery rolls them back once they are removed from the
+ * binary log. The node can then replicate at once, without a rebuild.
  *
- * The start waits for that until a later leader is known. Its election met everything that any client was
- * told of, so whatever it lacks was promised to nobody.
+ * The start waits until a later leader is known. That leader's election saw every transaction that
+ * a client saw committed, so anything it lacks can be discarded.
  */
 import { type Cut, cutOf, type LogEnd } from "../../mysql/binary_log/tail.ts";
 import { count, formatLine, type GtidSet, isEmpty, parse } from "../../mysql/gtid.ts";
@@ -25,74 +25,78 @@ import { readersWarning } from "./records.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 
-/** The end of the server's binary log, while no server runs. */
+/** The binary log of a stopped server. */
 export interface OfflineBinlog {
-  /** Everything that its log holds. */
+  /** All transactions in the log. */
   readonly held: GtidSet;
-  /** How it ends: with at least so many transactions, if it has them. */
+  /** Reads at least this many transactions from the end, if the log has them. */
   end(transactions: number): Promise<LogEnd>;
-  /** Keeps what is cut off, cuts it off, and gives the server another UUID; names the folder. */
+  /**
+   * Saves and removes the transactions, and resets the server_uuid. Returns the directory of the
+   * saved ones.
+   */
   cut(cut: Extract<Cut, { readonly kind: "cut" }>, readers?: readonly string[]): Promise<string>;
 }
 
 export interface RewindOptions {
-  /** Is anything taken back? What an operator decides anew counts from the next start on. */
+  /** Whether rewinds are enabled. A change applies from the next start of the server. */
   readonly rewinds: () => boolean;
   readonly config: Config;
   readonly clock: Pick<Clock, "now">;
   readonly log: Log;
   readonly state: () => State;
   readonly peers: Peers;
-  /** GTIDs that are known to be errant: the protocol leaves them out. */
+  /** Known errant GTIDs, which the Raft core ignores. */
   readonly errant: () => string;
-  /** Has the readers outside the cluster, which may have received what is rewound. */
+  /** Lists the readers outside the cluster, which may have received the rewound transactions. */
   readonly store: { readonly current: { readonly memory: Pick<NodeMemory, "readers"> } };
-  /** False while an operator lets the leader go on without semi-sync. */
+  /** False while an operator has disabled the semi-sync check. */
   readonly checksSemiSync: () => boolean;
-  /** Rejects with a reason where the log cannot be read, or clients may have been told what is in it. */
+  /** Rejects if the log cannot be read, or if clients may have seen its transactions committed. */
   readonly open: () => Promise<OfflineBinlog>;
   readonly post: (event: Event) => void;
 }
 
-/** Others that could elect a leader by themselves have done so by then, or need what is here. */
+/** If the others have not elected a leader after this many timeouts, they need this server. */
 const electionsMax = 3;
-/** An agent that is there answers within this time. */
+/** The timeout for another agent's status. */
 const answerMs = 300;
-/** In a minority, a server serves nobody but readers of old data, who wait no longer than this. */
+/** In a minority the server is useful only for stale reads, which wait at most this long. */
 const aloneMsMax = 600_000;
 
-const waiting = "it led, and starts when another leader is known: what nobody acknowledged is " +
-  'taken back before ("xenon mysql start" starts it at once, and takes nothing back)';
+const waiting =
+  "it was the primary and starts once a new leader is known, so that unacknowledged transactions can be " +
+  'rewound first ("xenon mysql start" starts it at once, without a rewind)';
 
-const unchecked =
-  "semi-sync is not checked here, as an operator switched that off, so that clients may have " +
-  'been told "committed"';
+const unchecked = "an operator disabled the semi-sync check here, so clients may have " +
+  "seen the transactions committed";
 
 type MayStart = "start" | "wait" | "rewind";
 
-/** What the other voters say of themselves. */
+/** The state of the other voters. */
 interface Others {
-  /** Whose agents answer. */
+  /** Voters whose agents respond. */
   readonly heard: readonly string[];
-  /** Who of them could vote now: a dead server cannot. */
+  /** Those that could vote now, which needs a running server. */
   readonly able?: readonly string[];
-  /** Who of them can when the start of its server is over. */
+  /** Those that can vote once their server has started. */
   readonly restarting?: readonly string[];
-  /** Does one of them know a later leader? It will be heard here as well. */
+  /** Whether one of them knows a later leader, whose heartbeats will also arrive here. */
   readonly led?: boolean;
 }
 
 interface Waited {
   readonly deadMs: number;
-  /** What `laterLeader` has made of all states until now. */
+  /** The result of `laterLeader` over all states so far. */
   readonly later?: KnownLeader | null;
-  /** For how long enough of the others have been able to vote. */
+  /** How long a quorum of the others has been able to vote. */
   readonly ableMs?: number;
 }
 
 /**
- * The newest leader that was heard after this node's own term, given the one `before` this state. While the
- * server is dead one that is gone again still counts: it was elected, so what it lacked was promised to nobody.
+ * The newest leader heard after this node's own term; `before` is the previous result. While the
+ * server is down, a leader that has since failed still counts: it was elected, so no client saw
+ * what it lacked.
  */
 export function laterLeader(
   config: Config,
@@ -106,37 +110,39 @@ export function laterLeader(
   return newest !== null && newest.term > lastLeader.term ? newest : null;
 }
 
-/** Whether the dead server may start now. Pure. */
+/** Whether the stopped server may start now. Pure. */
 export function mayStart(config: Config, state: State, seen: Others & Waited): MayStart {
   const { deadMs, ableMs = deadMs, heard, able = heard, restarting = [], led = false } = seen;
   const { lastLeader, membership, term } = state.durable;
   if (membership === null || lastLeader?.id !== config.id) return "start";
-  // A lost majority was given up since: what the later leader lacks may have been promised to clients.
+  // After a forced failover, the later leader may lack transactions that clients saw committed.
   if (lastLeader.term < (membership.override?.term ?? 0)) return "start";
   const { k, q } = quorum(membership);
-  // Without acknowledgements nothing waits for any.
+  // Without semi-sync there are no unacknowledged transactions.
   if (k === 0) return "start";
-  // Also before it has opened: beside a witness it needs this server for that.
+  // The leader need not be writable yet: with a witness, its promotion needs this server.
   if (laterLeader(config, state, seen.later ?? null) !== null) return "rewind";
   const others = otherVoters(membership, config.id);
-  const near = others.filter((id) => heard.includes(id)).length;
-  // A minority elects nobody with this server either. Who began a later term has heard a majority.
-  const needed = !led && near > 0 && (near + 1 >= q || term > lastLeader.term);
+  const reachable = others.filter((id) => heard.includes(id)).length;
+  // This server is needed only if it completes a majority. A later term shows that a majority
+  // exists.
+  const needed = !led && reachable > 0 && (reachable + 1 >= q || term > lastLeader.term);
   if (!needed) return deadMs < aloneMsMax ? "wait" : "start";
-  // Nobody else is elected meanwhile: this node is to lead again.
+  // During a pause no other node is elected, so this one must lead again.
   if (state.paused) return "start";
   const votes = others.filter((id) => able.includes(id)).length;
   if (votes >= q) return ableMs < electionsMax * config.electionMs ? "wait" : "start";
-  // They would elect somebody while this server starts, and its start commits what they lack.
+  // The others could elect a leader during this server's start, which would commit transactions
+  // that they lack.
   const soon = others.filter((id) => restarting.includes(id)).length;
   return votes + soon >= q && deadMs < usualStartMsMax ? "wait" : "start";
 }
 
-/** Asked before each start of the server. One for each agent. */
+/** Consulted before each start of the server. */
 export class Rewind {
   readonly #options: RewindOptions;
   #deadSince: number | null = null;
-  /** When too few of the others were last seen able to vote. */
+  /** When fewer than a quorum of the others were last seen able to vote. */
   #tooFewAt = -Infinity;
   /** When each voter was last seen able to vote, or restarting its server. */
   readonly #expectedAt = new Map<string, number>();
@@ -149,15 +155,15 @@ export class Rewind {
     this.#options = options;
   }
 
-  /** Is told of every state: a leader may come and go between two questions. */
+  /** Called with every state, because a leader may come and go between two start attempts. */
   changed(state: State): void {
     this.#later = laterLeader(this.#options.config, state, this.#later);
-    // Somebody else may have started it.
+    // The server may have been started outside the agent.
     if (state.server.health === "alive") this.#deadSince = null;
   }
 
-  /** Why the server does not start yet; null when it may. Whoever asks for a start waits for nobody. */
-  async hindrance(wished: boolean): Promise<string | null> {
+  /** Why the server must not start yet, or null. An operator's start does not wait. */
+  async hindrance(requested: boolean): Promise<string | null> {
     const { config, clock, state, log, rewinds } = this.#options;
     if (!rewinds()) return null;
     const now = clock.now();
@@ -165,8 +171,8 @@ export class Rewind {
     const deadMs = now - this.#deadSince;
     let known = state();
     let verdict = mayStart(config, known, { deadMs, heard: [], later: this.#later });
-    if (verdict === "wait" && !wished) {
-      const others = this.#withRecent(await this.#answering());
+    if (verdict === "wait" && !requested) {
+      const others = this.#withRecent(await this.#pollVoters());
       known = state();
       const { membership } = known.durable;
       if (membership !== null && others.able.length < quorum(membership).q) this.#tooFewAt = now;
@@ -183,30 +189,31 @@ export class Rewind {
       await this.#rewind(known);
     } catch (error) {
       this.#refused = messageOf(error);
-      log.write("warning", `Nothing is taken back before the start: ${this.#refused}`, {});
+      log.write("warning", `Starting without a rewind: ${this.#refused}`, {});
     }
     this.#busy = false;
     return null;
   }
 
-  /** Is it reading or cutting the log? Then the start follows. */
+  /** Whether the log is being read or truncated, after which the server starts. */
   get busy(): boolean {
     return this.#busy;
   }
 
-  /** What an operator should know of it, as a part of the node's sentence; null while nothing happened. */
+  /** A note for the node's status message, or null. */
   get note(): string | null {
     if (!this.#options.rewinds()) return null;
     const state = this.#options.state();
     if (state.role !== "follower" || state.invalid?.kind !== "extra") return this.#note;
     return this.#refused === null
-      ? "its server has committed them, and nothing undoes that"
-      : `they could not be taken back: ${this.#refused}`;
+      ? "the server has committed them, so they cannot be rewound"
+      : `they could not be rewound: ${this.#refused}`;
   }
 
   /**
-   * Starting the server cannot be undone, so one late answer, or one from between two phases of a restart,
-   * must not end the wait. Such a voter counts as restarting for one more election timeout.
+   * Starting the server cannot be undone, so one late reply, or one between two phases of a
+   * restart, must not end the wait. Such a voter counts as restarting for one more election
+   * timeout.
    */
   #withRecent(others: Required<Others>): Required<Others> {
     const { clock, config } = this.#options;
@@ -218,8 +225,8 @@ export class Rewind {
     return { ...others, restarting: recent };
   }
 
-  /** Nobody sends anything to a node whose cluster has no leader, so the others are asked. */
-  async #answering(): Promise<Required<Others>> {
+  /** Polls the other voters, because no heartbeats arrive while there is no leader. */
+  async #pollVoters(): Promise<Required<Others>> {
     const { config, peers, state } = this.#options;
 
     const { membership, lastLeader } = state().durable;
@@ -272,16 +279,15 @@ export class Rewind {
     const gtids = formatLine(cut.gtids);
     const held = config.positions.subtract(before, position(gtids));
     post({ kind: "tookBack", at: clock.now(), before, held });
-    const what = plural(Number(count(cut.gtids)), "transaction");
+    const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
     const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
-    this.#note = `took back ${what} that nobody acknowledged: see xenon mysql takenback${warning}`;
-    const sentence =
-      `Took back ${what} that nobody acknowledged, ${gtids}: they are kept in ${folder}${warning}`;
-    log.write("warning", sentence, {});
+    this.#note = `rewound ${what}: see xenon mysql rewound${warning}`;
+    const message = `Rewound ${what} (${gtids}), saved in ${folder}${warning}`;
+    log.write("warning", message, {});
   }
 }
 
-/** What a server holds and the later leader has given up, and the markers that it lacks. */
+/** The server's transactions and term markers that the later leader lacks. */
 function lacking(
   config: Config,
   held: Position,
@@ -294,7 +300,7 @@ function lacking(
   };
 }
 
-/** The vote of an uncertain one counts only together with all others, that of this node too. */
+/** An uncertain voter does not count, because its vote needs all others, including this node's. */
 function couldVote(id: string, status: NodeStatus | null): boolean {
   if (status === null) return true;
   const uncertain = status.unfit?.reasons.some(({ name }) => name === "transactions_uncertain");

@@ -14,14 +14,14 @@ const own = "11111111-1111-1111-1111-111111111111";
 const second = "22222222-2222-2222-2222-222222222222";
 const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
 
-/** The dead former leader `a` of term 3, and what it knows of a later one. */
+/** Node `a`, the crashed leader of term 3, and what it knows of a later leader. */
 function stateOf(
   { leader = null, led = "a", members = ["a", "b", "c"], givenUpIn = 0, health = "dead" }: {
     readonly leader?: { readonly term: number; readonly opened: boolean } | null;
     readonly led?: string;
     readonly health?: string;
     readonly members?: readonly string[];
-    /** The term of the list for which an operator gave a lost majority up. */
+    /** The term of a forced failover. */
     readonly givenUpIn?: number;
   },
 ): State {
@@ -44,7 +44,7 @@ function stateOf(
   } as unknown as State;
 }
 
-Deno.test("mayStart() waits for a later leader, and never where it is needed", () => {
+Deno.test("mayStart() waits for a later leader, unless the election needs this server", () => {
   const at = (state: State, deadMs: number, heard: readonly string[]) =>
     mayStart(config, state, { deadMs, heard });
   const both = ["b", "c"];
@@ -66,7 +66,7 @@ Deno.test("mayStart() waits for a later leader, and never where it is needed", (
   assert.equal(at(stateOf({ members: ["a", "b"] }), 0, ["b"]), "start", "nothing waits with k = 0");
 });
 
-Deno.test("mayStart() waits in a minority of five, unless a vote was asked for there", () => {
+Deno.test("mayStart() waits in a minority of five, unless an election has begun", () => {
   const five = stateOf({ members: [..."abcde"] });
   const hearing = (state: State, heard: string) =>
     mayStart(config, state, { deadMs: 60_000, heard: [...heard] });
@@ -75,7 +75,7 @@ Deno.test("mayStart() waits in a minority of five, unless a vote was asked for t
   assert.equal(hearing({ ...five, durable: { ...five.durable, term: 4 } }, "b"), "start");
 });
 
-Deno.test("laterLeader() remembers one that is gone again while the server is dead, and no longer", () => {
+Deno.test("laterLeader() remembers a failed leader only while the server is down", () => {
   const heard = laterLeader(config, stateOf({ leader: { term: 4, opened: true } }), null);
   assert.equal(heard?.term, 4);
   assert.equal(laterLeader(config, stateOf({}), heard), heard);
@@ -87,7 +87,7 @@ Deno.test("laterLeader() remembers one that is gone again while the server is de
   assert.equal(laterLeader(config, stateOf({ led: "b" }), heard), null, "it has followed since");
 });
 
-Deno.test("Rewind waits for a voter whose server restarts, then for their election, and neither for ever", async () => {
+Deno.test("Rewind waits a limited time for a restarting voter and then for the election", async () => {
   const alive = { ...fakeStatus("b"), leader: "" };
   const dead = (restarting: boolean) => ({
     ...alive,
@@ -139,7 +139,7 @@ Deno.test("Rewind waits for a voter whose server restarts, then for their electi
   assert.equal(await waitsAfter(60_000, alive), true, "started by hand, and dead anew");
 });
 
-Deno.test("Rewind takes back exactly what the leader lacks, and says what it kept where", async () => {
+Deno.test("Rewind removes exactly what the leader lacks, and reports where it is saved", async () => {
   const transactions = [5, 6, 7, 8].map((number) =>
     ({ gtid: `${own}:${number}`, ends: "innodb" }) as const
   );
@@ -161,7 +161,7 @@ Deno.test("Rewind takes back exactly what the leader lacks, and says what it kep
     errant: () => `${own}:6`,
     checksSemiSync: () => checked,
     open: () => {
-      // The later leader dies meanwhile: it was elected all the same.
+      // The later leader fails meanwhile, but it was elected, so it still counts.
       state = stateOf({});
       return Promise.resolve({
         held: parse(`${own}:1-8`),
@@ -173,11 +173,11 @@ Deno.test("Rewind takes back exactly what the leader lacks, and says what it kep
       });
     },
   });
-  assert.match(await rewind.hindrance(false) ?? "", /starts when another leader is known/);
+  assert.match(await rewind.hindrance(false) ?? "", /starts once a new leader is known/);
   assert.equal(await rewind.hindrance(true), null, "an operator who starts it waits for nobody");
   state = stateOf({ leader: { term: 4, opened: true } });
   assert.equal(await rewind.hindrance(false), null);
-  assert.match(said.pop() ?? "", /^Nothing is taken back .* semi-sync is not checked here/);
+  assert.match(said.pop() ?? "", /^Starting without a rewind.* disabled the semi-sync check/);
   assert.deepEqual(cuts, [], "clients may have been told of them");
   checked = true;
   state = stateOf({ leader: { term: 4, opened: true } });
@@ -191,11 +191,11 @@ Deno.test("Rewind takes back exactly what the leader lacks, and says what it kep
   }]);
   assert.match(
     said.join(),
-    /^Took back 2 transactions .*:7-8: they are kept in \/meta\/taken-back$/,
+    /^Rewound 2 unacknowledged transactions .*:7-8\), saved in \/meta\/taken-back$/,
   );
 });
 
-Deno.test("Rewind says why a node that cannot follow was not taken back", async () => {
+Deno.test("Rewind reports why a diverged node was not rewound", async () => {
   const invalid = { kind: "extra", set: `${own}:6` };
   const state = { ...stateOf({ leader: { term: 4, opened: true } }), invalid } as State;
   const rewind = new Rewind({
@@ -211,7 +211,7 @@ Deno.test("Rewind says why a node that cannot follow was not taken back", async 
     checksSemiSync: () => true,
     open: () => Promise.reject(new Error('"binlog.000001" is encrypted')),
   });
-  assert.match(rewind.note ?? "", /^its server has committed them/);
+  assert.match(rewind.note ?? "", /^the server has committed them/);
   assert.equal(await rewind.hindrance(false), null);
-  assert.equal(rewind.note, 'they could not be taken back: "binlog.000001" is encrypted');
+  assert.equal(rewind.note, 'they could not be rewound: "binlog.000001" is encrypted');
 });

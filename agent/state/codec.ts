@@ -1,4 +1,4 @@
-/** Writes and reads the text of the state file, as `envelope.ts` describes it. */
+/** Encodes and decodes the state file; see `envelope.ts` for its format. */
 import { createHash } from "node:crypto";
 import {
   checksummedText,
@@ -11,9 +11,9 @@ import {
 } from "./envelope.ts";
 
 /**
- * Wraps `payload` into the text of a state file.
+ * Wraps `payload` in the envelope of a state file.
  *
- * @throws {RangeError} when it is so long that it could not be read back.
+ * @throws {RangeError} if the text is too long to be read back.
  */
 export function encodeState(payload: Json): string {
   const envelope = {
@@ -24,17 +24,17 @@ export function encodeState(payload: Json): string {
   const text = `${JSON.stringify(envelope, null, 2)}\n`;
   if (text.length <= STATE_CHARACTERS_MAX) return text;
   throw new RangeError(
-    `Cannot write a state of ${text.length} characters, the most is ${STATE_CHARACTERS_MAX}`,
+    `Cannot write a state of ${text.length} characters; the limit is ${STATE_CHARACTERS_MAX}`,
   );
 }
 
-/** Reads the text of a state file; `null` stands for a file that does not exist. */
+/** Decodes a state file; `null` means that it does not exist. */
 export function decodeState(text: string | null): DecodedState {
   const opened = openEnvelope(text);
   if (opened.kind !== "unchecked") return opened;
   const { payload, checksum, summed } = opened;
   if (checksum === checksumOf(summed)) return { kind: "intact", payload };
-  return damaged("its checksum does not fit its content");
+  return damaged("its checksum does not match its content");
 }
 
 function checksumOf(summed: string): string {

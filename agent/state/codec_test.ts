@@ -18,12 +18,12 @@ Deno.test("decodeState() returns any JSON payload unchanged", () => {
   }));
 });
 
-Deno.test("decodeState() tells a missing file from a damaged one", () => {
+Deno.test("decodeState() distinguishes a missing file from a damaged one", () => {
   assert.deepEqual(decodeState(null), { kind: "missing" });
   assert.equal(decodeState("").kind, "damaged");
 });
 
-Deno.test("decodeState() never takes a file that was cut short as intact", () => {
+Deno.test("decodeState() never accepts a truncated file", () => {
   const text = encodeState(payload).trimEnd();
   for (let length = 0; length < text.length; length++) {
     assert.equal(decodeState(text.slice(0, length)).kind, "damaged", `first ${length} characters`);
@@ -41,14 +41,14 @@ Deno.test("decodeState() notices every changed digit or letter", () => {
   }
 });
 
-Deno.test("decodeState() does not mind the order of keys or blanks", () => {
+Deno.test("decodeState() ignores key order and whitespace", () => {
   const { checksum } = JSON.parse(encodeState(payload)) as { checksum: string };
   const reversed = Object.fromEntries(Object.entries(payload).reverse());
   const text = JSON.stringify({ payload: reversed, checksum, version: STATE_VERSION });
   assert.equal(decodeState(text).kind, "intact");
 });
 
-Deno.test("decodeState() names both versions of a file from a later program", () => {
+Deno.test("decodeState() names both versions for a file from a later release", () => {
   const later = { version: STATE_VERSION + 1, checksum: "?", payload: { shape: "unknown" } };
   const decoded = decodeState(JSON.stringify(later));
   assert.equal(decoded.kind, "newer");

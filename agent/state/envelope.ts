@@ -1,14 +1,16 @@
 /**
- * What the state file looks like: a payload that is opaque here, in an envelope with a version and a checksum.
- * Reading it never guesses. A file that is damaged or newer than this program is told apart from a missing
- * one, because a node that forgets its votes may vote twice.
+ * The format of the state file: an opaque payload in an envelope with a version and a checksum. A
+ * damaged or newer file is never treated as missing, because a node that forgets its vote could
+ * vote twice.
  */
 import { isRecord, parseJson } from "../rpc/json.ts";
 
-/** Version of the envelope and of the payload inside. Raise it when an older agent must not read. */
+/**
+ * The version of the envelope and its payload. Raise it when older agents must not read the file.
+ */
 export const STATE_VERSION = 1;
 
-/** A state is a few kilobytes, with GTID sets full of gaps a few hundred; more is something else. */
+/** A state has a few kilobytes, or a few hundred with fragmented GTID sets. */
 export const STATE_CHARACTERS_MAX = 4 * 1024 * 1024;
 
 export type Json =
@@ -24,7 +26,7 @@ export interface Intact {
   readonly payload: unknown;
 }
 
-/** The agent must stop: an operator decides what the file was. */
+/** The agent must stop and leave the file to an operator. */
 export interface Damaged {
   readonly kind: "damaged";
   readonly because: string;
@@ -34,10 +36,10 @@ export type DecodedState =
   | { readonly kind: "missing" }
   | Intact
   | Damaged
-  /** Written by a later program; this one must not touch it. */
+  /** Written by a later release; this one must not touch it. */
   | { readonly kind: "newer"; readonly version: number; readonly because: string };
 
-/** A payload whose checksum is still to be compared with the SHA-256 of `summed`. */
+/** A payload whose checksum must still be compared with the SHA-256 of `summed`. */
 export interface Unchecked {
   readonly kind: "unchecked";
   readonly payload: unknown;
@@ -45,11 +47,11 @@ export interface Unchecked {
   readonly summed: string;
 }
 
-/** Reads the text of a state file; `null` stands for a file that does not exist. */
+/** Parses the envelope; `null` means that the file does not exist. */
 export function openEnvelope(text: string | null): Exclude<DecodedState, Intact> | Unchecked {
   if (text === null) return { kind: "missing" };
   if (text.length > STATE_CHARACTERS_MAX) {
-    return damaged(`it has ${text.length} characters, the most is ${STATE_CHARACTERS_MAX}`);
+    return damaged(`it has ${text.length} characters; the limit is ${STATE_CHARACTERS_MAX}`);
   }
   const document = parseJson(text);
   if (!isRecord(document)) return damaged("it is not a complete JSON document");
@@ -59,7 +61,7 @@ export function openEnvelope(text: string | null): Exclude<DecodedState, Intact>
   }
   if (version > STATE_VERSION) {
     const because = `it was written as version ${version}, this program reads up to version ` +
-      `${STATE_VERSION}: run the newer program again`;
+      `${STATE_VERSION}: run the newer xenon again`;
     return { kind: "newer", version, because };
   }
   if (payload === undefined) return damaged("it has no payload");
@@ -75,12 +77,12 @@ export function damaged(because: string): Damaged {
   return { kind: "damaged", because };
 }
 
-/** What the checksum is made of. The version is in it, so that a flipped digit there is seen. */
+/** The input of the checksum. It includes the version, so that a corrupted version is detected. */
 export function checksummedText(version: number, payload: Json): string {
   return `${version}\n${canonical(payload)}`;
 }
 
-/** JSON with sorted keys and no blanks, so that equal payloads have equal text. */
+/** JSON with sorted keys and no whitespace, so that equal payloads have equal text. */
 function canonical(value: Json): string {
   if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
   if (isRecord(value)) {

@@ -1,16 +1,16 @@
 /**
- * Keeps two agents from sharing one folder of state. The lock belongs to the open file, so the
- * kernel gives it back however the process ends (flock(2)).
+ * Prevents two agents from sharing a state directory. The lock is an flock(2), so the kernel
+ * releases it however the process ends.
  */
 import { messageOf } from "../../lib/message_of.ts";
 
 export interface DirectoryLock {
-  /** The locked file; its text is the process id of the holder, for people only. */
+  /** The locked file. It contains the holder's pid, for information only. */
   readonly path: string;
   [Symbol.dispose](): void;
 }
 
-/** Creates `folder` where absent and locks it, or says who holds it. */
+/** Creates the directory if needed and locks it. Rejects with the holder's pid if it is locked. */
 export async function lockDirectory(folder: string): Promise<DirectoryLock> {
   const path = `${folder}/agent.lock`;
   const file = await openLock(folder, path);
@@ -18,8 +18,10 @@ export async function lockDirectory(folder: string): Promise<DirectoryLock> {
     file.close();
     const holder = (await Deno.readTextFile(path)).trim() || "unknown";
     throw new Error(
-      `An agent already runs here (pid ${holder}), with its state in ${JSON.stringify(folder)}: ` +
-        "stop it and wait until it has ended",
+      `An agent is already running here (pid ${holder}), with its state in ${
+        JSON.stringify(folder)
+      }: ` +
+        "stop it and wait until it has exited",
     );
   }
   await file.truncate(0);

@@ -1,6 +1,6 @@
 /**
- * The one file that must survive: the protocol's durable state and the few switches of this node.
- * A missing file is a new node; a damaged one stops the agent and is never replaced.
+ * The state file: the Raft core's durable state and the agent's own persistent settings. A missing
+ * file means a new node. A damaged file stops the agent and is never replaced.
  */
 import * as v from "valibot";
 import { type AdoptionJournal, journalSchema } from "../adoption/journal.ts";
@@ -13,37 +13,40 @@ import { type Reader, readerSchema } from "../status/readers.ts";
 import { durableSchema } from "../rpc/wire_raft.ts";
 import { emptyRecord, type ErrantRecord, recordSchema } from "../errant/record.ts";
 
-/** An operator's order to hand the leadership over later. */
+/** A switchover that an operator has scheduled. */
 export interface ScheduledSwitchover {
-  /** By the wall clock of the leader. */
+  /** Wall-clock time on the leader. */
   readonly at: number;
-  /** Null leaves the choice to the leader. */
+  /** The target; null lets the leader choose. */
   readonly to: string | null;
-  /** Of the leadership that it was given to, and ends with. */
+  /** The term in which it was scheduled. It is dropped when that term ends. */
   readonly term: number;
-  /** Why it did not happen at its time; null before. */
+  /** Why it failed at the scheduled time; null before then. */
   readonly refused: string | null;
 }
 
-/** What the agent itself remembers besides the protocol. */
+/** The agent's persistent state outside the Raft core. */
 export interface NodeMemory {
-  /** GTIDs born on this server while it did not lead: left out of every comparison. */
+  /**
+   * Errant GTIDs, which originated here while this server was not the primary. All comparisons
+   * exclude them.
+   */
   readonly errant: string;
   readonly errantRecord: ErrantRecord;
-  /** Is the server started again when it dies? Null: as the configuration says. */
+  /** Whether a crashed server is restarted. Null uses the configuration. */
   readonly monitor: boolean | null;
   /** An operator stopped the server: it stays down until "mysql start". */
   readonly stopped: boolean;
-  /** When "raft disable --for" ends, by the wall clock; null for never. */
+  /** Wall-clock time at which "raft disable --for" ends, or null. */
   readonly disabledUntil: number | null;
   readonly switchover: ScheduledSwitchover | null;
-  /** Are binary logs removed that nobody needs? Null: as the configuration says. */
+  /** Whether unneeded binary logs are purged. Null uses the configuration. */
   readonly purge: boolean | null;
   /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
   readonly readers?: readonly Reader[];
   /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
   readonly unitStop?: string | null;
-  /** Is the semi-sync setting of an open leader verified and repaired at every look? */
+  /** Whether the primary's semi-sync settings are verified and repaired at every poll. */
   readonly semiSyncCheck: boolean;
   /** Null unless an adoption is unfinished. */
   readonly adoption: AdoptionJournal | null;
@@ -53,7 +56,7 @@ export interface NodeMemory {
   readonly hold: { readonly until: number; readonly reason: string } | null;
 }
 
-/** What a new node remembers. */
+/** The initial values. */
 export const freshMemory: NodeMemory = {
   errant: "",
   errantRecord: emptyRecord,
@@ -88,7 +91,7 @@ const storedSchema = v.object({
     errant: v.string(),
     errantRecord: v.optional(recordSchema, {}),
     monitor: v.nullable(v.boolean()),
-    // A state file of the first version has no such switches.
+    // State files of the first release lack the following fields.
     stopped: v.optional(v.boolean(), freshMemory.stopped),
     disabledUntil: v.optional(v.nullable(v.number()), freshMemory.disabledUntil),
     switchover: v.optional(
@@ -122,7 +125,7 @@ export class Store {
     this.#stored = stored;
   }
 
-  /** Opens the file, or begins a new node with `member` as its identity. */
+  /** Opens the file, or creates it for a new node with `member` as its identity. */
   static async open(
     files: Files,
     path: string,
@@ -133,7 +136,7 @@ export class Store {
       case "missing": {
         const stored = { durable: freshDurable(begin.member), memory: freshMemory };
         const store = new Store(files, path, stored);
-        // Written at once: a node that restarts before its first promise keeps its identity.
+        // Write it at once, so that the node keeps its identity across a restart.
         await store.#write();
         return store;
       }
@@ -152,13 +155,13 @@ export class Store {
     return this.#stored;
   }
 
-  /** On disk when it returns. */
+  /** Resolves when the state is on disk. */
   async saveDurable(durable: Durable): Promise<void> {
     this.#stored = { ...this.#stored, durable };
     await this.#write();
   }
 
-  /** Changes what is named; on disk when it returns. */
+  /** Updates the given fields. Resolves when they are on disk. */
   async remember(change: Partial<NodeMemory>): Promise<void> {
     this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
     await this.#write();
@@ -173,8 +176,8 @@ export class Store {
 function unreadable(path: string, because: string): Error {
   return new Error(
     `Cannot use state file "${path}": ${because}. It holds this node's votes, so it is never ` +
-      "recreated by itself, and an older copy of it must not be put back: it may have forgotten a " +
-      'vote. Take the node out with "xenon cluster remove" on another node, delete the file, start ' +
+      "recreated automatically. Do not restore an older copy, which may lack a " +
+      'vote. Remove the node with "xenon cluster remove" on another node, delete the file, start ' +
       "the agent and add the node again",
   );
 }

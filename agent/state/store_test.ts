@@ -1,4 +1,4 @@
-/** What was saved is there after a restart, however long it is. */
+/** The state survives a restart, whatever its size. */
 import assert from "node:assert/strict";
 import { encodeState } from "./codec.ts";
 import { type Json, STATE_CHARACTERS_MAX } from "./envelope.ts";
@@ -36,20 +36,20 @@ Deno.test("a state that could not be read back is not written", async () => {
   const store = await Store.open(files, path, { member: "m" });
   const promised = "x".repeat(STATE_CHARACTERS_MAX) as Position;
   const saved = store.saveDurable({ ...freshDurable("m"), promised });
-  await assert.rejects(saved, /Cannot write a state of \d+ characters, the most is 4194304/);
+  await assert.rejects(saved, /Cannot write a state of \d+ characters; the limit is 4194304/);
   const again = await Store.open(files, path, { member: "other" });
   assert.equal(again.current.durable.promised, "");
 });
 
-Deno.test("a damaged state asks for the node to be added again, not for an older copy", async () => {
+Deno.test("the error for a damaged state says to add the node again, not to restore the file", async () => {
   const files: Files = { ...memoryFiles(), read: () => Promise.resolve("{") };
   await assert.rejects(
     Store.open(files, path, { member: "m" }),
-    /^Error: Cannot use state file "\/meta\/state\.json": .* an older copy of it must not be put back.*Take the node out with "xenon cluster remove"/,
+    /^Error: Cannot use state file "\/meta\/state\.json": .* Do not restore an older copy.*Remove the node with "xenon cluster remove"/,
   );
 });
 
-Deno.test("a state of the first version says nothing of what a restart costs, and of the relay log", async () => {
+Deno.test("a state file of the first release has no restart risks and no relay log position", async () => {
   const { forgets: _, relayLog: __, ...first } = freshDurable("m");
   const payload: unknown = { durable: first, memory: { errant: "", monitor: null } };
   const text = encodeState(payload as Json);

@@ -34,8 +34,8 @@ Deno.test("a cooldown starts after the second slow primary, and names the comman
     leftMs: 8 * minute,
     until: "2026-12-24T03:08:00.000Z",
     patienceMs: 10_000,
-    sentence: "cooldown for another 8 min after two failovers caused by a slow MySQL: this " +
-      'one may be unresponsive for 10 s ("xenon cluster resume" ends the cooldown)',
+    sentence: "cooldown for another 8 min after two failovers caused by a slow MySQL: the " +
+      'primary may be unresponsive for 10 s ("xenon cluster resume" ends the cooldown)',
   });
 });
 

@@ -1,11 +1,14 @@
-/** Which events each URL has got, in a file of its own. Without it nothing old is posted. */
+/**
+ * Records in a file which events each URL has received. Without the file, no earlier event is
+ * posted.
+ */
 import * as v from "valibot";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Files, Log } from "../ports.ts";
 import { parseJson } from "../rpc/json.ts";
 import type { WebhookEvent } from "./webhook_event.ts";
 
-/** The history keeps no more changes than that. */
+/** The history cannot produce more events than this. */
 const idsMax = 400;
 
 const text = v.pipe(v.string(), v.maxLength(200));
@@ -23,17 +26,17 @@ export interface DeliveredOptions {
   readonly date: () => number;
 }
 
-/** A URL is known by its digest, as it may hold a password. */
+/** URLs are stored as digests, because they may contain a password. */
 export class DeliveredEvents {
   readonly #options: DeliveredOptions;
   #urls: Urls;
-  /** Nothing that happened before is news for a URL that was not there at the last look. */
-  #lookedAt: number;
+  /** A newly configured URL receives only events after this time. */
+  #checkedAt: number;
 
   private constructor(options: DeliveredOptions, urls: Urls) {
     this.#options = options;
     this.#urls = urls;
-    this.#lookedAt = options.date();
+    this.#checkedAt = options.date();
   }
 
   /** Never rejects. */
@@ -43,15 +46,15 @@ export class DeliveredEvents {
       const read = v.safeParse(schema, parseJson(await files.read("openWebhooks", path) ?? ""));
       return new DeliveredEvents(options, read.success ? read.output.urls : {});
     } catch (error) {
-      log.write("warning", `Cannot read what webhooks have got: ${messageOf(error)}`, {});
+      log.write("warning", `Cannot read the webhook delivery record: ${messageOf(error)}`, {});
       return new DeliveredEvents(options, {});
     }
   }
 
-  /** Takes note of which URLs there are. */
+  /** Updates the set of configured URLs. */
   async know(keys: readonly string[]): Promise<void> {
-    const since = this.#lookedAt;
-    this.#lookedAt = this.#options.date();
+    const since = this.#checkedAt;
+    this.#checkedAt = this.#options.date();
     const known = Object.keys(this.#urls);
     if (known.length === keys.length && keys.every((key) => known.includes(key))) return;
     const urls = keys.map((key) => [key, this.#urls[key] ?? { since, got: [] }] as const);
@@ -70,13 +73,13 @@ export class DeliveredEvents {
     await this.#save({ ...this.#urls, [key]: { ...known, got } });
   }
 
-  /** Where that fails a receiver gets an event twice after the next start. */
+  /** If the write fails, a receiver gets an event twice after the next restart. */
   async #save(urls: Urls): Promise<void> {
     this.#urls = urls;
     const { files, path, log } = this.#options;
     const written = `${JSON.stringify({ version: 1, urls })}\n`;
     await files.writeDurably("saveWebhooks", path, written).catch((error) => {
-      log.write("warning", `Cannot write what webhooks have got: ${messageOf(error)}`, {});
+      log.write("warning", `Cannot write the webhook delivery record: ${messageOf(error)}`, {});
     });
   }
 }

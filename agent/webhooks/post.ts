@@ -1,27 +1,27 @@
-/** One HTTP request for one event. What goes wrong is told without the URL, which may hold a password. */
+/** Posts one event. Errors never include the URL, which may contain a password. */
 import { messageOf } from "../../lib/message_of.ts";
 import { signedHeaders } from "./signature.ts";
 import type { Post } from "./webhooks.ts";
 import { readSecretFile } from "../credentials/secrets.ts";
 
 export interface WebhookPostOptions {
-  /** Null for no signature; read for each post, so that it can be changed at any time. */
+  /** Null disables signing. The file is read for each post, so it can be changed at any time. */
   readonly secretFile: () => string | null;
   readonly version: string;
   readonly deadlineMs?: number;
 }
 
-const deadlineMsUsual = 5_000;
+const deadlineMsDefault = 5_000;
 
-/** Authorities that this host trusts besides those known to everybody, such as one's own. */
-const authorityFiles = [
+/** The host's CA bundles, which may include private CAs. */
+const caFiles = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
 ];
 
-/** Posts by HTTP; never rejects. */
+/** The returned function never rejects. */
 export function createWebhookPost(
-  { secretFile, version, deadlineMs = deadlineMsUsual }: WebhookPostOptions,
+  { secretFile, version, deadlineMs = deadlineMsDefault }: WebhookPostOptions,
 ): Post {
   return async (url, event, signal) => {
     try {
@@ -37,7 +37,7 @@ export function createWebhookPost(
       const limited = AbortSignal.any([signal, AbortSignal.timeout(deadlineMs)]);
       return await send(url, { body, headers, signal: limited });
     } catch (error) {
-      return whyNot(error, deadlineMs);
+      return describeFailure(error, deadlineMs);
     }
   };
 }
@@ -57,13 +57,13 @@ async function send(text: string, { body, headers, signal }: Sending): Promise<s
   url.username = "";
   url.password = "";
   using client = url.protocol === "https:"
-    ? Deno.createHttpClient({ caCerts: await authorities() })
+    ? Deno.createHttpClient({ caCerts: await readCaFiles() })
     : null;
   const response = await fetch(url, {
     method: "POST",
     body,
     headers: { ...headers, ...login },
-    // Elsewhere the signature and the login would reach somebody who was not named.
+    // Following a redirect would send the signature and the login to an unconfigured host.
     redirect: "manual",
     signal,
     ...(client === null ? {} : { client }),
@@ -74,7 +74,9 @@ async function send(text: string, { body, headers, signal }: Sending): Promise<s
   return `it answers ${response.status}${redirected ? ", a redirect: name the final URL" : ""}`;
 }
 
-/** A URL has only ASCII in them, the rest as %XX. A "%" that begins no such thing means itself. */
+/**
+ * Percent-decodes the URL's user and password to bytes. A "%" without two hex digits is literal.
+ */
 function basic(...login: readonly string[]): string {
   const bytes = login.map((text) =>
     text.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)))
@@ -82,15 +84,15 @@ function basic(...login: readonly string[]): string {
   return btoa(bytes.join(":"));
 }
 
-async function authorities(): Promise<string[]> {
-  const texts = await Promise.all(authorityFiles.map((path) =>
-    // A host has one of them.
+async function readCaFiles(): Promise<string[]> {
+  const texts = await Promise.all(caFiles.map((path) =>
+    // Each distribution has only one of these files.
     Deno.readTextFile(path).catch(() => "")
   ));
   return texts.filter((text) => text !== "");
 }
 
-function whyNot(error: unknown, deadlineMs: number): string {
+function describeFailure(error: unknown, deadlineMs: number): string {
   if (error instanceof DOMException && error.name === "TimeoutError") {
     return `no answer within ${deadlineMs} ms`;
   }

@@ -1,11 +1,15 @@
-/** Posts to a server of this test, which refuses, hangs, redirects, fails and accepts. */
+/** Posts to a local server that refuses, hangs, redirects, fails or accepts. */
 import assert from "node:assert/strict";
 import { Secret } from "../config/secret.ts";
 import { signedHeaders } from "./signature.ts";
 import type { WebhookEvent } from "./webhook_event.ts";
 import { createWebhookPost } from "./post.ts";
 
-const event = { id: "c-7", type: "leader_changed", text: "b leads now: ü" } as WebhookEvent;
+const event = {
+  id: "c-7",
+  type: "leader_changed",
+  text: "b is now the primary: ü",
+} as WebhookEvent;
 const { signal } = new AbortController();
 const secretText = "0123456789abcdef0123456789abcdef";
 
@@ -14,7 +18,7 @@ interface Heard {
   readonly body: string;
 }
 
-/** What `answer` says to posts at /PATH; hangs where it never ends. */
+/** Serves `answer` at /PATH. The request hangs if `answer` never resolves. */
 function listen(answer: (path: string) => Response | Promise<Response>) {
   const heard: Heard[] = [];
   const server = Deno.serve({ port: 0, hostname: "127.0.0.1", onListen() {} }, async (request) => {
@@ -24,7 +28,7 @@ function listen(answer: (path: string) => Response | Promise<Response>) {
   return { heard, server, at: (path: string) => `127.0.0.1:${server.addr.port}${path}` };
 }
 
-Deno.test("an answer that is no success is told, and a redirect is not followed", async () => {
+Deno.test("an error status is reported, and a redirect is not followed", async () => {
   const hanging = Promise.withResolvers<Response>();
   const { heard, server, at } = listen((path) => {
     if (path === "/hangs") return hanging.promise;
@@ -46,7 +50,7 @@ Deno.test("an answer that is no success is told, and a redirect is not followed"
   assert.doesNotMatch(refused ?? "", /s3cret|127\\.0/);
 });
 
-Deno.test("a post is signed with the secret's file as it is then, and logs in as the URL says", async () => {
+Deno.test("a post is signed with the current secret and uses the URL's login", async () => {
   const secretFile = await Deno.makeTempFile();
   const { heard, server, at } = listen(() => new Response());
   const post = createWebhookPost({ secretFile: () => secretFile, version: "1" });

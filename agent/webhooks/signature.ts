@@ -1,18 +1,18 @@
-/** How a receiver knows who posted: the headers of "Standard Webhooks" (standardwebhooks.com), version 1. */
+/** Signs posts with the headers of "Standard Webhooks" (standardwebhooks.com), version 1. */
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
 import type { Secret } from "../config/secret.ts";
 
 export interface Signable {
   readonly id: string;
-  /** Seconds since 1970, so that an old post cannot be repeated by somebody else. */
+  /** Unix time in seconds, which prevents replay attacks. */
   readonly timestamp: number;
   readonly body: string;
 }
 
 const encoded = "whsec_";
 
-/** What a secret means as a key: bytes in base64 behind "whsec_", else its text as it stands. */
+/** The HMAC key: base64 bytes after a "whsec_" prefix, otherwise the secret's text. */
 export function keyOf(secret: Secret): Uint8Array {
   const text = secret.reveal();
   if (!text.startsWith(encoded)) return new TextEncoder().encode(text);
@@ -21,7 +21,7 @@ export function keyOf(secret: Secret): Uint8Array {
     return Buffer.from(key, "base64");
   }
   throw new Error(
-    `Cannot use the secret of the webhooks: behind "${encoded}" stands no base64; make one with ` +
+    `Cannot use the webhook secret: the text after "${encoded}" is not base64; create one with ` +
       `echo "${encoded}$(openssl rand -base64 32)"`,
   );
 }

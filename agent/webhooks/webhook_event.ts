@@ -1,30 +1,30 @@
 /**
- * What is posted, made of the history: each node tells the changes that it won, and that nobody took over from
- * it. The keys are an interface: receivers read them. Pure.
+ * Derives webhook events from the history. Each node reports the elections that it won, and that no
+ * leader succeeded it. Receivers read the keys, so they must not change. Pure.
  */
 import { type Cause, type Change, changesOf, describeCause, seconds } from "../history/changes.ts";
 import type { Lost, Part, Won } from "../history/part.ts";
 
 export interface WebhookEvent {
-  /** The same for each try. */
+  /** The same for every retry. */
   readonly id: string;
   readonly type: "leader_changed" | "leader_missing" | "test";
-  /** All of it in a sentence. */
+  /** A one-line summary. */
   readonly text: string;
-  /** Who posts it. */
+  /** The sending node. */
   readonly node: string;
   readonly cluster: string;
   readonly term: number;
-  /** By the clock of the node, ISO 8601. */
+  /** ISO 8601, by that node's clock. */
   readonly at: string;
-  /** Null where nobody leads. */
+  /** Null if there is no leader. */
   readonly leader: string | null;
   readonly before: string | null;
   readonly cause: Pick<Cause, "name" | "sentence">;
   readonly writesAway: Change["writesAway"];
 }
 
-/** An event, and from when on it is posted; milliseconds since 1970. */
+/** An event and when it is due, in Unix milliseconds. */
 export interface Planned {
   readonly event: WebhookEvent;
   readonly dueMs: number;
@@ -33,16 +33,16 @@ export interface Planned {
 export interface Known {
   readonly self: string;
   readonly parts: readonly Part[];
-  /** Since when this node knows nobody who takes writes; null while it does. */
+  /** Since when this node has known no writable primary, or null. */
   readonly leaderlessSinceMs: number | null;
 }
 
-/** The leader before has told by then how long writes were away, or it is gone. */
-const toldMs = 5_000;
-/** Elections that find somebody are over by then. */
+/** How long to wait for the former leader's measurement of the write downtime. */
+const recordWaitMs = 5_000;
+/** A successful election ends within this time. */
 const missingMs = 30_000;
 
-/** The oldest first. */
+/** Oldest first. */
 export function plannedEvents(known: Known): readonly Planned[] {
   const { self, parts } = known;
   const own = parts.filter(({ node }) => node === self);
@@ -60,16 +60,16 @@ function changed({ parts }: Known, won: Won, openMs: number): Planned | null {
   const change = outageOf(parts, won);
   if (change === undefined) return null;
   const { before, cause, writesAway } = change;
-  const isWhole = before === null || writesAway?.atMost === false;
-  const away = writesAway === null
+  const isComplete = before === null || writesAway?.atMost === false;
+  const downtime = writesAway === null
     ? ""
-    : `; writes were away for ${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
+    : `; write downtime: ${writesAway.atMost ? "at most " : ""}${seconds(writesAway.ms)}`;
   return {
-    dueMs: Date.parse(at) + openMs + (isWhole ? 0 : toldMs),
+    dueMs: Date.parse(at) + openMs + (isComplete ? 0 : recordWaitMs),
     event: {
       id: `${cluster}-${term}`,
       type: "leader_changed",
-      text: `${leader} leads now: ${cause.sentence}${away}`,
+      text: `${leader} is now the primary: ${cause.sentence}${downtime}`,
       node: leader,
       cluster,
       term,
@@ -82,7 +82,7 @@ function changed({ parts }: Known, won: Won, openMs: number): Planned | null {
   };
 }
 
-/** The change that took writes away: leaders that never opened, such as one with priority 0, only stood between. */
+/** The change that began the outage, skipping interim leaders that were never writable. */
 function outageOf(parts: readonly Part[], won: Won): Change | undefined {
   const { cluster, node, term, before } = won;
   const of = (part: Part) =>
@@ -95,13 +95,16 @@ function outageOf(parts: readonly Part[], won: Won): Change | undefined {
   return changesOf(parts, cluster).find((one) => one.term === term && one.leader === node);
 }
 
-/** Nobody takes writes: so says who led last, or who was elected and stays closed. */
+/**
+ * The event for a missing primary, sent by the last leader or by an elected node that stays
+ * read-only.
+ */
 function missing({ self, parts, leaderlessSinceMs }: Known, last: Part): Planned | null {
   const { cluster, term, at } = last;
   const isOver = parts.some((part) => part.cluster === cluster && part.term > term);
-  const said = last.kind === "lost" ? whyLost(last) : whyClosed(parts, last);
-  if (leaderlessSinceMs === null || isOver || said === null) return null;
-  const { what, before, cause: { name, sentence } } = said;
+  const report = last.kind === "lost" ? whyLost(last) : whyReadOnly(parts, last);
+  if (leaderlessSinceMs === null || isOver || report === null) return null;
+  const { what, before, cause: { name, sentence } } = report;
   return {
     dueMs: Math.max(leaderlessSinceMs, Date.parse(at)) + missingMs,
     event: {
@@ -122,17 +125,17 @@ function missing({ self, parts, leaderlessSinceMs }: Known, last: Part): Planned
 
 function whyLost(lost: Lost) {
   if (lost.awayMs !== null) return null;
-  const what = "stopped to lead and knows no other leader";
+  const what = "is no longer the leader, and no other leader is known";
   return { what, before: lost.node, cause: describeCause(lost) };
 }
 
-function whyClosed(parts: readonly Part[], won: Won) {
+function whyReadOnly(parts: readonly Part[], won: Won) {
   const { cluster, term } = won;
   const hasEnded = parts.some((part) =>
     part.kind === "lost" && part.cluster === cluster && part.term === term
   );
   const outage = outageOf(parts, won);
   if (hasEnded || outage === undefined) return null;
-  const what = "was elected and takes no writes, nor does anybody else";
+  const what = "was elected but is read-only, so there is no writable primary";
   return { what, before: outage.before, cause: outage.cause };
 }

@@ -1,4 +1,4 @@
-/** What is told, by whom and when. */
+/** Which node sends which event, and when. */
 import assert from "node:assert/strict";
 import type { Lost, Part, Won } from "../history/part.ts";
 import { plannedEvents } from "./webhook_event.ts";
@@ -36,32 +36,32 @@ const lost: Lost = {
 const planned = (self: string, parts: readonly Part[], leaderlessSinceMs: number | null = null) =>
   plannedEvents({ self, parts, leaderlessSinceMs });
 
-Deno.test("the elected node tells a change as soon as the one before has told its part", () => {
+Deno.test("the elected node reports a change as soon as it has the former leader's record", () => {
   const [told, ...more] = planned("b:1", [won, lost]);
   assert.deepEqual([told?.dueMs, more], [start + 250, []]);
   const { text, id, leader, before, cause, writesAway } = told?.event ?? {};
   assert.deepEqual([id, leader, before, cause?.name], ["c-7", "b:1", "a:1", "server_unavailable"]);
   assert.deepEqual(writesAway, { ms: 320, atMost: false });
-  assert.equal(text, "b:1 leads now: the MySQL of a:1 was dead; writes were away for 0.3 s");
+  assert.equal(text, "b:1 is now the primary: MySQL on a:1 was down; write downtime: 0.3 s");
   assert.deepEqual(planned("a:1", [won, lost]), [], "nobody else tells it");
   assert.equal(planned("b:1", [won])[0]?.dueMs, start + 250 + 5_000, "a dead host tells nothing");
   assert.deepEqual(planned("b:1", [{ ...won, openMs: null }]), [], "it never opened");
 });
 
-Deno.test("who stopped to lead tells that nobody took over, while that is so", () => {
+Deno.test("a former leader reports a missing leader while there is none", () => {
   const alone = { ...lost, awayMs: null };
   const [told] = planned("a:1", [alone], start);
   assert.equal(told?.dueMs, start + 30_000);
   assert.deepEqual([told?.event.type, told?.event.leader], ["leader_missing", null]);
   assert.equal(
     told?.event.text,
-    "a:1 stopped to lead and knows no other leader: the MySQL of a:1 was dead",
+    "a:1 is no longer the leader, and no other leader is known: MySQL on a:1 was down",
   );
   assert.deepEqual(planned("a:1", [alone], null), [], "somebody leads");
   assert.deepEqual(planned("a:1", [alone, won], start), [], "somebody was elected later");
 });
 
-/** Elected to hand on what only it had, see raft/interim.ts. */
+/** An interim leader; see raft/interim.ts. */
 const between: Won = {
   ...won,
   node: "p:1",
@@ -80,39 +80,39 @@ const next: Won = {
   ...{ term: 8, at: new Date(start + 510).toISOString(), before: { id: "p:1", term: 7 } },
 };
 
-Deno.test("a crash is told as such where a leader that never opened stood between", () => {
+Deno.test("a crash is reported as the cause even if an interim leader followed it", () => {
   const told = (parts: readonly Part[]) => {
     const { id, text, before, cause, writesAway } = planned("b:1", parts)[0]?.event ?? {};
     return [id, text, before, cause?.name, writesAway];
   };
   assert.deepEqual(told([next, handedOn, between, lost]), [
     "c-8",
-    "b:1 leads now: the MySQL of a:1 was dead; writes were away for 0.3 s",
+    "b:1 is now the primary: MySQL on a:1 was down; write downtime: 0.3 s",
     "a:1",
     "server_unavailable",
     { ms: 320, atMost: false },
   ]);
-  // Where the host is dead the one between knows since when.
+  // If the host is down, the interim leader knows since when.
   assert.deepEqual(told([next, handedOn, between]), [
     "c-8",
-    "b:1 leads now: a:1 was silent for 1.2 s; writes were away for at most 1.7 s",
+    "b:1 is now the primary: a:1 was unreachable for 1.2 s; write downtime: at most 1.7 s",
     "a:1",
     "silence",
     { ms: 1_200 - 100 + 500 + 90, atMost: true },
   ]);
-  // One that did open is a leader like any other.
+  // A leader that became writable is not skipped.
   const opened = { ...between, openMs: 200 };
   assert.equal(told([next, { ...handedOn, opened: true }, opened, lost])[3], "handed_over");
 });
 
-Deno.test("who was elected and waits with a closed server tells that nobody takes writes", () => {
+Deno.test("an elected node that stays read-only reports that there is no primary", () => {
   const [told, ...more] = planned("p:1", [between, lost], start);
   assert.deepEqual([told?.dueMs, more], [start + 30_000, []]);
   const { id, type, text, leader, before } = told?.event ?? {};
   assert.deepEqual([id, type, leader, before], ["c-7-missing", "leader_missing", null, "a:1"]);
   assert.equal(
     text,
-    "p:1 was elected and takes no writes, nor does anybody else: the MySQL of a:1 was dead",
+    "p:1 was elected but is read-only, so there is no writable primary: MySQL on a:1 was down",
   );
   assert.deepEqual(planned("p:1", [between, lost], null), [], "somebody takes writes");
   assert.deepEqual(planned("p:1", [between, lost, next], start), [], "the next one was elected");

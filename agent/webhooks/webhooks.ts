@@ -1,6 +1,6 @@
 /**
- * Posts what happened to the URLs of the configuration, each by itself. What was delivered is written down; all
- * the rest follows from the history, so nothing is lost when the agent is restarted, and nothing piles up.
+ * Posts events to each configured URL independently. Only deliveries are recorded; pending events
+ * are derived from the history, so none is lost in an agent restart and no queue can grow.
  */
 import { createHash } from "node:crypto";
 import type { Part } from "../history/part.ts";
@@ -8,7 +8,7 @@ import type { Clock, Files, Log } from "../ports.ts";
 import { DeliveredEvents } from "./delivered.ts";
 import { plannedEvents, type WebhookEvent } from "./webhook_event.ts";
 
-/** Null when the receiver took it, else why not, without anything secret. */
+/** Returns null on success, otherwise the reason, which contains no secret. */
 export type Post = (
   url: string,
   event: WebhookEvent,
@@ -20,7 +20,7 @@ export interface WebhooksOptions {
   readonly urls: () => readonly string[];
   readonly parts: () => readonly Part[];
   readonly clock: Clock;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly date: () => number;
   readonly files: Files;
   readonly path: string;
@@ -28,24 +28,23 @@ export interface WebhooksOptions {
   readonly post: Post;
 }
 
-/** The disk and the network have more urgent work while a leader opens. */
-const lookAfterMs = 1_000;
+/** Delays posts, because a promotion has more urgent disk and network work. */
+const checkAfterMs = 1_000;
 const firstWaitMs = 1_000;
 const waitMsMax = 300_000;
-/** Who was away for longer reads the history. */
+/** Older events are dropped; they remain in the history. */
 const ageMsMax = 86_400_000;
 
-/** What a URL is called in logs and answers: its path and its query may be a password. */
+/** The URL's origin, for logs and replies. Its path and query may contain a secret. */
 export function shownUrl(url: string): string {
   return URL.parse(url)?.origin ?? "a URL that cannot be read";
 }
 
-/** Names a URL in a file without telling it. */
+/** Identifies a URL in a file without revealing it. */
 function keyOf(url: string): string {
   return createHash("sha256").update(url).digest("hex").slice(0, 16);
 }
 
-/** One for each agent. */
 export class Webhooks {
   readonly #options: WebhooksOptions;
   readonly #delivered: DeliveredEvents;
@@ -67,16 +66,19 @@ export class Webhooks {
     return webhooks;
   }
 
-  /** Does this node know somebody who takes writes? Cheap: asked after every event of the protocol. */
+  /**
+   * Reports whether a writable primary is known. Called after every Raft event, so it must be
+   * cheap.
+   */
   led(known: boolean): void {
     if (known === (this.#leaderlessSinceMs === null)) return;
     this.#leaderlessSinceMs = known ? null : this.#options.date();
     this.look();
   }
 
-  /** The history may have something new. */
+  /** Schedules a check for new events. */
   look(): void {
-    this.#soon ??= this.#options.clock.after(lookAfterMs, () => {
+    this.#soon ??= this.#options.clock.after(checkAfterMs, () => {
       this.#soon = null;
       const urls = this.#options.urls();
       void this.#delivered.know(urls.map(keyOf)).then(() => {
@@ -85,21 +87,21 @@ export class Webhooks {
     });
   }
 
-  /** Posts a trial to each URL at once. */
+  /** Posts a test event to every URL now. */
   async test(): Promise<readonly { readonly url: string; readonly because: string | null }[]> {
     const { self, date, post, urls } = this.#options;
     const now = date();
     const event: WebhookEvent = {
       id: `test-${self}-${Math.round(now)}`,
       type: "test",
-      text: `${self} tries its webhooks: nothing has happened`,
+      text: `${self} is testing its webhooks; nothing has happened`,
       node: self,
       cluster: "",
       term: 0,
       at: new Date(now).toISOString(),
       leader: null,
       before: null,
-      cause: { name: "asked", sentence: "an operator asked for it" },
+      cause: { name: "asked", sentence: "an operator requested a test" },
       writesAway: null,
     };
     return await Promise.all(
@@ -111,7 +113,7 @@ export class Webhooks {
 
   stop(): void {
     this.#soon?.();
-    this.#stopping.abort(new Error("the agent ends"));
+    this.#stopping.abort(new Error("the agent is stopping"));
     for (const receiver of this.#receivers.values()) receiver.stop();
   }
 
@@ -146,20 +148,20 @@ export class Webhooks {
 interface ReceiverOptions extends Pick<WebhooksOptions, "clock" | "date" | "log" | "post"> {
   readonly url: string;
   readonly signal: AbortSignal;
-  /** What it has not got yet, the oldest first. */
+  /** Its undelivered events, oldest first. */
   readonly planned: () => ReturnType<typeof plannedEvents>;
   readonly took: (event: WebhookEvent) => Promise<void>;
 }
 
-/** One URL: gets one event after the other, and is left alone for longer after each failure. */
+/** Delivers events to one URL in sequence, with exponential backoff. */
 class Receiver {
   readonly #options: ReceiverOptions;
-  /** How often each event was tried: one that is always refused does not keep the others away. */
+  /** Attempts per event, so that one that always fails does not block the others. */
   readonly #tries = new Map<string, number>();
   #failures = 0;
-  #trouble: string | null = null;
+  #lastError: string | null = null;
   #busy = false;
-  /** Something became new during a try. */
+  /** A new event arrived during an attempt. */
   #hurried = false;
   #cancel = () => {};
 
@@ -167,7 +169,7 @@ class Receiver {
     this.#options = options;
   }
 
-  /** Something is new, so it is tried now. */
+  /** Attempts delivery now. */
   hurry(): void {
     this.#hurried = this.#busy;
     if (this.#busy || this.#options.signal.aborted) return;
@@ -186,7 +188,7 @@ class Receiver {
     this.#cancel();
   }
 
-  /** Posts what is due; gives how long to wait for the next try, null where nothing is left. */
+  /** Posts the due events. Returns the delay until the next attempt, or null if none is pending. */
   async #work(): Promise<number | null> {
     const { planned, date, post, took, url, signal } = this.#options;
     while (!signal.aborted) {
@@ -202,7 +204,7 @@ class Receiver {
         return Math.min(this.#failed(because), ...waitsMs);
       }
       this.#tries.delete(event.id);
-      this.#worked();
+      this.#succeeded();
       await took(event);
     }
     return null;
@@ -214,18 +216,18 @@ class Receiver {
 
   #failed(because: string): number {
     const { log, url, signal } = this.#options;
-    if (this.#trouble !== because && !signal.aborted) {
-      const sentence = `Cannot post to ${shownUrl(url)}: ${because}; trying again for a day`;
+    if (this.#lastError !== because && !signal.aborted) {
+      const sentence = `Cannot post to ${shownUrl(url)}: ${because}; retrying for up to a day`;
       log.write("warning", sentence, {});
     }
-    this.#trouble = because;
+    this.#lastError = because;
     return Math.min(waitMsMax, firstWaitMs * 2 ** this.#failures++);
   }
 
-  #worked(): void {
+  #succeeded(): void {
     const { log, url } = this.#options;
-    if (this.#trouble !== null) log.write("info", `${shownUrl(url)} takes posts again`, {});
-    this.#trouble = null;
+    if (this.#lastError !== null) log.write("info", `${shownUrl(url)} accepts posts again`, {});
+    this.#lastError = null;
     this.#failures = 0;
   }
 }

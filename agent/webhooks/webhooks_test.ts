@@ -1,4 +1,4 @@
-/** Posts against receivers that refuse, and an agent that is started again. */
+/** Delivery with failing receivers and agent restarts. */
 import assert from "node:assert/strict";
 import { FakeClock } from "../../tests/fakes/clock.ts";
 import type { Part } from "../history/part.ts";
@@ -6,7 +6,7 @@ import { Webhooks } from "./webhooks.ts";
 
 const hour = 3_600_000;
 
-/** A node that wins terms, its disk, and what its receivers say. */
+/** A node that wins elections, its disk, and its receivers' responses. */
 class Stage {
   readonly clock = new FakeClock();
   readonly posted: string[] = [];
@@ -51,7 +51,7 @@ class Stage {
   }
 }
 
-Deno.test("an event goes to each URL once, also over a restart", async () => {
+Deno.test("an event is delivered to each URL once, even across a restart", async () => {
   const stage = new Stage();
   stage.win(1);
   await stage.clock.advance(10);
@@ -68,7 +68,7 @@ Deno.test("an event goes to each URL once, also over a restart", async () => {
   assert.equal(stage.posted.length, 2);
 });
 
-Deno.test("a receiver that refuses is asked less and less often, and gets all in the end", async () => {
+Deno.test("a failing receiver is retried with backoff, and eventually gets every event", async () => {
   const stage = new Stage();
   const webhooks = await stage.open();
   await stage.clock.advance(5_000);
@@ -79,7 +79,7 @@ Deno.test("a receiver that refuses is asked less and less often, and gets all in
   assert.ok(tries > 10 && tries < 30, String(tries));
   assert.equal(stage.said.length, 1, "said once");
   assert.match(stage.said[0] ?? "", /^Cannot post to https:\/\/one\.example: it answers 500/);
-  // The agent is started again, and the receiver mended.
+  // The agent restarts, and the receiver is repaired.
   webhooks.stop();
   await stage.clock.advance(hour);
   assert.equal(stage.posted.length, tries, "a stopped agent posts nothing");
@@ -89,14 +89,14 @@ Deno.test("a receiver that refuses is asked less and less often, and gets all in
   assert.deepEqual(stage.posted.slice(tries), ["one.example c-1"]);
 });
 
-Deno.test("an event that is always refused keeps no other away, and is dropped after a day", async () => {
+Deno.test("an event that always fails blocks no other, and is dropped after a day", async () => {
   const stage = new Stage();
   const webhooks = await stage.open();
   await stage.clock.advance(5_000);
   stage.answer = (_url, id) => id === "c-1" ? "it answers 400" : null;
   stage.win(1, webhooks);
   await stage.clock.advance(hour);
-  // Not due before the former leader had its time to tell.
+  // It is not due until the wait for the former leader's record has passed.
   stage.win(2, webhooks, "a:1");
   await stage.clock.advance(6_000);
   assert.ok(stage.posted.includes("one.example c-2"));
@@ -117,7 +117,7 @@ Deno.test("a URL that is added while the agent runs gets the next change", async
   assert.deepEqual(stage.posted, ["one.example c-1", "two.example c-2"]);
 });
 
-Deno.test("a trial goes to all at once and tells each answer without what may be a password", async () => {
+Deno.test("a test event goes to all URLs at once, and the results contain no secret", async () => {
   const stage = new Stage();
   const webhooks = await stage.open();
   stage.urls.push("http://two.example:81/T0/secret");

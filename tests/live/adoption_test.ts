@@ -30,7 +30,7 @@ Deno.test("a running topology is observed, and adopted without a client error", 
 
   await t.step("agents outside a cluster change nothing, also when they stop", async () => {
     await topology.startAgents();
-    assert.match((await primary.status())?.sentence ?? "", /only observes.*not protected/);
+    assert.match((await primary.status())?.sentence ?? "", /only monitors MySQL.*no failover/);
     await topology.stopAgents([primary]);
     await topology.startAgents([primary]);
     assert.deepEqual(await settings(), before);

@@ -165,7 +165,7 @@ const rarer: typeof steps = {
     donor.signalAgent("SIGKILL");
     await donor.agentGone();
     await donor.startAgent();
-    assert.match((await backup).stderrTail, /The copy failed .*(started anew|not answer)/);
+    assert.match((await backup).stderrTail, /The transfer failed.*(has restarted|is unreachable)/);
     assert.deepEqual(namesIn(backupsOf(lab)), before);
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());

@@ -241,7 +241,7 @@ Deno.test("two agents use neither one folder nor one port", async () => {
   const before = first.state();
   const folder = await sameFolder.runAgent();
   assert.deepEqual(folder.ended, { how: "exit", code: 1 });
-  assert.match(folder.stderrTail, /An agent already runs here \(pid \d+\)/);
+  assert.match(folder.stderrTail, /An agent is already running here \(pid \d+\)/);
   const port = await samePort.runAgent();
   assert.deepEqual(port.ended, { how: "exit", code: 1 });
   assert.match(port.stderrTail, new RegExp(`Cannot listen on .*${first.id}`));

@@ -36,7 +36,7 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
     await done(third.xenon("cluster", "switchover", "--at", "2s"));
     await until(async () => {
       const { stdoutTail } = await third.xenon("why");
-      return /ordered for .* did not happen: .*month end runs/.test(stdoutTail);
+      return /scheduled for .* did not happen: .*month end runs/.test(stdoutTail);
     });
     say("keep", first, null);
   });
@@ -82,7 +82,7 @@ async function ordered(first: WardNode, second: WardNode): Promise<void> {
     status?.leader === leader.id && status.mysql.receiverRunning && status.unfit === null
   );
   await done(next.xenon("cluster", "switchover", "--to", next.id, "--at", "3s"));
-  await leader.until((status) => /hands over to .*, as ordered/.test(status?.sentence ?? ""));
+  await leader.until((status) => /a switchover to .* is scheduled/.test(status?.sentence ?? ""));
   await next.until((status) => status?.role === "LEADER" && status.mysql.option === "READWRITE");
 }
 

@@ -41,7 +41,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
     Deno.writeTextFileSync(file, `${one}\n`, { mode: 0o600 });
     const words = ["mysql", "createuser", "app'`\\", "127.0.0.1", "no", "--password-file", file];
     const made = await succeed(first, words);
-    assert.match(made, /^The account "app'`\\"@"127\.0\.0\.1" is made on 127\.0\.0\.1:\d+ and/);
+    assert.match(made, /^The account "app'`\\"@"127\.0\.0\.1" was created on 127\.0\.0\.1:\d+ and/);
     await logIn(await leaderOf(lab), "app'`\\", one);
     const again = await xenon(first, words);
     assert.match(failureOf(again), /exists already; next: /);
@@ -177,7 +177,7 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
   await test.step("kill ends the server, and the monitor starts it again", async () => {
     const before = await node.serverProcess();
     const said = await succeed(node, ["mysql", "kill"]);
-    assert.match(said, new RegExp(`mysqld ${before?.pid} is killed; the monitor starts it again`));
+    assert.match(said, new RegExp(`mysqld ${before?.pid} was killed; the monitor will restart it`));
     // The statuses of the moment before the kill would still call the cluster whole.
     const again = await poll(patienceMs, async () => {
       const now = await node.serverProcess();
@@ -188,7 +188,7 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 
   await test.step("without the monitor a killed server stays dead, also for the next agent", async () => {
-    assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not started again when it dies/);
+    assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not restarted after a crash/);
     assert.match(await succeed(node, ["mysql", "kill"]), /start it with "xenon mysql start"/);
     await restartAgent(node);
     await settled(node, (status) => /MySQL is dead/.test(status.sentence));
@@ -198,17 +198,20 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
   });
 
   await test.step("start waits until the server answers, or tells why it does not", async () => {
-    assert.match(await succeed(node, ["mysql", "start"]), /^mysqld runs \(pid \d+\) and answers/);
-    assert.match(await succeed(node, ["mysql", "start"]), /^mysqld runs already/);
+    assert.match(
+      await succeed(node, ["mysql", "start"]),
+      /^mysqld is running \(pid \d+\) and responds/,
+    );
+    assert.match(await succeed(node, ["mysql", "start"]), /^mysqld was already running/);
     await succeed(node, ["mysql", "kill"]);
     const { myCnfPath } = node.sandbox;
     const good = await Deno.readTextFile(myCnfPath);
     await Deno.writeTextFile(myCnfPath, `${good}\nno_such_option=1\n`);
     const failed = await xenon(node, ["mysql", "start"]);
-    assert.match(failureOf(failed), /no_such_option[^]*Cannot start mysqld: mysqld ended/);
+    assert.match(failureOf(failed), /no_such_option[^]*Cannot start mysqld: mysqld exited/);
     await Deno.writeTextFile(myCnfPath, good);
     await succeed(node, ["mysql", "start"]);
-    assert.match(await succeed(node, ["mysql", "startmonitor"]), /started again when it dies/);
+    assert.match(await succeed(node, ["mysql", "startmonitor"]), /restarted after a crash/);
     assert.ok(await lab.waitWhole(patienceMs), "the cluster is whole again");
   });
 }
@@ -220,7 +223,7 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.equal(result.stdoutTail, 'mysqld is stopped; it stays down until "xenon mysql start"\n');
     assert.match(
       result.stderrTail,
-      /^Handing the leadership over to 127[^]*Stopping mysqld \d+\n/,
+      /^Switching over to 127[^]*Stopping mysqld \d+\n/,
     );
     assert.ok(await lab.waitForLeader(patienceMs, [leader]), "another node leads");
     const log = await Deno.readTextFile(leader.sandbox.errorLog);
@@ -239,7 +242,7 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     const followers = await followersOf(lab);
     await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
     const refused = await xenon(leader, ["mysql", "shutdown"]);
-    assert.match(failureOf(refused), /Nothing was changed, as this node leads.*--force/);
+    assert.match(failureOf(refused), /Nothing was changed: this node is the leader.*--force/);
     assert.ok(await leader.open(), "it goes on leading");
     const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
     assert.match(forced, /^mysqld is stopped/);
@@ -315,7 +318,7 @@ async function nobodyLeads(test: Deno.TestContext, lab: Lab): Promise<void> {
     two.signalAgent("SIGKILL");
     await settled(one, ({ leader }) => leader === "");
     const refused = await xenon(one, ["mysql", "getuser"]);
-    assert.match(failureOf(refused), /Cannot list the accounts: nobody leads just now/);
+    assert.match(failureOf(refused), /Cannot list the accounts: there is no leader/);
     const silent = await xenon(two, ["mysql", "createuser", "x", "%", "-", "NO"], "geheim");
     assert.match(failureOf(silent), /Cannot reach the agent at "127\.0\.0\.1:\d+"/);
     assert.doesNotMatch(describeResult(silent), /geheim/);

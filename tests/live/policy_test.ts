@@ -54,7 +54,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     await leader.startAgent();
     assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
     const { stdoutTail } = await lab.xenon(other, ["history"]);
-    assert.match(stdoutTail, new RegExp(`${closed.id} handed over to ${other.id}`));
+    assert.match(stdoutTail, new RegExp(`${closed.id} switched over to ${other.id}`));
     assertSafe(await rowsOf(leader) === writes, "acknowledged writes are lost");
   });
 });

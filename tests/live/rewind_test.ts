@@ -93,7 +93,7 @@ Deno.test("what nobody acknowledged is taken back, and the former leader follows
       return status?.role === "INVALID" ? status : null;
     });
     assert.ok(invalid, await sentencesOf(lab));
-    assert.match(Deno.readTextFileSync(former.logPath), /Nothing is taken back .*MyISAM/);
+    assert.match(Deno.readTextFileSync(former.logPath), /Starting without a rewind.*MyISAM/);
     assert.equal(keptOf(lab, former).length, folders);
   });
 });
