@@ -21,10 +21,13 @@ import type { TlsCommand } from "./tls/command.ts";
 import type { WebhookCommand } from "./webhook/command.ts";
 import type { WhyCommand } from "./why/command.ts";
 import type { XenonCommand } from "./xenon.ts";
+import type { TokenCommand } from "./token/command.ts";
+import type { AuditCommand } from "./audit/command.ts";
 
 /** `group` is the first argument of the command line and selects the runner. */
 export type Command =
   | AgentCommand
+  | AuditCommand
   | ClusterCommand
   | CompletionCommand
   | ConfigCommand
@@ -37,6 +40,7 @@ export type Command =
   | MysqlCommand
   | PerfCommand
   | RaftCommand
+  | TokenCommand
   | TopCommand
   | VersionCommand
   | SecretCommand

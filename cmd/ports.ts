@@ -9,6 +9,7 @@ import type { Answer, Cluster, KnownMembers, Question } from "../agent/cluster/a
 import type * as authority from "../agent/tls/authority.ts";
 import type { Outcome } from "./exit.ts";
 import type { Stacks } from "./mysql/stacks.ts";
+import type { RemoteAccess } from "./calls/remote.ts";
 
 export type { Answer, Cluster, FileFindings, FoundConfig, KnownMembers, Question };
 
@@ -22,6 +23,8 @@ export interface Surroundings {
 export interface Programs {
   /** An authenticated client for the agents, built from the local config. */
   openCluster(found: FoundConfig): Promise<Cluster>;
+  /** A client that calls the agents with a token, through one member. */
+  openRemote(access: RemoteAccess): Promise<Cluster>;
   /** Runs the agent until it is stopped, and returns the exit code. */
   runAgent(found: FoundConfig, world: World): Promise<number>;
   /** Captures the stack traces of the local mysqld. */

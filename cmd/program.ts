@@ -30,6 +30,8 @@ import { addWebhook } from "./webhook/command.ts";
 import { addWhy } from "./why/command.ts";
 import { addXenon } from "./xenon.ts";
 import { examples, findSubcommand, type Found, parseTimeout, type Tree } from "./arguments.ts";
+import { addToken } from "./token/command.ts";
+import { addAudit } from "./audit/command.ts";
 
 const helpWidth = 80;
 
@@ -95,6 +97,8 @@ const groups: readonly ((tree: Tree, found: Found<Command>) => void)[] = [
   addTls,
   addSecret,
   addWebhook,
+  addToken,
+  addAudit,
   addCompletion,
   addDemo,
   addVersion,

@@ -23,6 +23,8 @@ import { runSecret } from "./secret/run.ts";
 import { runTls } from "./tls/run.ts";
 import { runWebhook } from "./webhook/run.ts";
 import { runWhy } from "./why/run.ts";
+import { runToken } from "./token/run.ts";
+import { runAudit } from "./audit/run.ts";
 
 /** The hidden command that the completion scripts call. */
 const completeWord = "__complete";
@@ -85,6 +87,10 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
       return await runSecret(command, around);
     case "webhook":
       return await runWebhook(command, around);
+    case "token":
+      return await runToken(command, around);
+    case "audit":
+      return await runAudit(command, around);
     case "xenon":
       return await runXenon(command, around);
     case "perf":

@@ -23,6 +23,7 @@ function programsOf(cluster = createFakeCluster({})) {
       started.push(`cluster ${found.path} ${found.text}`);
       return Promise.resolve(cluster);
     },
+    openRemote: () => Promise.reject(new Error("no token is set")),
     runAgent: (found) => {
       started.push(`agent ${found.path}`);
       return Promise.resolve(0);

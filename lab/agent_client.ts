@@ -1,6 +1,9 @@
-/** Client for an agent's unauthenticated HTTP endpoints. */
+/** Reads an agent's status and health checks. */
 import { decodeNodeStatus, type NodeStatus } from "../agent/status/wire_status.ts";
 import { getPage, type Page } from "./get_page.ts";
+import { createPeers } from "../agent/rpc/peers.ts";
+import { callPeer } from "../agent/rpc/call_peer.ts";
+import { readSecretFile } from "../agent/credentials/secrets.ts";
 
 const answerMs = 500;
 
@@ -12,8 +15,25 @@ export abstract class AgentClient {
     this.id = id;
   }
 
+  /** The file with the cluster secret. Without it, the messages in the status are redacted. */
+  protected secretFile(): string | null {
+    return null;
+  }
+
   /** The agent's status, or null if it does not respond. */
   async status(): Promise<NodeStatus | null> {
+    const path = this.secretFile();
+    const secret = path === null
+      ? null
+      : await readSecretFile(path, "the secret").catch(() => null);
+    if (secret !== null) {
+      const peers = createPeers({ self: null, secret });
+      const call = { method: "node.status", params: {}, deadlineMs: answerMs } as const;
+      const answer = await callPeer(peers, this.id, call).finally(() => peers.close());
+      if ("ok" in answer) return answer.ok;
+      // A test may have given this agent another secret, or require TLS.
+      if (answer.failed.kind !== "denied") return null;
+    }
     const said = await this.#page("status");
     if (said === null) return null;
     const decoded = decodeNodeStatus(said.value);

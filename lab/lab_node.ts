@@ -51,6 +51,10 @@ export class LabNode extends AgentClient {
     this.logPath = `${options.folder}/node${options.number}.log`;
   }
 
+  protected override secretFile(): string {
+    return `${this.#options.folder}/secret`;
+  }
+
   /** The server's files; throws before `createServer`. */
   get sandbox(): Sandbox {
     if (this.#sandbox === null) throw new Error(`${this.name} has no server yet`);

@@ -31,6 +31,7 @@ async function printed(
     world: createFakeWorld({ ...terminal, readText: () => Promise.resolve("[server]") }),
     programs: {
       openCluster: () => Promise.resolve(cluster),
+      openRemote: () => Promise.reject(new Error("no token is set")),
       runAgent: () => Promise.resolve(1),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
       writePrivate: () => Promise.resolve(),

@@ -21,6 +21,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
  * that ends in a slash is a whole directory. Every other file is pure.
  */
 export const impureFiles: readonly string[] = [
+  "agent/api/client.ts",
   "agent/credentials/",
   "agent/hooks/",
   "agent/host/",

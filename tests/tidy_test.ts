@@ -11,6 +11,7 @@ const lineWidthMax = 120;
 /** Libraries a pure file may import: they do no I/O. */
 const pureLibraries = new Set([
   "valibot",
+  "@valibot/to-json-schema",
   "smol-toml",
   "commander",
   "@commander-js/extra-typings",

@@ -8,7 +8,10 @@ export type Condition = (gathered: Gathered) => string | null;
 const noPrimary = "there is no primary";
 
 function leaderOf({ nodes }: Gathered): NodeStatus | undefined {
-  return statusesOf(nodes).find(({ role }) => role === "LEADER");
+  // A partitioned former leader may still report itself as the leader.
+  return statusesOf(nodes).filter(({ role }) => role === "LEADER").sort((a, b) =>
+    b.term - a.term
+  )[0];
 }
 
 export function primaryIsWritable(gathered: Gathered): string | null {

@@ -1,31 +1,29 @@
 /** Serves RPC calls and HTTP endpoints on the agent's port. */
-import { logMethods, type LogRing } from "../log/log_ring.ts";
 import { Node } from "../node/node.ts";
 import { limitReporter } from "../http/limits.ts";
 import { type Listener, serveHttp } from "../http/server.ts";
 import type { Logger } from "../log/logger.ts";
 import { createHandler } from "../rpc/handler.ts";
 import type { Endpoints } from "../status/endpoints.ts";
-import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 
 import type { Parts } from "./build.ts";
+import type { OpenApi } from "./api.ts";
 
 /** Time limit for writing the log before the process kills itself. */
 const flushMs = 500;
 
 interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPassword"> {
   readonly node: Node;
-  readonly ring: LogRing;
-  readonly methods: RpcMethods;
+  readonly api: OpenApi;
   readonly pages: Endpoints;
 }
 
 export async function listen(
   parts: Listening,
 ): Promise<Listener> {
-  const { node, methods, pages, config, security, clock, logger, ring } = parts;
+  const { node, api, pages, config, security, clock, logger } = parts;
   const onFault = (error: unknown) => {
     // After a violated invariant it is safer to exit: that costs only a failover.
     if (error instanceof InvariantError) fatal(logger, error);
@@ -43,7 +41,9 @@ export async function listen(
     nowMs: clock.now,
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
-    methods: { ...methods, ...logMethods(ring, () => new Date().toISOString()) },
+    methods: api.methods,
+    routes: [api.route],
+    ...api.hooks,
     pages,
     onFault,
     onLimit,

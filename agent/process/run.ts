@@ -28,6 +28,8 @@ import { Security } from "../tls/security.ts";
 import { build } from "./build.ts";
 import { listen } from "./listen.ts";
 import { runUntilSignal } from "./signals.ts";
+import { openApi } from "./api.ts";
+import { logMethods } from "../log/log_ring.ts";
 
 const flushMs = 500;
 const closeMs = 200;
@@ -87,11 +89,23 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
       ...built.methods,
       ...rewoundMethods(config),
       ...checkupMethods(config),
+      ...logMethods(ring, () => new Date().toISOString()),
     });
     const { certificates } = mysql;
     const metrics = resources.use(openMetrics({ node, clock, jobs, history, vip, certificates }));
     const pages = endpointsOf(release.shown(node), metrics.text);
-    const listener = await listen({ ...common, node, methods, pages, ring });
+    const api = resources.use(
+      await openApi({
+        ...common,
+        node,
+        methods,
+        vip,
+        log: logger,
+        peers: built.options.peers,
+        tls: () => config.tls.mode !== "off",
+      }),
+    );
+    const listener = await listen({ ...common, node, api, pages });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();

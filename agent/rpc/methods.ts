@@ -14,6 +14,7 @@ import { nodeReplicationSchema } from "../adoption/wire_replication.ts";
 import { stepResultSchema, stepSchema } from "../adoption/wire_steps.ts";
 import { checkupSchema, proofSchema } from "../checks/wire_checkup.ts";
 import * as errant from "../errant/wire_errant.ts";
+import * as auth from "../auth/wire_auth.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as tls from "../tls/wire_tls.ts";
 import * as cluster from "./wire_cluster.ts";
@@ -43,6 +44,8 @@ function withAccess(access: MethodAccess) {
 }
 
 const read = withAccess({ role: "viewer", changes: false });
+/** A read that is expensive, or reveals who did what. */
+const inspect = withAccess({ role: "operator", changes: false });
 const change = withAccess({ role: "operator", changes: true });
 /** A change that could reveal a secret or the data, run a command as root, or lose transactions. */
 const admin = withAccess({ role: "admin", changes: true });
@@ -73,6 +76,7 @@ export const methods = {
   "node.log": read(node.logParams, node.logPageSchema),
   "node.settings": read(none, node.settingsSchema),
   "node.takenBack": read(none, node.rewindsSchema),
+  "node.vip": read(none, v.object({ held: v.boolean() })),
   "node.checkup": read(none, checkupSchema),
   "node.replication": read(none, nodeReplicationSchema),
   "node.reload": change(none, node.reloadedSchema),
@@ -117,8 +121,8 @@ export const methods = {
 
   "errant.report": read(errant.reportParams, errant.reportSchema),
   "errant.tables": read(errant.tablesParams, errant.tablesSchema),
-  "errant.checksum": change(errant.checksumParams, errant.checksumSchema),
-  "errant.unlock": change(none, none),
+  "errant.checksum": inspect(errant.checksumParams, errant.checksumSchema),
+  "errant.unlock": inspect(none, none),
   "errant.commit": change(errant.commitParams, errant.commitSchema),
   "errant.clear": change(errant.clearParams, errant.reportSchema),
 
@@ -132,6 +136,13 @@ export const methods = {
   "backup.send": admin(sender.sendParams, none),
   "backup.sent": internal(sender.transferParams, sender.sentSchema),
   "backup.stop": admin(sender.transferParams, none),
+
+  "token.list": internal(none, auth.tokenListSchema),
+  "token.sync": internal(auth.syncParams, auth.syncSchema),
+  "token.create": admin(auth.createParams, auth.tokenListSchema),
+  "token.expire": admin(auth.expireParams, auth.tokenListSchema),
+  "token.revoke": admin(auth.revokeParams, auth.tokenListSchema),
+  "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
 
   "adoption.step": admin(stepSchema, stepResultSchema),
   "gtid.violations": read(none, gtid.violationsSchema),

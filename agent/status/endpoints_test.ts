@@ -10,14 +10,14 @@ const stopped = statusOf({ receiverRunning: false });
 Deno.test("the status of a page is what a load balancer reads, its text is for people", () => {
   const noReplica = (role: string) => ({
     ok: false,
-    because: `this node is ${role} and no healthy replica`,
+    because: `this node is ${role} and not a healthy replica`,
   });
   const cases: readonly (readonly [Partial<ShownNode>, string, number, unknown])[] = [
     [{}, "/status", 200, followed],
     [{ leader: () => leader }, "/leader", 200, leader],
     [{}, "/leader", 503, { because: "no leader is known" }],
     [{ open: () => true }, "/primary", 200, { ok: true }],
-    [{}, "/primary", 503, { ok: false, because: "this node is not the open leader" }],
+    [{}, "/primary", 503, { ok: false, because: "this node is not a writable primary" }],
     [{}, "/replica", 200, { ok: true }],
     [{ status: () => stopped }, "/replica", 503, noReplica("FOLLOWER")],
     [{ status: () => ({ ...followed, role: "IDLE" }) }, "/replica", 503, noReplica("IDLE")],

@@ -3,6 +3,7 @@ import { roundDeadlineMs } from "../../agent/cluster/gather.ts";
 import { findConfig } from "../lookup.ts";
 import type { CommonOptions } from "../options.ts";
 import type { Cluster, Surroundings } from "../ports.ts";
+import { remoteAccess } from "./remote.ts";
 
 export { roundDeadlineMs };
 /** A change waits for other nodes' servers too, not only for agents. */
@@ -14,10 +15,13 @@ const usualWorkMs = 600_000;
 /** A server may have to recover before the cluster is healthy again. */
 const usualWaitMs = 60_000;
 
+/** A token in the environment takes precedence over a config file, unless --config names one. */
 export async function openCluster(
   common: CommonOptions,
   { world, programs }: Surroundings,
 ): Promise<Cluster> {
+  const remote = common.config === undefined ? remoteAccess(world) : null;
+  if (remote !== null) return await programs.openRemote(remote);
   return await programs.openCluster(await findConfig(world, common.config));
 }
 

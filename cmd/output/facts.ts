@@ -6,6 +6,7 @@ import type { World } from "../ports.ts";
 import { renderTable, renderTsv, type Table, type Tint } from "./table.ts";
 import { tint } from "./color.ts";
 import { renderYaml } from "./yaml.ts";
+import { escapeControls } from "./escape.ts";
 
 export interface Facts {
   readonly table: Table;
@@ -40,7 +41,28 @@ const usualColumns = 80;
 export function printFacts(facts: Facts, look: OutputStyle): Outcome {
   const code = facts.complete === false ? exitCodes.partial : exitCodes.ok;
   const stderr = (facts.notes ?? []).map((note) => `xenon: ${note}\n`).join("");
-  return { ...success(textOf(facts, look), code), stderr };
+  return {
+    ...success(textOf(look.form === "tsv" ? facts : escapeFacts(facts), look), code),
+    stderr,
+  };
+}
+
+/** Before the layout, so that columns stay aligned and only real colors reach the terminal. */
+function escapeFacts(facts: Facts): Facts {
+  const { table, wide, text, above = "", below = "", brief } = facts;
+  const escapeTable = ({ header, rows }: Table) => ({
+    header,
+    rows: rows.map((row) => row.map(escapeControls)),
+  });
+  return {
+    ...facts,
+    table: escapeTable(table),
+    above: escapeControls(above),
+    below: escapeControls(below),
+    ...wide && { wide: escapeTable(wide) },
+    ...text !== undefined && { text: escapeControls(text) },
+    ...brief && { brief: (columns) => escapeControls(brief(columns)) },
+  };
 }
 
 function textOf(facts: Facts, { form, world: { colour, columns } }: OutputStyle): string {

@@ -24,13 +24,19 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
     throw new CommandError(error.message, { next: "correct the file, and run this as its owner" });
   });
   const secrets = { secret: ring?.current ?? null, otherSecrets: () => ring?.others ?? [] };
-  const peers = createPeers({ self: null, ...secrets, tls: () => tls });
+  const peers = createPeers({ self: null, user: invokingUser(), ...secrets, tls: () => tls });
   const { metaFolder } = config.raft;
   return {
     ...createCluster(peers, config.server.id),
     members: async () => await readMembers(metaFolder) ?? namedBy(config),
     history: () => readHistory(metaFolder),
   };
+}
+
+/** For the audit log. The agents cannot verify it. */
+function invokingUser(): string {
+  const account = Deno.env.get("SUDO_USER") || Deno.env.get("USER") || `uid ${Deno.uid()}`;
+  return `${account}@${Deno.hostname()}`;
 }
 
 /** For a machine without an agent, which has no state file with the member list. */

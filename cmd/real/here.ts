@@ -9,6 +9,7 @@ import { createWorld } from "./world.ts";
 import { openPages } from "./pages.ts";
 import { writePrivate } from "./private_file.ts";
 import { openScreen } from "./screen.ts";
+import { openRemote } from "./remote.ts";
 
 /** Prints the outcome and returns the exit code. */
 export async function runHere(words: readonly string[], version: string): Promise<number> {
@@ -16,6 +17,7 @@ export async function runHere(words: readonly string[], version: string): Promis
     world: createWorld(version),
     programs: {
       openCluster,
+      openRemote,
       runAgent: async (found, world) =>
         await (await import("../agent/run.ts")).runAgent(found, world),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),

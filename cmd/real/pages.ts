@@ -2,6 +2,7 @@
 import type { Outcome } from "../exit.ts";
 import type { Pages } from "../ports.ts";
 import { Leaving, writeOut } from "./terminal.ts";
+import { escaped } from "./print.ts";
 
 /** Switches to the alternate screen, hides the cursor and disables line wrapping. */
 const enter = "\x1b[?1049h\x1b[?25l\x1b[?7l";
@@ -26,7 +27,8 @@ export function openPages(): Pages {
   if (keys && drawn) Deno.stdin.setRaw(true);
   if (drawn) writeOut(enter);
   return {
-    show: (page) => {
+    show: (outcome) => {
+      const page = { ...outcome, ...escaped(outcome) };
       if (!(drawn ? draw(page) : print(page, terminal))) leaving.leave();
     },
     until: (work) => leaving.until(work),

@@ -2,6 +2,7 @@
 import type { Screen } from "../ports.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { Leaving, writeOut } from "./terminal.ts";
+import { escapeControls } from "../output/escape.ts";
 
 /** Interval between progress lines if the output is not a terminal. */
 const plainEveryMs = 10_000;
@@ -20,16 +21,16 @@ export function openScreen(): Screen {
   return {
     line: (text) => {
       clear();
-      writeOut(`${text}\n`);
+      writeOut(`${escapeControls(text)}\n`);
     },
     progress: (text) => {
       if (terminal) {
         clear();
-        shown = text ?? "";
+        shown = escapeControls(text ?? "");
         writeOut(shown);
       } else if (text !== null && performance.now() - plainAt >= plainEveryMs) {
         plainAt = performance.now();
-        writeOut(`${text}\n`);
+        writeOut(`${escapeControls(text)}\n`);
       }
     },
     get detached() {

@@ -14,6 +14,7 @@ import { probeLogin } from "../../mysql/client/login_probe.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundServer, MysqlLogin, MysqlPlace, Setup, Welcome } from "../ports.ts";
 import { chooseRunning } from "../../agent/process/server.ts";
+import { escapeControls } from "../output/escape.ts";
 
 const answerBytesMax = 1_024;
 const secretBytes = 32;
@@ -94,7 +95,7 @@ function isThere(path: string): boolean {
 }
 
 async function ask(question: string): Promise<string> {
-  await Deno.stderr.write(new TextEncoder().encode(`${question}: `));
+  await Deno.stderr.write(new TextEncoder().encode(`${escapeControls(question)}: `));
   const buffer = new Uint8Array(answerBytesMax);
   const length = await Deno.stdin.read(buffer);
   if (length !== null) return new TextDecoder().decode(buffer.subarray(0, length)).trim();

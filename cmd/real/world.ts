@@ -4,6 +4,7 @@ import { decodeFileText } from "../../agent/config/file_text.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { readSecret } from "./secret_input.ts";
 import { executablePath } from "./executable.ts";
+import { escapeControls } from "../output/escape.ts";
 
 export function createWorld(version: string): World {
   return {
@@ -20,7 +21,7 @@ export function createWorld(version: string): World {
     sleep: (ms) => pause(ms),
     date: () => Date.now(),
     say: (line) => {
-      Deno.stderr.writeSync(new TextEncoder().encode(`${line}\n`));
+      Deno.stderr.writeSync(new TextEncoder().encode(`${escapeControls(line)}\n`));
     },
     readSecret: async (source, fileOption) => await readSecret(source, fileOption),
     env: (name) => Deno.env.get(name),

@@ -5,7 +5,7 @@ import { nodeConfigText } from "../../lab/node_config.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
 import type { ProcessResult } from "../../lib/process.ts";
 import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
-import { type Host, hostInterface } from "./hosts.ts";
+import type { Host } from "./hosts.ts";
 import { clockVariables } from "./hosts_clock.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { Member, mysqlPort } from "./hosts_member.ts";
@@ -75,6 +75,10 @@ export class HostNode extends Member {
     this.#stored = `${options.disk?.folder ?? options.folder}/node${options.number}`;
     this.#boot();
     this.logPath = `${this.#base}.log`;
+  }
+
+  protected override secretFile(): string {
+    return `${this.#options.folder}/rpc.secret`;
   }
 
   /** Makes the files of an empty server, and the agent's configuration. */

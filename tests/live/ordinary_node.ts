@@ -30,6 +30,10 @@ export class OrdinaryNode extends Member {
     this.logPath = ordinary.path("/var/log/xenon.log");
   }
 
+  protected override secretFile(): string {
+    return this.ordinary.path("/etc/xenon/secret");
+  }
+
   /** Writes the agent's configuration as an operator does who has no more than the manual. */
   async init(virtual: string, more: readonly string[]): Promise<void> {
     const { address } = this.host;

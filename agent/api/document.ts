@@ -1,0 +1,76 @@
+/** Builds the cluster document of GET /cluster and GET /events from the members' status. */
+import type { Advice } from "../cluster/advice.ts";
+import { clusterAdvice } from "../cluster/explain_cluster.ts";
+import type { ClusterView, NodeAnswer } from "../cluster/gather.ts";
+import { assessCluster, pauseOf } from "../cluster/verdict.ts";
+import type { ClusterDocument, Job, Warning } from "./schemas.ts";
+
+/** What the document needs besides the status records. */
+export interface DocumentFacts {
+  readonly at: string;
+  readonly node: string;
+  readonly tls: boolean;
+  readonly vip: ClusterDocument["vip"];
+  readonly jobs: readonly Job[];
+}
+
+export function clusterDocument(
+  seen: ClusterView,
+  { at, node, tls, vip, jobs }: DocumentFacts,
+): ClusterDocument {
+  const { view, nodes } = seen;
+  const leader = view?.role === "LEADER" ? view : null;
+  const verdict = assessCluster(seen);
+  const pause = pauseOf(nodes);
+  const tolerance = leader && { failures: leader.margin.losses, message: leader.margin.sentence };
+  const unsafe = leader?.margin.reasons.some(({ name }) => name === "semi_sync_loose")
+    ? [{ node: leader.id, name: "semi_sync_loose", sentence: leader.margin.sentence }]
+    : [];
+  return {
+    at,
+    node,
+    cluster: view?.cluster ?? null,
+    term: view?.term ?? 0,
+    verdict: { name: verdict.name, message: verdict.sentence },
+    primary: leader?.id ?? null,
+    tolerance,
+    predictedDowntime: leader?.away ? { ms: leader.away.ms, message: leader.away.sentence } : null,
+    pause: pause && { until: pause.until, reason: pause.reason },
+    vip,
+    tls,
+    members: nodes.map(memberOf),
+    warnings: [...unsafe, ...clusterAdvice(seen, verdict)].map(warningOf),
+    jobs,
+  };
+}
+
+export function memberOf(node: NodeAnswer): ClusterDocument["members"][number] {
+  const { id } = node;
+  return node.kind === "answered"
+    ? { id, answered: true, error: null, status: node.status }
+    : { id, answered: false, error: node.because, status: null };
+}
+
+export function warningOf({ node, name, sentence, fix }: Advice): Warning {
+  return { node, name, message: sentence, fix: fix ?? null };
+}
+
+/** Changes when an operator would notice a difference, but not with every transaction or second of uptime. */
+export function fingerprintOf(
+  { verdict, term, vip, members, warnings, jobs }: ClusterDocument,
+): string {
+  const states = members.map(({ id, status }) => {
+    if (status === null) return id;
+    const { role, leader, mysql: { state, option, receiverRunning, applierRunning } } = status;
+    return [id, role, leader, state, option, receiverRunning, applierRunning];
+  });
+  const names = warnings.map(({ node, name }) => [node, name]);
+  return JSON.stringify([
+    verdict,
+    term,
+    vip,
+    states,
+    names,
+    jobs.map(({ node, number, step }) => [node, number, step]),
+  ]);
+}

@@ -1,0 +1,134 @@
+/** Assembles the HTTP API of an agent, with its access tokens and its audit log. */
+import type { Clock } from "../../lib/clock.ts";
+import { messageOf } from "../../lib/message_of.ts";
+import { quorum, voters } from "../../raft/quorum.ts";
+import type { Membership } from "../../raft/types.ts";
+import { Feed } from "../api/feed.ts";
+import { createMembers } from "../api/members.ts";
+import { createApi } from "../api/server.ts";
+import { auditHooks } from "../auth/audit_calls.ts";
+import { AuditLog } from "../auth/audit_log.ts";
+import {
+  type Authenticate,
+  type AuthenticateOptions,
+  createAuthenticate,
+} from "../auth/authenticate.ts";
+import { type TokenMembership, Tokens } from "../auth/tokens.ts";
+import type { Config } from "../config/config_shape.ts";
+import { read, writeDurably } from "../host/files.ts";
+import type { Route } from "../http/route.ts";
+import type { Node } from "../node/node.ts";
+import type { Log, Peers } from "../ports.ts";
+import type { CallerHooks } from "../rpc/callers.ts";
+import { serve } from "../rpc/serve.ts";
+import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import type { VirtualIp } from "../vip/vip.ts";
+import { openAuditFile } from "./audit_file.ts";
+
+export interface ApiParts extends Pick<AuthenticateOptions, "verifySession"> {
+  readonly config: Config;
+  readonly version: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly peers: Peers;
+  readonly vip: Pick<VirtualIp, "address" | "holds">;
+  readonly node: Pick<Node, "state">;
+  readonly tls: () => boolean;
+  /** The agent's other RPC methods. */
+  readonly methods: RpcMethods;
+}
+
+export interface OpenApi extends AsyncDisposable {
+  readonly route: Route;
+  /** All RPC methods of the agent, including those for tokens and the audit log. */
+  readonly methods: RpcMethods;
+  readonly hooks: CallerHooks;
+  readonly tokens: Tokens;
+  readonly audit: AuditLog;
+  readonly feed: Feed;
+  readonly authenticate: Authenticate;
+}
+
+const changesBytesMax = 4 * 1024 * 1024;
+const deniedBytesMax = 1024 * 1024;
+
+export async function openApi(parts: ApiParts): Promise<OpenApi> {
+  const { config, clock, log, peers, vip, tls } = parts;
+  const [self, date] = [config.server.id, Date.now];
+  const membership = () => membershipOf(self, parts.node.state.durable.membership);
+  const { tokens, audit } = await openStores(parts, membership);
+  const methods = {
+    ...parts.methods,
+    ...tokens.methods(),
+    ...serve({
+      "audit.read": async (query) => ({ entries: await audit.read(query) }),
+      "node.vip": () => ({ held: vip.holds() }),
+    }),
+  };
+  const onFault = (error: unknown) => log.write("error", `API: ${messageOf(error)}`, {});
+  const members = () => membership() ?? { members: [], voters: [] };
+  const cluster = createMembers({ self, clock, peers, methods: () => methods, members, onFault });
+  const feed = new Feed({ cluster, clock, date, tls, vip: vip.address, onFault });
+  const authenticate = createAuthenticate({ ...parts, tokens, date });
+  let document: Promise<string> | null = null;
+  const openApi = () =>
+    document ??= import("../api/openapi.ts").then(({ openApiDocument }) =>
+      JSON.stringify(openApiDocument(parts.version))
+    );
+  const tokensAreCurrent = () => tokens.refresh();
+  tokens.start();
+  return {
+    route: createApi({
+      cluster,
+      feed,
+      clock,
+      date,
+      authenticate,
+      tokensAreCurrent,
+      audit,
+      openApi,
+    }),
+    hooks: auditHooks(audit, config.rpc.secretFile !== null),
+    ...{ methods, tokens, audit, feed, authenticate },
+    async [Symbol.asyncDispose]() {
+      feed[Symbol.dispose]();
+      tokens[Symbol.dispose]();
+      await audit.close();
+    },
+  };
+}
+
+async function openStores(
+  { config, clock, log, peers }: ApiParts,
+  membership: () => TokenMembership | null,
+) {
+  const common = { self: config.server.id, clock, log, date: Date.now };
+  const directory = config.raft.metaFolder;
+  const path = `${directory}/tokens.json`;
+  const file = {
+    path,
+    read: () => read("the access tokens", path),
+    write: (text: string) => writeDurably("the access tokens", path, text),
+  };
+  const files = {
+    changes: openAuditFile(`${directory}/audit.jsonl`, changesBytesMax),
+    denied: openAuditFile(`${directory}/audit-denied.jsonl`, deniedBytesMax),
+  };
+  return {
+    tokens: await Tokens.open({ ...common, peers, membership, file }),
+    audit: new AuditLog({ ...common, files }),
+  };
+}
+
+/** Null for a node that was removed, because it no longer learns of revocations. */
+function membershipOf(self: string, membership: Membership | null): TokenMembership | null {
+  const members: readonly string[] = membership?.members.map(({ id }) => id) ?? [];
+  if (membership === null || !members.includes(self)) return null;
+  const { cluster } = membership;
+  return {
+    cluster,
+    members,
+    voters: voters(membership).map(({ id }) => id),
+    quorum: quorum(membership).q,
+  };
+}

@@ -1,0 +1,28 @@
+/**
+ * Keeps data from controlling the terminal. MySQL errors, table names and reasons may contain escape sequences,
+ * so every path to the terminal passes through here.
+ */
+
+/** Control characters except tab and newline, and the characters that change the text direction. */
+const controls = /[^\P{Cc}\t\n]|[\u202a-\u202e\u2066-\u2069]/gu;
+/** A table cell as `tint` colors it. */
+const colored = /(\p{Cc}\[3[123]m\P{Cc}*\p{Cc}\[39m)/u;
+const escape = "\u001b";
+
+/** Writes them as "\u001b", which keeps JSON and YAML valid and their values unchanged. */
+export function escapeControls(text: string): string {
+  return text.replace(
+    controls,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+/** For standard output, which may have colored table cells. `printFacts` has escaped the data in those. */
+export function escapeOutput(text: string, colour: boolean): string {
+  if (!colour) return escapeControls(text);
+  return text.split(colored).map((part, at) =>
+    at % 2 === 1 && part.startsWith(escape) && part.endsWith(`${escape}[39m`)
+      ? part.slice(0, 5) + escapeControls(part.slice(5, -5)) + part.slice(-5)
+      : escapeControls(part)
+  ).join("");
+}
