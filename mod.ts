@@ -1,7 +1,8 @@
 /**
- * xenon as a library: ask the agents of a cluster, and compute with the GTID sets that they answer.
+ * xenon as a library: a client for the HTTP API (`createApiClient`, with a token), a client for the agents' RPC
+ * methods (`createClient`, with the cluster secret), and GTID set arithmetic.
  *
- * Where do writes go, and does a replica have what was written?
+ * This example finds the primary, and the transactions that each replica lacks:
  *
  * ```ts
  * import { createClient, gtid } from "xenon";
@@ -10,7 +11,7 @@
  * using client = createClient({ secret: Deno.env.get("XENON_SECRET") ?? null });
  *
  * const { leader, members, sentence } = await client.status(agent);
- * if (leader === "") throw new Error(`nobody leads: ${sentence}`);
+ * if (leader === "") throw new Error(`There is no primary: ${sentence}`);
  * const { mysql } = await client.status(leader);
  * console.log(`writes go to ${mysql.endpoint}`);
  *
@@ -22,7 +23,7 @@
  * }
  * ```
  *
- * Importing it does nothing: no file is read and nothing connects before the first call.
+ * Importing this module reads no file and opens no connection.
  *
  * @module
  */
@@ -39,6 +40,24 @@ import {
 } from "./mysql/gtid.ts";
 
 export {
+  type ApiClient,
+  type ApiClientOptions,
+  ApiError,
+  createApiClient,
+  type RequestOptions,
+} from "./agent/api/client.ts";
+export type {
+  ActionResult,
+  ClusterDocument,
+  History,
+  Job,
+  NodeDetails,
+  Warning,
+  Whoami,
+  Why,
+} from "./agent/api/schemas.ts";
+export type { AuditEntry } from "./agent/auth/wire_auth.ts";
+export {
   CallError,
   type CallLimits,
   type CallOptions,
@@ -51,19 +70,19 @@ export type { NodeStatus, Role } from "./agent/status/wire_status.ts";
 export type { GtidOrder, GtidSet, Interval } from "./mysql/gtid.ts";
 
 /**
- * Sets of global transaction identifiers as immutable values.
+ * GTID sets as immutable values.
  *
  * ```ts
  * import { gtid } from "xenon";
  * import assert from "node:assert/strict";
  *
  * const server = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
- * const leader = gtid.parse(`${server}:1-120`);
+ * const primary = gtid.parse(`${server}:1-120`);
  * const replica = gtid.parse(`${server}:1-100:105`);
  *
- * assert.equal(gtid.compare(replica, leader), "behind");
- * assert.equal(gtid.contains(leader, replica), true);
- * assert.equal(gtid.format(gtid.subtract(leader, replica)), `${server}:101-104:106-120`);
+ * assert.equal(gtid.compare(replica, primary), "behind");
+ * assert.equal(gtid.contains(primary, replica), true);
+ * assert.equal(gtid.format(gtid.subtract(primary, replica)), `${server}:101-104:106-120`);
  * ```
  */
 export const gtid = {

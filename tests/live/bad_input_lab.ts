@@ -2,7 +2,8 @@
  * Nodes that something is wrong with: real agents as processes of their own, each with a throwaway
  * server or as a witness without one, and any line of its config or its my.cnf changed.
  */
-import { decodeNodeStatus, type NodeStatus } from "../../agent/status/wire_status.ts";
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { AgentClient } from "../../lab/agent_client.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
 import { nodeConfigText } from "../../lab/node_config.ts";
 import { type ProcessResult, run } from "../../lib/process.ts";
@@ -20,7 +21,7 @@ import { cacheFolder, findMysqld, program } from "./lab.ts";
 const startMs = 60_000;
 const commandMs = 60_000;
 const statementMs = 5_000;
-const statusMs = 1_000;
+
 const lookEveryMs = 50;
 const goneMs = 60_000;
 /** More nodes than any test here has. */
@@ -90,8 +91,7 @@ interface NodePlace {
   readonly mysqld: string;
 }
 
-export class WardNode {
-  readonly id: string;
+export class WardNode extends AgentClient {
   readonly configPath: string;
   readonly metaFolder: string;
   readonly statePath: string;
@@ -103,9 +103,10 @@ export class WardNode {
 
   constructor(place: NodePlace, options: NodeOptions) {
     const { folder, number, agentPort } = place;
+    super(`127.0.0.1:${agentPort}`);
     this.#place = place;
     this.#options = options;
-    this.id = `127.0.0.1:${agentPort}`;
+
     this.configPath = `${folder}/node${number}.toml`;
     this.metaFolder = `${folder}/meta${number}`;
     this.statePath = `${this.metaFolder}/state.json`;
@@ -173,17 +174,8 @@ export class WardNode {
     await reaped(agent.pid);
   }
 
-  /** What the agent says about itself; null where it does not answer. */
-  async status(): Promise<NodeStatus | null> {
-    try {
-      const signal = AbortSignal.timeout(statusMs);
-      const response = await fetch(`http://${this.id}/status`, { signal });
-      const decoded = decodeNodeStatus(await response.json());
-      return decoded.kind === "decoded" ? decoded.status : null;
-    } catch {
-      // Nobody there: no answer is the answer.
-      return null;
-    }
+  protected override secretFile(): string {
+    return `${this.#place.folder}/secret`;
   }
 
   /** Waits for a status; the error of a wait that was in vain shows the last one. */
