@@ -4,7 +4,7 @@ import { messageOf } from "../../lib/message_of.ts";
 import { readBody } from "../http/body.ts";
 import { type Answer, createHttpTransport, type HttpTransport } from "../http/transport.ts";
 import { parseJson } from "../rpc/json.ts";
-import { accessOf, type Input } from "../rpc/methods.ts";
+import { accessOf } from "../rpc/methods.ts";
 import {
   apiPrefix,
   pathParameters,
@@ -18,7 +18,7 @@ import { type ClusterDocument, clusterSchema, errorSchema } from "./schemas.ts";
 import { withPort } from "../config/endpoint.ts";
 
 export interface ApiClientOptions {
-  /** Any member: "https://db1:8801", or "http://db1:8801" without TLS. A bare "db1" means HTTPS on port 8801. */
+  /** Any member: "https://db1.example:8801", or "http://db1.example:8801" without TLS. A bare host name means HTTPS on port 8801. */
   readonly agent: string;
   readonly token: string;
   /** The PEM text of the CA that signed the agents' certificates. Required for HTTPS. */
@@ -112,7 +112,7 @@ function baseUrl(agent: string): URL {
     url !== null && ["http:", "https:"].includes(url.protocol) && url.username + url.password === ""
   ) return url;
   throw new TypeError(
-    "The agent's address must be HOST:PORT, https://HOST:PORT or http://HOST:PORT",
+    "The agent's address must be HOST:PORT, optionally after https:// or http://",
   );
 }
 

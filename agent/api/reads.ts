@@ -8,7 +8,6 @@ import { askStatus, type ClusterView, type NodeAnswer, statusesOf } from "../clu
 import { askHistory } from "../cluster/history.ts";
 import type { Change } from "../history/changes.ts";
 import { HttpError } from "../http/route.ts";
-import type { Result } from "../rpc/methods.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
 import { memberOf } from "./document.ts";
@@ -128,11 +127,18 @@ async function nodeDetails(
   const [gtids, errant, settings, primarySettings, log] = await Promise.all([
     hasServer ? compareGtids(cluster, node.status, primary) : null,
     hasServer ? callAgent(cluster, id, { ...call, method: "errant.report" }) : null,
-    callAgent(cluster, id, { ...call, method: "node.settings" }),
-    primary === null ? null : callAgent(cluster, primary, { ...call, method: "node.settings" }),
+    askSettings(cluster, id, hasServer),
+    primary === null ? null : askSettings(cluster, primary, true),
     callAgent(cluster, id, { method: "node.log", params: allTime, deadlineMs }),
   ]);
-  const parts = { errant, settings, "settings of the primary": primarySettings, log };
+  const parts = {
+    errant,
+    log,
+    settings: settings.agent,
+    variables: settings.mysqld,
+    "settings of the primary": primarySettings?.agent ?? null,
+    "variables of the primary": primarySettings?.mysqld ?? null,
+  };
   const report = valueOf(errant);
   const lines = valueOf(log)?.lines ?? [];
   return {
@@ -145,7 +151,7 @@ async function nodeDetails(
       classes: report.classes,
       tables: report.tables,
     },
-    settings: compareSettings(valueOf(settings), valueOf(primarySettings)),
+    settings: compareSettings(settings.values, primarySettings?.values ?? new Map()),
     log: lines.slice(Math.max(0, lines.length - logLines)).map(({ line }) => line),
     errors: Object.entries(parts).flatMap(([part, answer]) =>
       answer === null || answer.kind === "answered" ? [] : `${part}: ${answer.because}`
@@ -179,16 +185,28 @@ async function compareGtids(
 /** Settings that name the host itself are expected to differ. */
 const ownSettings = new Set(["server.endpoint", "backup.ssh-host", "rpc.bind"]);
 
-function compareSettings(
-  own: Result<"node.settings"> | null,
-  primary: Result<"node.settings"> | null,
-): NodeDetails["settings"] {
-  const keyOf = ({ section, key }: Result<"node.settings">["settings"][number]) =>
-    `${section}.${key}`;
-  const theirs = new Map(primary?.settings.map((setting) => [keyOf(setting), setting.value]));
-  return (own?.settings ?? []).map((setting) => {
-    const [key, { value }] = [keyOf(setting), setting];
-    const differs = theirs.has(key) && theirs.get(key) !== value && !ownSettings.has(key);
-    return { key, value, primaryValue: theirs.get(key) ?? null, differs };
+type Settings = ReadonlyMap<string, NodeDetails["settings"][number]["value"]>;
+
+async function askSettings(cluster: Cluster, id: string, hasServer: boolean) {
+  const call = { params: {}, deadlineMs };
+  const [agent, mysqld] = await Promise.all([
+    callAgent(cluster, id, { ...call, method: "node.settings" }),
+    hasServer ? callAgent(cluster, id, { ...call, method: "node.variables" }) : null,
+  ]);
+  const values: Settings = new Map([
+    ...(valueOf(agent)?.settings ?? []).map(({ section, key, value }) =>
+      [`${section}.${key}`, value] as const
+    ),
+    ...Object.entries(valueOf(mysqld) ?? {}).map(([name, value]) =>
+      [`mysqld.${name}`, value] as const
+    ),
+  ]);
+  return { agent, mysqld, values };
+}
+
+function compareSettings(own: Settings, primary: Settings): NodeDetails["settings"] {
+  return [...own].map(([key, value]) => {
+    const differs = primary.has(key) && primary.get(key) !== value && !ownSettings.has(key);
+    return { key, value, primaryValue: primary.get(key) ?? null, differs };
   });
 }

@@ -127,7 +127,7 @@ export const nodeDetailsSchema = v.object({
     tables: list(text),
   })),
   settings: about(
-    "The agent's configuration, without secrets",
+    'The configuration of the agent without its secrets, and MySQL variables as "mysqld.NAME"',
     list(
       v.object({
         key: text,

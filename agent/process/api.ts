@@ -18,22 +18,22 @@ import type { Config } from "../config/config_shape.ts";
 import { read, writeDurably } from "../host/files.ts";
 import type { Route } from "../http/route.ts";
 import type { Node } from "../node/node.ts";
-import type { Log, Peers } from "../ports.ts";
+import type { Log } from "../ports.ts";
 import type { CallerHooks } from "../rpc/callers.ts";
 import { serve } from "../rpc/serve.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import type { VirtualIp } from "../vip/vip.ts";
 import { openAuditFile } from "./audit_file.ts";
+import { readVariables } from "./variables.ts";
+import type { NodeOptions } from "../node/options.ts";
 
 export interface ApiParts extends Pick<AuthenticateOptions, "verifySession"> {
   readonly config: Config;
   readonly version: string;
   readonly clock: Clock;
-  readonly log: Log;
-  readonly peers: Peers;
-  readonly vip: Pick<VirtualIp, "address" | "holds">;
+  readonly logger: Log;
+  readonly built: { readonly options: Pick<NodeOptions, "peers" | "vip"> };
   readonly node: Pick<Node, "state">;
-  readonly tls: () => boolean;
+
   /** The agent's other RPC methods. */
   readonly methods: RpcMethods;
 }
@@ -53,7 +53,8 @@ const changesBytesMax = 4 * 1024 * 1024;
 const deniedBytesMax = 1024 * 1024;
 
 export async function openApi(parts: ApiParts): Promise<OpenApi> {
-  const { config, clock, log, peers, vip, tls } = parts;
+  const { config, clock, logger: log, built: { options: { peers, vip } } } = parts;
+  const tls = () => config.tls.mode !== "off";
   const [self, date] = [config.server.id, Date.now];
   const membership = () => membershipOf(self, parts.node.state.durable.membership);
   const { tokens, audit } = await openStores(parts, membership);
@@ -62,6 +63,7 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
     ...tokens.methods(),
     ...serve({
       "audit.read": async (query) => ({ entries: await audit.read(query) }),
+      "node.variables": () => readVariables(config),
       "node.vip": () => ({ held: vip.holds() }),
     }),
   };
@@ -99,7 +101,7 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
 }
 
 async function openStores(
-  { config, clock, log, peers }: ApiParts,
+  { config, clock, logger: log, built: { options: { peers } } }: ApiParts,
   membership: () => TokenMembership | null,
 ) {
   const common = { self: config.server.id, clock, log, date: Date.now };

@@ -94,17 +94,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const { certificates } = mysql;
     const metrics = resources.use(openMetrics({ node, clock, jobs, history, vip, certificates }));
     const pages = endpointsOf(release.shown(node), metrics.text);
-    const api = resources.use(
-      await openApi({
-        ...common,
-        node,
-        methods,
-        vip,
-        log: logger,
-        peers: built.options.peers,
-        tls: () => config.tls.mode !== "off",
-      }),
-    );
+    const api = resources.use(await openApi({ ...common, built, node, methods }));
     const listener = await listen({ ...common, node, api, pages });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });

@@ -77,6 +77,7 @@ export const methods = {
   "node.settings": read(none, node.settingsSchema),
   "node.takenBack": read(none, node.rewindsSchema),
   "node.vip": read(none, v.object({ held: v.boolean() })),
+  "node.variables": read(none, v.record(v.string(), v.string())),
   "node.checkup": read(none, checkupSchema),
   "node.replication": read(none, nodeReplicationSchema),
   "node.reload": change(none, node.reloadedSchema),

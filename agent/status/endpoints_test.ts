@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { fakeStatus } from "../../tests/fakes/status.ts";
 import { endpointsOf, type ShownNode } from "./endpoints.ts";
 import { decodeNodeStatus, type NodeStatus } from "./wire_status.ts";
+import { redactStatus } from "./redact.ts";
 
 const leader = { leader: "10.0.0.1:8801", mysql: "10.0.0.1:3306", term: 7 };
 const followed = statusOf({});
@@ -13,7 +14,7 @@ Deno.test("the status of a page is what a load balancer reads, its text is for p
     because: `this node is ${role} and not a healthy replica`,
   });
   const cases: readonly (readonly [Partial<ShownNode>, string, number, unknown])[] = [
-    [{}, "/status", 200, followed],
+    [{}, "/status", 200, redactStatus(followed)],
     [{ leader: () => leader }, "/leader", 200, leader],
     [{}, "/leader", 503, { because: "no leader is known" }],
     [{ open: () => true }, "/primary", 200, { ok: true }],

@@ -14,38 +14,40 @@ function hide(text: string): string {
 }
 
 /** Every key is listed, so that a new one is not published by accident. */
+const openKeys = [
+  ...[
+    "version",
+    "id",
+    "cluster",
+    "role",
+    "term",
+    "epoch",
+    "leader",
+    "voters",
+    "idle",
+    "witness",
+  ] as const,
+  ...[
+    "members",
+    "quorum",
+    "priority",
+    "zone",
+    "errant",
+    "mysqld",
+    "uptimeSeconds",
+    "counters",
+  ] as const,
+  ...["ageMs", "agentVersion", "promotion"] as const,
+  // Their messages are built from numbers and node ids only.
+  ...["margin", "away", "cooldown"] as const,
+];
+
 export function redactStatus(status: NodeStatus): NodeStatus {
-  const { unfit, troubles, pause, switchover, readers, cooldown, backup, mysql, members } = status;
+  const { unfit, troubles, pause, switchover, readers, backup, mysql, members } = status;
   const reasonsOf = (reasons: NodeStatus["reasons"]) =>
     reasons.map((reason) => redactReason(reason, members));
   return {
-    ...pick(status, [
-      "version",
-      "id",
-      "cluster",
-      "role",
-      "term",
-      "epoch",
-      "leader",
-      "voters",
-      "idle",
-      "witness",
-      "members",
-    ]),
-    // The messages of these are built from numbers and node ids only.
-    ...pick(status, ["quorum", "margin", "away"]),
-    ...cooldown !== undefined && { cooldown },
-    ...pick(status, [
-      "priority",
-      "zone",
-      "errant",
-      "mysqld",
-      "uptimeSeconds",
-      "counters",
-      "ageMs",
-      "agentVersion",
-      "promotion",
-    ]),
+    ...pick(status, openKeys),
     ...pause !== undefined && { pause: pause && { ...pause, reason: hide(pause.reason) } },
     ...switchover !== undefined &&
       { switchover: switchover && { ...switchover, refused: switchover.refused && redacted } },
@@ -87,8 +89,13 @@ export function redactStatus(status: NodeStatus): NodeStatus {
   };
 }
 
-function pick<T, Key extends keyof T>(record: T, keys: readonly Key[]): Pick<T, Key> {
-  return Object.fromEntries(keys.map((key) => [key, record[key]])) as Pick<T, Key>;
+function pick<T extends object, Key extends keyof T>(
+  record: T,
+  keys: readonly Key[],
+): Pick<T, Key> {
+  return Object.fromEntries(
+    keys.filter((key) => key in record).map((key) => [key, record[key]]),
+  ) as Pick<T, Key>;
 }
 
 /** Keeps the name, numbers, flags and the ids of members. */

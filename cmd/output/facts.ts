@@ -42,7 +42,7 @@ export function printFacts(facts: Facts, look: OutputStyle): Outcome {
   const code = facts.complete === false ? exitCodes.partial : exitCodes.ok;
   const stderr = (facts.notes ?? []).map((note) => `xenon: ${note}\n`).join("");
   return {
-    ...success(textOf(look.form === "tsv" ? facts : escapeFacts(facts), look), code),
+    ...success(textOf(facts, look), code),
     stderr,
   };
 }
@@ -65,7 +65,8 @@ function escapeFacts(facts: Facts): Facts {
   };
 }
 
-function textOf(facts: Facts, { form, world: { colour, columns } }: OutputStyle): string {
+function textOf(raw: Facts, { form, world: { colour, columns } }: OutputStyle): string {
+  const facts = escapeFacts(raw);
   const { table, wide = table, value, exact = value } = facts;
   const paint = colour ? tint : undefined;
   switch (form) {
@@ -81,7 +82,7 @@ function textOf(facts: Facts, { form, world: { colour, columns } }: OutputStyle)
     case "brief":
       return facts.text ?? briefOf(facts, columns ?? usualColumns, paint);
     case "tsv":
-      return renderTsv(wide);
+      return escapeControls(renderTsv(raw.wide ?? raw.table));
     case "json":
       return `${JSON.stringify(value)}\n`;
     case "exact":

@@ -28,7 +28,7 @@ export async function openRemote(access: RemoteAccess): Promise<Cluster> {
   }
   throw new CommandError(failures.join("; "), {
     next:
-      "check XENON_AGENT and XENON_CA_FILE; for a cluster without TLS, write the address as http://HOST:PORT",
+      "check XENON_AGENT and XENON_CA_FILE; for a cluster without TLS, begin the address with http://",
   });
 }
 

@@ -89,7 +89,9 @@ async function reads({ lab, contract, viewer: token }: Scene): Promise<void> {
     [details.errors, details.gtids.extra, details.errant.gtids, details.log.length],
     [[], "", "", 2],
   );
-  assert.ok(details.settings.some(({ differs }: { differs: boolean }) => differs));
+  const differs = (name: string) =>
+    details.settings.find(({ key }: { key: string }) => key === name)?.differs;
+  assert.deepEqual([differs("mysql.port"), differs("mysqld.sql_mode")], [true, false]);
 }
 
 async function refusals({ lab, contract, viewer, operator }: Scene): Promise<void> {

@@ -5,7 +5,7 @@ import { nodeConfigText } from "../../lab/node_config.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
 import type { ProcessResult } from "../../lib/process.ts";
 import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
-import type { Host } from "./hosts.ts";
+import { type Host, hostInterface } from "./hosts.ts";
 import { clockVariables } from "./hosts_clock.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { Member, mysqlPort } from "./hosts_member.ts";
