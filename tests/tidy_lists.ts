@@ -27,6 +27,7 @@ export const impureFiles: readonly string[] = [
   "agent/backup/worker_main.ts",
   "agent/backup/worker_process.ts",
   "agent/backup/worker_tasks.ts",
+  "agent/api/client.ts",
   "agent/credentials/",
   "agent/hooks/",
   "agent/host/",

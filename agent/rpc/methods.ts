@@ -15,6 +15,7 @@ import { stepResultSchema, stepSchema } from "../adoption/wire_steps.ts";
 import * as backup from "../backup/wire_backup.ts";
 import { checkupSchema, proofSchema } from "../checks/wire_checkup.ts";
 import * as errant from "../errant/wire_errant.ts";
+import * as auth from "../auth/wire_auth.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as tls from "../tls/wire_tls.ts";
 import * as cluster from "./wire_cluster.ts";
@@ -44,6 +45,8 @@ function withAccess(access: MethodAccess) {
 }
 
 const read = withAccess({ role: "viewer", changes: false });
+/** A read that is expensive, or reveals who did what. */
+const inspect = withAccess({ role: "operator", changes: false });
 const change = withAccess({ role: "operator", changes: true });
 /** A change that could reveal a secret or the data, run a command as root, or lose transactions. */
 const admin = withAccess({ role: "admin", changes: true });
@@ -74,6 +77,8 @@ export const methods = {
   "node.log": read(node.logParams, node.logPageSchema),
   "node.settings": read(none, node.settingsSchema),
   "node.takenBack": read(none, node.rewindsSchema),
+  "node.vip": read(none, v.object({ held: v.boolean() })),
+  "node.variables": read(none, v.record(v.string(), v.string())),
   "node.checkup": read(none, checkupSchema),
   "node.replication": read(none, nodeReplicationSchema),
   "node.reload": change(none, node.reloadedSchema),
@@ -121,8 +126,8 @@ export const methods = {
 
   "errant.report": read(errant.reportParams, errant.reportSchema),
   "errant.tables": read(errant.tablesParams, errant.tablesSchema),
-  "errant.checksum": change(errant.checksumParams, errant.checksumSchema),
-  "errant.unlock": change(none, none),
+  "errant.checksum": inspect(errant.checksumParams, errant.checksumSchema),
+  "errant.unlock": inspect(none, none),
   "errant.commit": change(errant.commitParams, errant.commitSchema),
   "errant.clear": change(errant.clearParams, errant.reportSchema),
 
@@ -136,6 +141,13 @@ export const methods = {
   "backup.send": admin(sender.sendParams, none),
   "backup.sent": internal(sender.transferParams, sender.sentSchema),
   "backup.stop": admin(sender.transferParams, none),
+
+  "token.list": internal(none, auth.tokenListSchema),
+  "token.sync": internal(auth.syncParams, auth.syncSchema),
+  "token.create": admin(auth.createParams, auth.tokenListSchema),
+  "token.expire": admin(auth.expireParams, auth.tokenListSchema),
+  "token.revoke": admin(auth.revokeParams, auth.tokenListSchema),
+  "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
 
   "adoption.step": admin(stepSchema, stepResultSchema),
   "gtid.violations": read(none, gtid.violationsSchema),

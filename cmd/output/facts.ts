@@ -6,6 +6,7 @@ import type { World } from "../ports.ts";
 import { renderTable, renderTsv, type Table, type Tint } from "./table.ts";
 import { tint } from "./color.ts";
 import { renderYaml } from "./yaml.ts";
+import { escapeControls } from "./escape.ts";
 
 export interface Facts {
   readonly table: Table;
@@ -40,10 +41,32 @@ const usualColumns = 80;
 export function printFacts(facts: Facts, look: OutputStyle): Outcome {
   const code = facts.complete === false ? exitCodes.partial : exitCodes.ok;
   const stderr = (facts.notes ?? []).map((note) => `xenon: ${note}\n`).join("");
-  return { ...success(textOf(facts, look), code), stderr };
+  return {
+    ...success(textOf(facts, look), code),
+    stderr,
+  };
 }
 
-function textOf(facts: Facts, { form, world: { colour, columns } }: OutputStyle): string {
+/** Before the layout, so that columns stay aligned and only real colors reach the terminal. */
+function escapeFacts(facts: Facts): Facts {
+  const { table, wide, text, above = "", below = "", brief } = facts;
+  const escapeTable = ({ header, rows }: Table) => ({
+    header,
+    rows: rows.map((row) => row.map(escapeControls)),
+  });
+  return {
+    ...facts,
+    table: escapeTable(table),
+    above: escapeControls(above),
+    below: escapeControls(below),
+    ...wide && { wide: escapeTable(wide) },
+    ...text !== undefined && { text: escapeControls(text) },
+    ...brief && { brief: (columns) => escapeControls(brief(columns)) },
+  };
+}
+
+function textOf(raw: Facts, { form, world: { colour, columns } }: OutputStyle): string {
+  const facts = escapeFacts(raw);
   const { table, wide = table, value, exact = value } = facts;
   const paint = colour ? tint : undefined;
   switch (form) {
@@ -59,7 +82,7 @@ function textOf(facts: Facts, { form, world: { colour, columns } }: OutputStyle)
     case "brief":
       return facts.text ?? briefOf(facts, columns ?? usualColumns, paint);
     case "tsv":
-      return renderTsv(wide);
+      return escapeControls(renderTsv(raw.wide ?? raw.table));
     case "json":
       return `${JSON.stringify(value)}\n`;
     case "exact":

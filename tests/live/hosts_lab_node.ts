@@ -77,6 +77,10 @@ export class HostNode extends Member {
     this.logPath = `${this.#base}.log`;
   }
 
+  protected override secretFile(): string {
+    return `${this.#options.folder}/rpc.secret`;
+  }
+
   /** Makes the files of an empty server, and the agent's configuration. */
   async createServer(): Promise<void> {
     const { number, mysqld, serverLines = [] } = this.#options;
