@@ -52,7 +52,8 @@ Deno.test("the client refuses a foreign, expired, misnamed or plain server", asy
   ];
   for (const credentials of servers) {
     await using node = await serve(credentials);
-    assert.match(await node.call(client), /^denied: The TLS handshake/);
+    const expected = credentials === null ? /^denied.*not use TLS/ : /^denied: The TLS handshake/;
+    assert.match(await node.call(client), expected);
   }
 });
 

@@ -27,8 +27,11 @@ export function createHandler(
     if (path === "/rpc") return method === "POST" ? serveCall(request) : allow(method, "POST");
     const page = options.pages.get(path);
     if (page !== undefined) {
-      const reads = method === "GET" || method === "HEAD";
-      return reads ? open.serve(request, page) : allow(method, "GET, HEAD");
+      if (method === "GET" || method === "HEAD") return open.serve(request, page);
+      const reply = allow(method, "GET, HEAD");
+      // HAProxy checks with OPTIONS by default, so a replica must not answer /primary with 204.
+      const { status } = method === "OPTIONS" ? open.serve(request, page) : reply;
+      return status === 200 ? reply : { ...reply, status };
     }
     const found = routes.find(({ prefix }) =>
       prefix === "/" || `${path}/`.startsWith(`${prefix}/`)

@@ -40,6 +40,7 @@ Deno.test("HEAD gives the status, OPTIONS lists the methods, and other methods a
     const refused = await get(path ?? "", "DELETE");
     assert.deepEqual([refused.status, refused.headers.get("allow")], [405, allow]);
   }
+  assert.equal((await get("/primary", "OPTIONS")).status, 503);
   assert.equal((await get("/rpc", "GET")).status, 405);
   assert.equal((await get("/leader", "POST")).status, 405);
 });

@@ -310,8 +310,10 @@ function connectionFailure(endpoint: string, error: unknown): CallResult {
     return failed("refused", `Node ${endpoint} refused the connection: no agent runs there`);
   }
   if (error instanceof HandshakeError) {
-    const because = `The TLS handshake with node ${endpoint} failed (${error.message}): ` +
-      'run "xenon tls status" on both hosts';
+    const because = error.message.includes("wrong version number")
+      ? `Node ${endpoint} does not use TLS, but this host requires it: compare tls.mode on both`
+      : `The TLS handshake with node ${endpoint} failed (${error.message}): check that both hosts ` +
+        "have valid certificates from the same CA";
     return failed("denied", because);
   }
   if (error instanceof NotHttpError) {
