@@ -12,7 +12,7 @@ import type { Gathered, NodeAnswer } from "./gather.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
-/** The guide's three nodes, but for these changes; null for a node that is unreachable. */
+/** Three healthy nodes with these changes; null for an unreachable node. */
 function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> = {}): Gathered {
   const nodes = guideNodes.map((id): NodeAnswer => {
     const change = id in changes ? changes[id] : {};
@@ -24,7 +24,7 @@ function gathered(changes: Readonly<Record<string, Partial<NodeStatus> | null>> 
   return { nodes, view };
 }
 
-Deno.test("leaderIsOpen() wants a leader whose server takes writes, whoever else is missing", () => {
+Deno.test("primaryIsWritable() needs only a writable primary, even if other members are down", () => {
   assert.equal(primaryIsWritable(gathered({ [first]: null, [second]: null })), null);
   assert.equal(primaryIsWritable(gathered({ [leader]: null })), "there is no primary");
   const { mysql } = statusOf(leader);
@@ -35,7 +35,7 @@ Deno.test("leaderIsOpen() wants a leader whose server takes writes, whoever else
   assert.equal(primaryIsWritable(promoting), closed);
 });
 
-Deno.test("clusterIsHealthy() names the first thing that is not well", () => {
+Deno.test("clusterIsHealthy() names the first problem", () => {
   assert.equal(clusterIsHealthy(gathered()), null);
   const { mysql } = statusOf(second);
   const cases: readonly (readonly [Partial<NodeStatus> | null, RegExp])[] = [
@@ -54,7 +54,7 @@ Deno.test("clusterIsHealthy() names the first thing that is not well", () => {
   assert.equal(clusterIsHealthy(gathered({ [second]: { role: "WITNESS" } })), null);
 });
 
-Deno.test("changes of members are complete in the leader's own record", () => {
+Deno.test("a membership change is complete once the leader's status shows it", () => {
   assert.equal(nodesVote([second])(gathered()), null);
   const joining = gathered({ [leader]: { voters: [first, leader], idle: [second] } });
   assert.equal(nodesVote([second])(joining), `${second} is not a voter yet`);

@@ -6,7 +6,7 @@ import { verdictOf } from "./verdict.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
-/** The cluster as its leader tells it, or the first node where it is silent. */
+/** The cluster as the leader reports it or, if that is unreachable, the first node. */
 function seen(
   silent: readonly string[],
   changes: Partial<NodeStatus> = {},
@@ -28,7 +28,7 @@ function seen(
   };
 }
 
-Deno.test("verdictOf() says who leads, and whether writes go through", () => {
+Deno.test("verdictOf() names the primary, and whether it accepts writes", () => {
   assert.match(
     verdictOf(seen([])),
     new RegExp(`^${leader} is the primary and writable. 3/3 voters healthy`),
@@ -55,7 +55,7 @@ Deno.test("verdictOf() says who leads, and whether writes go through", () => {
   );
 });
 
-Deno.test("verdictOf() tells what the leader was ordered to do, and why it did not", () => {
+Deno.test("verdictOf() reports a scheduled switchover, and why it failed", () => {
   const order = { at: "2026-07-31T02:00:00.000Z", to: first, refused: null };
   const hands = new RegExp(
     `. A switchover to ${first} is scheduled for 2026-07-31 02:00:00Z.$`,
@@ -68,7 +68,7 @@ Deno.test("verdictOf() tells what the leader was ordered to do, and why it did n
   );
 });
 
-Deno.test("verdictOf() calls no cluster leaderless whose leader others still hear", () => {
+Deno.test("verdictOf() does not report an outage while other members reach the leader", () => {
   const followed = seen([leader], { leader });
   assert.match(
     verdictOf(followed),
@@ -76,7 +76,7 @@ Deno.test("verdictOf() calls no cluster leaderless whose leader others still hea
   );
 });
 
-Deno.test("verdictOf() names whom to bring back, and no more than are needed", () => {
+Deno.test("verdictOf() names only as many nodes to bring back as the quorum needs", () => {
   assert.match(
     verdictOf(seen([leader, second])),
     new RegExp(`1/3 voters reachable; bring back ${second} or ${leader}.$`),
@@ -88,7 +88,7 @@ Deno.test("verdictOf() names whom to bring back, and no more than are needed", (
   assert.match(verdictOf(two), new RegExp(`1/2 voters reachable; bring back ${leader}.$`));
 });
 
-Deno.test("verdictOf() says that writes are down only where that is sure", () => {
+Deno.test("verdictOf() reports that writes are down only if that is certain", () => {
   const closed = { ...statusOf(first).mysql, receiverRunning: false };
   const lost = (how: "gone" | "late", mysql = closed): Gathered => {
     const { view } = seen([leader, second]);
@@ -100,7 +100,7 @@ Deno.test("verdictOf() says that writes are down only where that is sure", () =>
     return { nodes, view };
   };
   assert.match(verdictOf(lost("gone")), /^No quorum: writes are down\. 1\/3/);
-  // They may be a majority with a leader, which this host is cut off from.
+  // They may have a quorum and a primary on the other side of a partition.
   assert.match(verdictOf(lost("late")), /^No quorum: writes are down as seen from here\. 1\/3/);
   const receiving = { ...closed, receiverRunning: true };
   assert.match(
@@ -109,7 +109,7 @@ Deno.test("verdictOf() says that writes are down only where that is sure", () =>
   );
 });
 
-Deno.test("verdictOf() names the next leader where enough answer, or what is in its way", () => {
+Deno.test("verdictOf() predicts the next primary if there is a quorum, or names what blocks it", () => {
   const stopped = (id: string, changes: Partial<NodeStatus> = {}): NodeStatus => {
     const { mysql } = statusOf(id);
     return statusOf(id, { leader: "", mysql: { ...mysql, receiverRunning: false }, ...changes });

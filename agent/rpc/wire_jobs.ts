@@ -1,23 +1,23 @@
 /** Parameters and results of the RPC methods for jobs: rebuild, backup and restore. */
 import * as v from "valibot";
 
-/** How a job stands. `canceled` is what an operator asked for; `failed` names its reason. */
+/** Only an operator cancels a job. */
 export const jobStates = ["running", "done", "failed", "canceled"] as const;
 
 export type JobState = typeof jobStates[number];
 
-/** Lines of one job that are kept; the oldest go first. */
+/** The oldest lines of a job are dropped first. */
 export const jobLinesMax = 500;
-/** Longest line, in characters. */
+/** In characters. */
 export const jobLineLengthMax = 2_000;
-/** Jobs that are remembered after their end. */
+/** The number of finished jobs that are kept. */
 export const jobsKeptMax = 20;
 
 const text = v.pipe(v.string(), v.maxLength(jobLineLengthMax + 10));
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const amount = v.pipe(v.number(), v.finite(), v.minValue(0));
 
-/** Where a running job stands; null for what nobody knows yet. */
+/** Null values are not known yet. */
 const jobProgressSchema = v.object({
   bytesDone: amount,
   bytesTotal: v.nullable(amount),
@@ -28,17 +28,17 @@ const jobProgressSchema = v.object({
 export const jobSummarySchema = v.object({
   /** Numbered from 1 on this node. */
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
-  /** What it does: "rebuild", "backup", "restore". */
+  /** For example "rebuild", "backup" or "restore". */
   kind: text,
   state: v.picklist(jobStates),
-  /** What it does now, such as "S9"; empty before its first step. */
+  /** The current step; empty before the first. */
   step: text,
-  /** The original's word for the column Backup: NONE, BACKUPING, APPLYLOGGING or CANCELED. */
+  /** radondb/xenon's value for the Backup column: NONE, BACKUPING, APPLYLOGGING or CANCELED. */
   word: text,
   /** Local time in ISO form. */
   startedAt: text,
   endedAt: v.nullable(text),
-  /** Its last sentence, or why it failed. */
+  /** The last log line, or the error. */
   sentence: text,
   progress: v.nullable(jobProgressSchema),
 });
@@ -57,7 +57,7 @@ export const jobPageSchema = v.object({
   lines: v.pipe(v.array(text), v.maxLength(jobLinesMax)),
 });
 
-/** Some lines of a job. Lines that are no longer kept are left out: see `from`. */
+/** A part of a job's log. `from` shows whether older lines were dropped. */
 export type JobPage = Readonly<v.InferOutput<typeof jobPageSchema>>;
 
 export const jobNumberSchema = v.object({ number: count });

@@ -1,9 +1,9 @@
-/** The member list, as messages and the state file carry it. */
+/** The schema of the member list, in messages and in the state file. */
 import * as v from "valibot";
 
 export const idMax = 300;
 export const membersMax = 64;
-/** Of all overrides together. */
+/** The number of evicted members over all forced failovers. */
 const formerMax = 1_000;
 
 export const id = v.pipe(v.string(), v.minLength(1), v.maxLength(idMax));
@@ -20,7 +20,6 @@ const overrideSchema = v.object({
   former: v.pipe(v.array(v.object({ id, since: count })), v.maxLength(formerMax)),
   shut: count,
 });
-/** Who belongs to a cluster. */
 export const membershipSchema = v.object({
   cluster: id,
   term: v.exactOptional(count),

@@ -1,27 +1,28 @@
-/** The protocol's messages and durable state on the wire and on disk: `unknown` in, typed values out. */
+/**
+ * Schemas of the Raft messages and of the durable state. Fields that are optional or have a default
+ * are missing from older agents and older state files.
+ */
 import * as v from "valibot";
 import type { Envelope } from "../../raft/message.ts";
 import { STATE_CHARACTERS_MAX } from "../state/envelope.ts";
 import { count, id, idMax, membershipSchema, membersMax } from "./wire_membership.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./wire_rpc.ts";
 
-/** Version of the messages; a node refuses what is newer than it can read. */
+/** A node refuses messages of a later version. */
 const RAFT_VERSION = 1;
 
 const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
-/** In the state file: what could be written can be read, however long. */
+/** Anything that fits into the state file must be readable again. */
 const stored = v.pipe(v.string(), v.maxLength(STATE_CHARACTERS_MAX));
 const number = v.pipe(v.number(), v.finite());
 const reason = v.nullable(text);
-/** Earlier versions say the sentence alone. */
+/** Older agents send only the message text. */
 const reasonName = v.exactOptional(id);
 
-// Agents of the first version do not say it.
 const unapplied = v.optional(count, 0);
 const unappliedMs = v.exactOptional(count);
 const priority = v.exactOptional(count);
 const zone = v.exactOptional(text);
-// Agents before this field do not know their troubles.
 const trouble = v.optional(v.nullable(id), null);
 const sourceSchema = v.object({ id, host: id, port: count });
 const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
@@ -29,7 +30,6 @@ const leaderships = v.pipe(v.array(v.object({ term: count, id, origin: text })),
 const checked = v.exactOptional(leaderships);
 const foundingSchema = v.object({
   cluster: id,
-  // Agents of the first version do not say it.
   founder: v.optional(id, "an unknown node"),
   members: v.pipe(v.array(id), v.maxLength(membersMax)),
 });
@@ -37,10 +37,9 @@ const incarnationSchema = v.nullable(v.object({ boot: id, process: id }));
 const forgetsSchema = v.object({ process: v.nullable(stored), host: v.nullable(stored) });
 
 const pauseNumbers = { number: count, reason: v.pipe(v.string(), v.maxLength(idMax)) };
-/** Agents before it know of no pause. */
 const pauseWord = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
 
-/** What a node remembers for ever. */
+/** The state that survives a restart. */
 export const durableSchema = v.object({
   term: count,
   votedFor: v.nullable(id),
@@ -55,7 +54,6 @@ export const durableSchema = v.object({
   pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),
   uncertain: v.nullable(stored),
   incarnation: incarnationSchema,
-  // Agents of the first version do not say it.
   forgets: v.optional(forgetsSchema, { process: null, host: null }),
   relayLog: v.optional(v.nullable(v.object({ name: stored, file: count })), null),
   origin: stored,
@@ -87,7 +85,6 @@ const messageSchema = v.variant("kind", [
     source: sourceSchema,
     sentAt: number,
     base: v.object({ position: text, origin: text }),
-    // Agents before this field do not say it.
     loaded: v.optional(text, ""),
     skip: v.exactOptional(text),
     logEnd: reason,
@@ -102,13 +99,11 @@ const messageSchema = v.variant("kind", [
     kind: v.literal("heartbeatReply"),
     term: count,
     sentAt: number,
-    // Agents of the first version do not say it.
     listTerm: v.optional(v.nullable(count), null),
     epoch: count,
     refused: reason,
     refusedName: reasonName,
     held: text,
-    // Agents of the first version do not say it, here and in a vote.
     errant: v.optional(v.boolean(), false),
     errantSet: v.exactOptional(text),
     emptied: v.exactOptional(v.boolean()),
@@ -118,10 +113,9 @@ const messageSchema = v.variant("kind", [
     inStep: v.boolean(),
     unapplied,
     unappliedMs,
-    // Agents before this field do not say it.
     applyingMs: v.optional(number, 0),
     trouble,
-    // Agents of the first version do not say it, and acknowledge when they are voters.
+    // An older agent acknowledges whenever it is a voter.
     acknowledges: v.optional(v.boolean(), true),
     purged: v.exactOptional(text),
     source: sourceSchema,
@@ -155,7 +149,6 @@ const messageSchema = v.variant("kind", [
   v.object({
     kind: v.literal("vote"),
     term: count,
-    // Agents of the first version do not say it.
     consented: v.optional(v.boolean(), false),
     membership: membershipSchema,
     held: text,
@@ -241,27 +234,26 @@ export type Decoded =
   | { readonly kind: "decoded"; readonly envelope: Envelope }
   | { readonly kind: "refused"; readonly because: string };
 
-/** The envelope with its version, ready for JSON. */
+/** Adds the version. */
 export function encodeEnvelope(envelope: Envelope): unknown {
   return { version: RAFT_VERSION, ...envelope };
 }
 
-/** Reads an envelope that came over the wire. */
 export function decodeEnvelope(value: unknown): Decoded {
   const version = (value as { readonly version?: unknown } | null)?.version;
   if (typeof version === "number" && version > RAFT_VERSION) {
     const because =
-      `The sender speaks protocol version ${version}, this node up to ${RAFT_VERSION}`;
+      `The sender uses protocol version ${version}, but this node supports only version ${RAFT_VERSION}`;
     return { kind: "refused", because };
   }
   const result = v.safeParse(envelopeSchema, value);
   if (result.success) {
-    // The brands of ids and positions are names only: the texts are what they claim to be.
+    // The brands of ids and positions exist only in the types.
     return { kind: "decoded", envelope: result.output as unknown as Envelope };
   }
   const issue = result.issues[0];
   const path = v.getDotPath(issue) ?? "the message";
   const wanted = issue.expected ?? "something else";
-  const because = `Cannot read the message as "${path}" is ${issue.received}: wanted is ${wanted}`;
+  const because = `Cannot read the message: "${path}" is ${issue.received}, expected ${wanted}`;
   return { kind: "refused", because };
 }

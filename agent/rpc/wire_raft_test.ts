@@ -1,4 +1,4 @@
-/** Messages on the wire, with the longest GTID sets that servers are known to have. */
+/** Encodes and decodes Raft messages with the longest GTID sets seen on real servers. */
 import assert from "node:assert/strict";
 import type { Envelope, Message, VoteReply } from "../../raft/message.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -114,7 +114,7 @@ for (const message of messages) {
   });
 }
 
-Deno.test("a refusal has a name besides its sentence, and an earlier version's has the sentence alone", () => {
+Deno.test("a refusal has a reason name, unless it comes from an older agent", () => {
   const no = { ...reply, granted: "no", refused: "my term is 5 already" } as const;
   for (const message of [{ ...no, refusedName: "term_passed" }, no]) {
     const opened = decodeEnvelope(
@@ -125,11 +125,11 @@ Deno.test("a refusal has a name besides its sentence, and an earlier version's h
   }
 });
 
-Deno.test("a set beyond all measure is refused with its name, its length and the limit", () => {
+Deno.test("an oversized GTID set is refused with its key, its length and the limit", () => {
   const until = "x".repeat(RPC_TEXT_CHARACTERS_MAX + 1);
   const message = { kind: "consent", term: 2, until, vote: null, released: true };
   const params = { version: 1, cluster: "c", from: a, member: "m", to: a, message };
   const decoded = decodeEnvelope(params);
   assert.ok(decoded.kind === "refused");
-  assert.match(decoded.because, /"message\.until" is 1048577: wanted is <=1048576/);
+  assert.match(decoded.because, /"message\.until" is 1048577, expected <=1048576/);
 });

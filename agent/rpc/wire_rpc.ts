@@ -14,10 +14,13 @@ export const RPC_TEXT_CHARACTERS_MAX = 1024 * 1024;
 /** The largest calls carry two or three GTID sets. */
 export const RPC_CALL_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 
-/** Ordinary calls; the larger ones are read a few at a time, so that strangers cannot fill the memory. */
+/**
+ * Larger calls are read only a few at a time, so that unauthenticated clients cannot fill the
+ * memory.
+ */
 export const RPC_SMALL_CALL_BYTES_MAX = 256 * 1024;
 
-/** An answer may carry the status of a node, with its sets and errors. */
+/** A response may carry a node's status, with its GTID sets and errors. */
 export const RPC_ANSWER_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 
 const TEXT_CHARACTERS_MAX = 256;
@@ -26,7 +29,7 @@ const TEXT_CHARACTERS_MAX = 256;
 export const RPC_ERROR_CODES = {
   /** The body is not JSON. */
   parse: -32700,
-  /** JSON, but no call. */
+  /** Valid JSON, but not a call. */
   invalidRequest: -32600,
   methodNotFound: -32601,
   invalidParams: -32602,
@@ -90,7 +93,7 @@ export interface RpcContext {
 }
 
 export type RpcMethod = (params: unknown, context: RpcContext) => Promise<unknown>;
-/** The methods of a node, by full name: `raft.heartbeat`, `node.status`. */
+/** By full name, such as `node.status`. Build them with `serve`. */
 export type RpcMethods = Readonly<Record<string, RpcMethod>>;
 
 export type DecodedCall =
@@ -113,7 +116,6 @@ export type DecodedAnswer =
   }
   | { readonly kind: "undecodable"; readonly because: string };
 
-/** One call as text. */
 export function encodeCall(call: RpcCall): string {
   const { id, method, params, from, cluster, user } = call;
   const sealed = call.sealed ? { sealed: true } : {};
@@ -133,8 +135,8 @@ export function encodeCall(call: RpcCall): string {
 /** An invalid call yields the error to respond with. */
 export function decodeCall(text: string): DecodedCall {
   const document = parseJson(text);
-  if (document === undefined) return wrong("parse", "Body is not JSON", null);
-  if (!isRecord(document)) return wrong("invalidRequest", "Body is not one call", null);
+  if (document === undefined) return invalid("parse", "Body is not JSON", null);
+  if (!isRecord(document)) return invalid("invalidRequest", "Body is not one call", null);
   const { xenon, method, params, from, cluster } = document;
   const id = typeof document.id === "number" && Number.isSafeInteger(document.id)
     ? document.id
@@ -142,15 +144,15 @@ export function decodeCall(text: string): DecodedCall {
   if (typeof xenon === "number" && xenon > RPC_VERSION) {
     const because =
       `The caller uses RPC version ${xenon}, but this node supports only version ${RPC_VERSION}: upgrade it`;
-    return wrong("version", because, id);
+    return invalid("version", because, id);
   }
   if (document.jsonrpc !== "2.0" || xenon !== RPC_VERSION) {
-    return wrong("invalidRequest", "Body is not a call of a known version", id);
+    return invalid("invalidRequest", "Body is not a call of a known version", id);
   }
-  if (id === null) return wrong("invalidRequest", "Call has no number", null);
-  if (!isShortText(method)) return wrong("invalidRequest", "Call names no method", id);
+  if (id === null) return invalid("invalidRequest", "Call has no number", null);
+  if (!isShortText(method)) return invalid("invalidRequest", "Call has no method", id);
   if (!isShortTextOrNull(from) || !isShortTextOrNull(cluster)) {
-    return wrong("invalidRequest", "Members from and cluster must be texts or null", id);
+    return invalid("invalidRequest", '"from" and "cluster" must be strings or null', id);
   }
   const sealed = document.sealed === true;
   const user = isShortText(document.user) ? { user: document.user } : {};
@@ -173,7 +175,7 @@ export function encodeError(
   return JSON.stringify({ jsonrpc: "2.0", id, error });
 }
 
-/** Reads the answer to call `id`. */
+/** Decodes the response to call `id`. */
 export function decodeAnswer(text: string, id: number): DecodedAnswer {
   const document = parseJson(text);
   if (!isRecord(document) || document.jsonrpc !== "2.0") {
@@ -200,7 +202,7 @@ function decodeError(error: Readonly<Record<string, unknown>>): DecodedAnswer {
   return { kind: "error", ...answer, ...(hasReasons ? { reasons } : {}) };
 }
 
-function wrong(name: RpcErrorName, because: string, id: number | null): DecodedCall {
+function invalid(name: RpcErrorName, because: string, id: number | null): DecodedCall {
   return { kind: "error", name, because, id };
 }
 

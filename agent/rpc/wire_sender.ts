@@ -11,7 +11,7 @@ const path = v.pipe(v.string(), v.maxLength(pathLengthMax), v.regex(/^\/[^\p{Cc}
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const sentence = v.pipe(v.string(), v.maxLength(sentenceLengthMax));
 
-/** Where the copy goes: the login, and the folder of xbstream there. */
+/** The ssh login of the receiving host, and the directory of xbstream there. */
 export const destinationSchema = v.object({
   user: word,
   host: word,
@@ -21,19 +21,19 @@ export const destinationSchema = v.object({
 
 /** `backup.check`. */
 export const checkParams = v.object({ destination: destinationSchema });
-/** `backup.send`: begins, and answers at once. */
+/** `backup.send` starts the transfer and responds at once. */
 export const sendParams = v.object({
-  /** Drawn by the joiner; the later calls name it. */
+  /** Chosen by the receiver, which names it in later calls. */
   id: word,
   destination: destinationSchema,
   target: path,
   parallel: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(parallelMax)),
   throttle: count,
 });
-/** `backup.sent` and `backup.stop`. A copy that nobody asks about is given up. */
+/** `backup.sent` and `backup.stop`. The donor aborts a transfer that is no longer polled. */
 export const transferParams = v.object({ id: word });
 
-/** What speaks against a copy, and the version of the donor's tool, null where it has none. */
+/** What blocks a transfer, and the donor's XtraBackup version; null if it is not installed. */
 export const checkedSchema = v.object({
   problems: v.pipe(v.array(sentence), v.readonly()),
   toolVersion: v.nullable(sentence),

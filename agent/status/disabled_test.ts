@@ -12,7 +12,7 @@ import { disabledMessages } from "./disabled.ts";
 
 const off = 'Disabled until "xenon raft enable": this node neither votes nor acknowledges';
 
-/** A member as it stands where "a" leads; "w" is the witness. */
+/** A member's state while "a" is the leader; "w" is the witness. */
 function stateOf(ids: readonly string[]): State {
   const members = ids.map((id) => ({ id, kind: id === "w" ? "witness" : "voter" }));
   const membership = { cluster: "c", epoch: 1, members };
@@ -26,7 +26,7 @@ function stateOf(ids: readonly string[]): State {
   } as unknown as State;
 }
 
-/** What node `id` of these answers, over a server with these facts. */
+/** The status of node `id`, whose server has these facts. */
 function answerOf(id: string, ids: readonly string[], facts: ServerFacts): unknown {
   return snapshot({
     cooldown: null,
@@ -50,7 +50,7 @@ function answerOf(id: string, ids: readonly string[], facts: ServerFacts): unkno
   } as unknown as SnapshotContext);
 }
 
-/** The last sentence after "b" of these was switched off; whoever has no facts does not answer. */
+/** The last message after "b" is disabled. A node without facts is unreachable. */
 async function warned(
   ids: readonly string[],
   servers: Readonly<Record<string, readonly ServerFacts[]>>,
@@ -86,7 +86,7 @@ const waits =
   "Writes are blocked: commits need 1 acknowledgement, and 0 other replicas can acknowledge now";
 const three = "The cluster still has 3 voters: an election needs 2 of the others";
 
-Deno.test("raft disable warns where nobody alive is left to acknowledge", async () => {
+Deno.test("raft disable warns if no replica is left to acknowledge", async () => {
   const ids = ["a", "b", "c"];
   assert.deepEqual(await warned(ids, { c: [healthy] }), { sentence: three, asked: "c" });
   assert.equal((await warned(ids, {})).sentence, waits, "c is dead");
@@ -95,7 +95,7 @@ Deno.test("raft disable warns where nobody alive is left to acknowledge", async 
   assert.equal((await warned(["a", "b", "w"], {})).sentence, waits, "a witness has no data");
 });
 
-Deno.test("raft disable counts all that are needed", async () => {
+Deno.test("raft disable counts all required acknowledgements", async () => {
   const five = ["a", "b", "c", "d", "e"];
   const { sentence } = await warned(five, { c: [healthy] });
   const because =
@@ -105,11 +105,11 @@ Deno.test("raft disable counts all that are needed", async () => {
   assert.equal(more.sentence, "The cluster still has 5 voters: an election needs 3 of the others");
 });
 
-Deno.test("raft disable waits for receivers that are on their way to a new leader", async () => {
+Deno.test("raft disable waits for replicas that are connecting to a new primary", async () => {
   const { sentence, asked } = await warned(["a", "b", "c"], { c: [deaf, healthy] });
   assert.deepEqual([sentence, asked], [three, "cc"]);
 });
 
-Deno.test("raft disable asks nobody where no acknowledgement is needed", async () => {
+Deno.test("raft disable calls no member if no acknowledgement is needed", async () => {
   assert.equal((await warned(["a", "b"], {})).asked, "");
 });

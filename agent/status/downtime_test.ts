@@ -22,7 +22,7 @@ interface Had {
   readonly closed?: boolean;
 }
 
-/** What an open leader knows at a moment; `others` is what b and c told. */
+/** The state of a writable leader; `others` has the replies of b and c. */
 function leading(at: number, own: number, others: readonly [Had, Had]): State {
   const replies = others.map(({ held, unapplied = 0, closed }, index) => [ids[index + 1], {
     held: `${uuid}:1-${held}`,
@@ -43,7 +43,7 @@ function leading(at: number, own: number, others: readonly [Had, Had]): State {
   } as unknown as State;
 }
 
-/** What is said after three seconds of looks at 1000 writes a second. */
+/** The estimate after three seconds of polls at 1000 writes a second. */
 function saidOf(others: (second: number) => readonly [Had, Had]): string | undefined {
   const estimate = new DowntimeEstimator();
   let state = leading(0, 1_000, others(0));
@@ -54,7 +54,7 @@ function saidOf(others: (second: number) => readonly [Had, Had]): string | undef
   return estimate.now(config, state)?.sentence;
 }
 
-Deno.test("followers in step cost an election", () => {
+Deno.test("with caught-up replicas the downtime is one election", () => {
   const inStep = (second: number): [Had, Had] => {
     const held = 1_000 + 1_000 * second;
     return [{ held, unapplied: 3 }, { held: held - 200 }];
@@ -62,7 +62,7 @@ Deno.test("followers in step cost an election", () => {
   assert.equal(saidOf(inStep), "about 1.5 s");
 });
 
-Deno.test("what both followers have to apply is counted at their own pace", () => {
+Deno.test("each replica's relay log is counted at its own apply rate", () => {
   // b applies 400 a second, c 500.
   const behind = (second: number): [Had, Had] => [
     { held: 1_000 + 1_000 * second, unapplied: 600 * second },
@@ -71,7 +71,7 @@ Deno.test("what both followers have to apply is counted at their own pace", () =
   assert.equal(saidOf(behind), "about 4.2 s: c:1 has 2000 received transactions to apply");
 });
 
-Deno.test("a node with priority 0 that lags is waited for, as it alone may hold the last write", () => {
+Deno.test("a lagging node with priority 0 counts, because only it may have the last write", () => {
   const behind = (second: number): [Had, Had] => [
     { held: 1_000 + 1_000 * second },
     { held: 1_000 + 1_000 * second, unapplied: 500 * second + 500, closed: true },
@@ -87,7 +87,7 @@ Deno.test("a node with priority 0 that lags is waited for, as it alone may hold 
   assert.equal(saidOf(inStep), "about 1.5 s");
 });
 
-Deno.test("a follower that has much to receive keeps the new leader waiting", () => {
+Deno.test("a replica that has much to receive delays the new primary", () => {
   const behind = (second: number): [Had, Had] => [
     { held: 1_000 + 1_000 * second },
     { held: 1_000 + 240 * second },
@@ -95,7 +95,7 @@ Deno.test("a follower that has much to receive keeps the new leader waiting", ()
   assert.equal(saidOf(behind), "about 7.6 s: c:1 has 1780 transactions to receive");
 });
 
-Deno.test("an applier that stands still has no end", () => {
+Deno.test("a stalled applier gives the longest estimate", () => {
   const stopped = (second: number): Had => ({
     held: 1_000 + 1_000 * second,
     unapplied: 1_000 * second + 9,
@@ -106,14 +106,14 @@ Deno.test("an applier that stands still has no end", () => {
   );
 });
 
-Deno.test("nothing is said where nobody could take over, or by others", () => {
+Deno.test("there is no estimate on a follower, or without an eligible replica", () => {
   const estimate = new DowntimeEstimator();
   const state = leading(0, 1, [{ held: 1 }, { held: 1 }]);
   assert.equal(estimate.now(config, { ...state, acks: {} } as unknown as State), null);
   assert.equal(estimate.now(config, { ...state, role: "follower" } as unknown as State), null);
 });
 
-Deno.test("a follower tells how long it needs for what it has received, once it has shown its pace", () => {
+Deno.test("a replica reports its apply time once its rate is known", () => {
   const estimate = new DowntimeEstimator();
   const follower = { role: "follower" } as unknown as State;
   const after = (ms: number, unapplied: number) =>

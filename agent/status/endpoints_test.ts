@@ -8,7 +8,7 @@ const leader = { leader: "10.0.0.1:8801", mysql: "10.0.0.1:3306", term: 7 };
 const followed = statusOf({});
 const stopped = statusOf({ receiverRunning: false });
 
-Deno.test("the status of a page is what a load balancer reads, its text is for people", () => {
+Deno.test("each endpoint returns a status code for load balancers and a reason for people", () => {
   const noReplica = (role: string) => ({
     ok: false,
     because: `this node is ${role} and not a healthy replica`,
@@ -32,7 +32,7 @@ Deno.test("the status of a page is what a load balancer reads, its text is for p
   }
 });
 
-Deno.test("Prometheus gets the format that it asks for", () => {
+Deno.test("/metrics has the content type that Prometheus expects", () => {
   const shown = { status: () => followed, leader: () => null, open: () => false };
   assert.deepEqual(endpointsOf(shown, () => "xenon_term 7\n").get("/metrics")?.(), {
     status: 200,

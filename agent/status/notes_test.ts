@@ -26,11 +26,11 @@ const context = {
   leftDown: false,
 } as const;
 
-Deno.test("where nothing is switched off or stopped there is nothing to say", () => {
+Deno.test("there are no notes if nothing is disabled or stopped", () => {
   assert.deepEqual(notesOf(context), []);
 });
 
-Deno.test("a stopped server, kept logs and an unchecked semi-sync are said with every status", () => {
+Deno.test("a stopped server, kept binary logs and a disabled semi-sync check are noted", () => {
   const stopped = { ...freshMemory, stopped: true };
   assert.match(
     notesOf({ ...context, memory: stopped, facts: null })[0] ?? "",
@@ -43,14 +43,14 @@ Deno.test("a stopped server, kept logs and an unchecked semi-sync are said with 
   assert.match(notesOf({ ...context, memory: unchecked })[0] ?? "", /disabled the semi-sync check/);
 });
 
-Deno.test("transactions that only this server has are named", () => {
+Deno.test("errant transactions are noted", () => {
   const memory = { ...freshMemory, errant: "3e11fa47-71ca-11e1-9e33-c80aa9429562:7" };
   assert.deepEqual(notesOf({ ...context, memory }), [
     `the primary lacks the errant transactions 3e11fa47-71ca-11e1-9e33-c80aa9429562:7: see "xenon errant list"`,
   ]);
 });
 
-Deno.test("an open leader whose commits are confirmed too early says so in capitals", () => {
+Deno.test("a primary that confirms commits too early gets a warning in capitals", () => {
   const memory = { ...freshMemory, semiSyncCheck: false };
   for (const change of [{ enabled: false }, { status: false }, { waitForCount: 0 }]) {
     const [note] = notesOf({ ...context, memory, state: leading, facts: semiSync(change) });
@@ -61,7 +61,7 @@ Deno.test("an open leader whose commits are confirmed too early says so in capit
   assert.equal(looseSemiSync(following, semiSync({ enabled: false })), null);
 });
 
-Deno.test("a server that died while the monitor is off is said to need a start", () => {
+Deno.test("a dead server without automatic restart is noted with the start command", () => {
   const [note = ""] = notesOf({ ...context, facts: null, leftDown: true });
   assert.match(note, /restart of MySQL is off.*xenon mysql start/);
 });

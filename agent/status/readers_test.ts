@@ -17,7 +17,7 @@ Deno.test("readers are listed while connected and for ten minutes after, and mem
   assert.deepEqual(tracker.next(gone, [], { members, at: 600_000 }), []);
 });
 
-Deno.test("a member with a former or unknown UUID is no unmanaged replica", () => {
+Deno.test("a member with a former or unknown UUID is not an unmanaged replica", () => {
   const tracker = new ReaderTracker();
   const sessions = [session("repl", "b")];
   assert.deepEqual(tracker.next([], sessions, { members: ["a", null], at: 0 }), []);

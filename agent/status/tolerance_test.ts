@@ -3,7 +3,7 @@ import type { Leader } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { failureTolerance } from "./tolerance.ts";
 
-/** What a member of these tests answers; null when it does not. */
+/** A member's heartbeat reply; null if it is unreachable. */
 type Answer = {
   unfit?: string;
   unfitName?: string;
@@ -15,7 +15,7 @@ type Answer = {
 
 const config = { id: "a", source: { host: "a", port: 3306 }, heartbeatMs: 50, leaseMs: 700 };
 
-/** What the leader `a` says of itself and these others. */
+/** The failure tolerance of leader `a` with these other members. */
 function marginWith(others: Readonly<Record<string, Answer>>) {
   const members = ["a", ...Object.keys(others)].map((id) => {
     return { id, member: id, kind: others[id]?.witness ? "witness" : "voter" };
@@ -53,34 +53,34 @@ const unfit = { unfit: "it is uncertain" };
 const closed = { unfit: "it never takes writes", unfitName: "priority_zero" };
 
 const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number, string]>> = {
-  "all are well": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
-  "one does not answer, whatever it said last": [
+  "all are healthy": [{ b: {}, c: {} }, 1, "3/3 voters healthy; tolerates 1 failure"],
+  "one is unreachable, whatever its last reply was": [
     { b: {}, c: null },
     0,
     "2/3 voters healthy; tolerates no further failure",
   ],
-  "none could lead, and one of them acknowledges": [
+  "none is eligible, and one of them acknowledges": [
     { b: unfit, c: null },
     0,
     "1/3 voters healthy; no lossless failover is possible now",
   ],
-  "one of those that follow has a trouble": [
+  "a replica has a health warning": [
     { b: { trouble: "applier_stopped" }, c: {} },
     0,
     "2/3 voters healthy; tolerates no further failure",
   ],
-  "too few of five could lead": [
+  "too few of five are eligible": [
     { b: {}, c: unfit, d: null, e: null },
     0,
     "2/5 voters healthy; no lossless failover is possible now",
   ],
-  "one of two does not answer": [
+  "one of two is unreachable": [
     { b: null },
     0,
     "ASYNC: two voters replicate asynchronously; " +
     "1/2 voters healthy; no lossless failover is possible now",
   ],
-  "the only server of the others is dead, with the order to acknowledge": [
+  "the only replica is dead while it is set to acknowledge": [
     { b: dead, c: { witness: true, unfit: "a witness holds no data", from: null, silent: true } },
     0,
     "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
@@ -90,27 +90,27 @@ const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number
     0,
     "2/3 voters healthy; commits need 1 acknowledgement, and 0 replicas can acknowledge now",
   ],
-  "one never takes writes, and another one does": [
+  "one replica is never writable, and the other may be": [
     { b: closed, c: {} },
     1,
     "3/3 voters healthy; tolerates 1 failure",
   ],
-  "no other one takes writes": [
+  "no replica may become writable": [
     { b: closed, c: closed },
     0,
     "3/3 voters healthy; no other node may become writable",
   ],
-  "one other of five takes writes": [
+  "only one replica of four may become writable": [
     { b: closed, c: closed, d: closed, e: {} },
     1,
     "5/5 voters healthy; tolerates 1 failure",
   ],
-  "one reads from another server": [
+  "one replicates from another server": [
     { b: { from: "z:3306" }, c: {}, d: {}, e: null },
     1,
     "4/5 voters healthy; tolerates 1 failure",
   ],
-  "one reads from another server, and too few are left": [
+  "one replicates from another server, and too few are left": [
     { b: { from: "z:3306" }, c: {}, d: { silent: true }, e: null },
     0,
     "4/5 voters healthy; commits need 2 acknowledgements, and 1 replica can acknowledge now",
@@ -118,13 +118,13 @@ const tellings: Readonly<Record<string, readonly [Record<string, Answer>, number
 };
 
 for (const [name, [others, losses, sentence]] of Object.entries(tellings)) {
-  Deno.test(`the margin of a leader where ${name}`, () => {
+  Deno.test(`the failure tolerance if ${name}`, () => {
     const margin = marginWith(others);
     assert.deepEqual([margin.losses, margin.sentence], [losses, sentence]);
   });
 }
 
-Deno.test("the margin names each voter that it does not count, and why", () => {
+Deno.test("the failure tolerance names each voter that it does not count, and why", () => {
   const others = { b: unfit, c: null, d: { trouble: "applier_stopped" }, e: {} };
   assert.deepEqual(marginWith(others).reasons, [
     { name: "server_unfit", node: "b" },

@@ -67,7 +67,7 @@ Deno.test("decodeNodeStatus() drops keys that a newer agent added", () => {
   assert.deepEqual(decoded, { kind: "decoded", status });
 });
 
-Deno.test("decodeNodeStatus() names the key that is wrong and what was wanted", () => {
+Deno.test("decodeNodeStatus() names the invalid key and the expected type", () => {
   const wrong = { ...status, mysql: { ...status.mysql, option: "MAYBE" } };
   const decoded = decodeNodeStatus(wrong);
   assert.equal(decoded.kind, "refused");

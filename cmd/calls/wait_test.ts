@@ -24,7 +24,7 @@ function healthy(): Record<string, FakeNode> {
   return Object.fromEntries(guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }]));
 }
 
-/** A cluster that changes while somebody waits: the change happens after so many pauses. */
+/** A cluster that changes after a number of polls. */
 function changing(
   before: Record<string, FakeNode>,
   { after, pauses }: { readonly after: Record<string, FakeNode>; readonly pauses: number },
@@ -53,13 +53,13 @@ Deno.test("waitUntil() ends as soon as the condition holds", async () => {
   assert.equal(gathered?.view.id, leader);
 });
 
-Deno.test("waitUntil() bears an agent of its own that is not there yet", async () => {
+Deno.test("waitUntil() keeps polling while the local agent is down", async () => {
   const { cluster, world } = changing({}, { after: healthy(), pauses: 2 });
   const started = { ...cluster, local: first };
   assert.equal((await waitUntil(started, wait, world)).failed, null);
 });
 
-Deno.test("waitUntil() gives up in time and says what was missing", async () => {
+Deno.test("waitUntil() times out and reports what was missing", async () => {
   const nodes = { ...healthy(), [leader]: { kind: "refusing", because: "no" } } as const;
   const { cluster, world } = changing(nodes, { after: {}, pauses: 1 });
   const { failed, tookMs } = await waitUntil(cluster, wait, world);
@@ -67,7 +67,7 @@ Deno.test("waitUntil() gives up in time and says what was missing", async () => 
   assert.ok(tookMs <= 5000, `${tookMs}`);
 });
 
-Deno.test("cluster status --wait prints the last facts, and fails when the wait was in vain", async () => {
+Deno.test("cluster status --wait prints the last status, and fails after a timeout", async () => {
   const nodes: Record<string, FakeNode> = {
     ...healthy(),
     [first]: { kind: "up", status: statusOf(first, { role: "LEARNER", sentence: "copying" }) },

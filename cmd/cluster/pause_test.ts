@@ -70,7 +70,7 @@ Deno.test("cluster pause lasts an hour by default and at most seven days", async
   }
 });
 
-Deno.test("cluster pause is refused without a leader, and where an agent knows no pause", async () => {
+Deno.test("cluster pause is refused without a primary, or if an agent is too old", async () => {
   const leaderless = await xenon(["cluster", "pause"], { leaderless: true });
   assert.match(leaderless.stderr, /^xenon: Cannot pause failovers without a writable primary\. /);
   const mixed = await xenon(["cluster", "pause"], { old: second });
@@ -78,7 +78,7 @@ Deno.test("cluster pause is refused without a leader, and where an agent knows n
   assert.deepEqual([leaderless.said, mixed.said], [[], []]);
 });
 
-Deno.test("a minority that is silent hears of the pause later, and is named", async () => {
+Deno.test("cluster pause names the unreachable members", async () => {
   const { code, stdout } = await xenon(["cluster", "pause"], { silent: [second] });
   assert.equal(code, 0);
   assert.match(

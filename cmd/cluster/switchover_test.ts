@@ -83,7 +83,7 @@ Deno.test("cluster switchover --dry-run names every reason and changes nothing",
   assert.deepEqual(asked, []);
 });
 
-Deno.test("cluster switchover names lag in seconds, and beside it tables without a key", async () => {
+Deno.test("cluster switchover reports lag in seconds, and tables without a key", async () => {
   const findings = [
     { severity: "warning", name: "keyless_tables", about: "", sentence: "no key: a.b", fix: null },
   ];
@@ -103,7 +103,7 @@ Deno.test("cluster switchover refuses a host that cannot take the virtual IP", a
   assert.match(stderr, /: no eth1; next: mend it/);
 });
 
-Deno.test("cluster switchover refuses before anything stops, with the reason and who could", async () => {
+Deno.test("cluster switchover refuses before any downtime, with the reason and an alternative", async () => {
   const cases: readonly (readonly [string, Place, RegExp])[] = [
     [
       `--to ${second}`,

@@ -2,7 +2,7 @@ import { expectCommands, expectRefusals, nothing } from "../../tests/fakes/expec
 
 const group = "why";
 
-Deno.test("the words of xenon why are understood", () => {
+Deno.test("the arguments of xenon why are parsed", () => {
   expectCommands({
     "why": { group, node: undefined, form: "usual", common: nothing },
     "why 10.0.0.2 -o json": { group, node: "10.0.0.2:8801", form: "json", common: nothing },

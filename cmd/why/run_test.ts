@@ -13,7 +13,7 @@ import { run } from "../run.ts";
 const [first = "", second = "", leader = ""] = guideNodes;
 const known: KnownMembers = { members: guideNodes, voters: guideNodes };
 
-/** What `xenon why` says on the first host; a node without an entry is silent. */
+/** The output of `xenon why` on the first host. A node without an entry is unreachable. */
 async function why(
   nodes: Readonly<Record<string, FakeNode>>,
   words = "",
@@ -32,7 +32,7 @@ function up(id: string, changes: Partial<NodeStatus> = {}): FakeNode {
   return { kind: "up", status: statusOf(id, changes) };
 }
 
-/** A follower that hears no leader, and replicates from none. */
+/** A replica without a leader or a source. */
 function leaderless(id: string, changes: Partial<NodeStatus> = {}): FakeNode {
   const mysql = { ...statusOf(id).mysql, receiverRunning: false };
   return up(id, { leader: "", mysql, ...changes });
@@ -40,14 +40,14 @@ function leaderless(id: string, changes: Partial<NodeStatus> = {}): FakeNode {
 
 const well = { [first]: up(first), [second]: up(second), [leader]: up(leader) };
 
-Deno.test("xenon why answers also where its own agent is dead", async () => {
+Deno.test("xenon why works while the local agent is down", async () => {
   const { code, stdout } = await why({ [second]: up(second), [leader]: up(leader) });
   assert.equal(code, 3);
   assert.match(stdout, new RegExp(`^${leader} is the primary and writable`));
   assert.match(stdout, new RegExp(`What to do\n  ${first}  restore its host`));
 });
 
-Deno.test("xenon why says who is missing where a majority is, from a dead host too", async () => {
+Deno.test("xenon why names the missing voters if the quorum is lost", async () => {
   for (const alive of [first, second]) {
     const { stdout } = await why({ [alive]: leaderless(alive) });
     const others = guideNodes.filter((id) => id !== alive);
@@ -61,7 +61,7 @@ Deno.test("xenon why says who is missing where a majority is, from a dead host t
   }
 });
 
-Deno.test("xenon why claims nothing where nobody answers, and fails where it knows nobody", async () => {
+Deno.test("xenon why reports an unknown state if no agent responds, and fails without a member list", async () => {
   const { code, stdout } = await why({});
   assert.equal(code, 3);
   assert.match(stdout, /^No agent is reachable, so the state of the primary is unknown/);
@@ -70,7 +70,7 @@ Deno.test("xenon why claims nothing where nobody answers, and fails where it kno
   assert.match(unknown.stderr, /Cannot reach the agent/);
 });
 
-Deno.test("xenon why names a wrong secret, and does not take it for a dead agent", async () => {
+Deno.test("xenon why reports a wrong secret as such, not as a dead agent", async () => {
   const because = "its rpc.secret-file differs";
   const refusing: FakeNode = { kind: "refusing", because };
   const all = Object.fromEntries(guideNodes.map((id) => [id, refusing]));
@@ -81,7 +81,7 @@ Deno.test("xenon why names a wrong secret, and does not take it for a dead agent
   }
 });
 
-Deno.test("xenon why lets the node win that holds what the others hold", async () => {
+Deno.test("xenon why predicts that the replica with the most transactions wins", async () => {
   const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
   const holding = (id: string, last: number): FakeNode => {
     const mysql = { ...statusOf(id).mysql, receiverRunning: false };
@@ -96,7 +96,7 @@ Deno.test("xenon why lets the node win that holds what the others hold", async (
   );
 });
 
-Deno.test("xenon why knows the cure by the name of a reason", async () => {
+Deno.test("xenon why derives the remedy from the name of a reason", async () => {
   const unfit = { sentence: "it is disabled by an operator", reasons: [{ name: "disabled" }] };
   const { stdout } = await why({ ...well, [second]: up(second, { role: "IDLE", unfit }) });
   assert.match(stdout, new RegExp(`What to do\n  ${second}  enable it again`));
@@ -114,7 +114,7 @@ Deno.test("xenon why knows the cure by the name of a reason", async () => {
   ]);
 });
 
-Deno.test("xenon why lets another node lead while the leader's disk is full", async () => {
+Deno.test("xenon why suggests a switchover while the primary's disk is full", async () => {
   const sentence = "the disk is nearly full: free some space there";
   const troubles = [{ name: "disk_nearly_full", sentence }];
   const full = (id: string) => why({ ...well, [id]: up(id, { troubles }) });
@@ -122,7 +122,7 @@ Deno.test("xenon why lets another node lead while the leader's disk is full", as
   assert.doesNotMatch((await full(second)).stdout, /switchover/);
 });
 
-Deno.test("xenon why promises no quick successor where all that are left have a trouble", async () => {
+Deno.test("xenon why promises no quick failover if every replica has a health warning", async () => {
   const troubles = [{ name: "agent_login_failed", sentence: "a new login fails: correct passwd" }];
   const troubled = { [first]: up(first, { troubles }), [second]: up(second, { troubles }) };
   const { stdout } = await why({ ...well, ...troubled });
@@ -130,7 +130,7 @@ Deno.test("xenon why promises no quick successor where all that are left have a 
   assert.match((await why({ ...well, [first]: up(first, { troubles }) })).stdout, /within seconds/);
 });
 
-Deno.test("xenon why asks for hosts where one is left of a cluster, or two", async () => {
+Deno.test("xenon why recommends more hosts for one or two voters", async () => {
   for (const voters of [[leader], [second, leader]]) {
     const quorum = { n: voters.length, q: voters.length, k: 0 };
     const status = { members: voters, voters, quorum };
@@ -141,7 +141,7 @@ Deno.test("xenon why asks for hosts where one is left of a cluster, or two", asy
   }
 });
 
-Deno.test("xenon why NODE tells of one node, and refuses a stranger", async () => {
+Deno.test("xenon why NODE explains one node, and refuses a non-member", async () => {
   assert.match(
     (await why(well, second)).stdout,
     new RegExp(`^${second} is a replica of ${leader} and can be`),
@@ -160,7 +160,7 @@ Deno.test("xenon why NODE tells of one node, and refuses a stranger", async () =
   );
 });
 
-Deno.test("xenon why on a host that was left out says so, beside the cluster that went on", async () => {
+Deno.test("xenon why on an evicted host reports the eviction and the remaining cluster", async () => {
   const members = { members: [leader], voters: [leader] };
   const sentence = "Left out: the cluster went on without me";
   const out = up(first, { ...members, sentence, reasons: [{ name: "left_out" }] });

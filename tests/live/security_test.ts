@@ -11,11 +11,12 @@ import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { configureTls, tlsDirectory } from "../../lab/tls.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { describeResult, succeeded } from "../../lib/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { openAgents } from "./agents_lab.ts";
 import { jobLimit, withoutSsh } from "./copy_data_lab.ts";
 import { assertSameData } from "./safety.ts";
 import { SecretSearch } from "./secret_search.ts";
+import { program } from "./lab.ts";
 
 const timeoutMs = 60_000;
 
@@ -42,6 +43,7 @@ Deno.test("TLS and the secret change online, and secrets stay secret", async (te
       assert.deepEqual(await identity(), before, "the term and the mysqld process are unchanged");
     });
   await online("the cluster moves to TLS", enableTls);
+  await online("a workstation needs only an address, the CA and a token", useToken);
   await online("a certificate is renewed, and a foreign one is refused", renewCertificate);
   await online("the secret is rotated between two backups", rotateSecret);
   await test.step("a failover and a rebuild", () => failOverAndRebuild(fixture));
@@ -70,6 +72,22 @@ async function enableTls(fixture: Fixture): Promise<void> {
   using plain = createClient({ secret: secretOf(leader) });
   await assert.rejects(plain.status(leader.id), /requires TLS/);
   assert.ok(await leader.open(), "health checks need no certificate");
+}
+
+async function useToken({ lab, replica }: Fixture): Promise<void> {
+  const token = (await lab.xenon(replica, ["token", "create", "laptop"])).stdoutTail;
+  const status = (agent: string) =>
+    run([...program, "cluster", "status"], {
+      deadlineMs: timeoutMs,
+      env: {
+        XENON_AGENT: agent,
+        XENON_CA_FILE: `${tlsDirectory(replica)}/ca.pem`,
+        XENON_TOKEN: token,
+      },
+    });
+  const result = await status(replica.id);
+  assert.ok(succeeded(result), result.stderrTail);
+  assert.match((await status(`http://${replica.id}`)).stderrTail, /requires TLS/);
 }
 
 async function renewCertificate(fixture: Fixture): Promise<void> {

@@ -12,6 +12,7 @@ import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { skippable } from "../programs.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { program, TemporaryFolder } from "./lab.ts";
+import { createApiClient } from "../../agent/api/client.ts";
 
 /** What its users have on their hosts must go on with every later version. */
 const releases = {
@@ -78,6 +79,7 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
     const leading = await openLeader(lab);
     const rest = [second, leader].filter((node) => node !== leading);
     for (const node of rest) await replaceAgent(lab, node, program);
+    await apiCoversAllMembers(lab, first);
     if (leading !== first) await replaceAgent(lab, leading, program);
     await writesGoOn(ledger);
   });
@@ -87,6 +89,22 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
     assert.deepEqual(await listOf(lab), before);
     await assertNothingLost(lab, ledger);
   });
+}
+
+/** Two new agents are a quorum for tokens, and they answer for an old leader too. */
+async function apiCoversAllMembers(lab: Lab, node: LabNode): Promise<void> {
+  const words = ["--config", node.configPath, "token", "create", "tool"];
+  const created = await run([...program, ...words], { deadlineMs: patienceMs });
+  assert.ok(succeeded(created), created.stderrTail);
+  using api = createApiClient({ agent: `http://${node.id}`, token: created.stdoutTail });
+  const { verdict, members } = await api.cluster();
+  assert.deepEqual([verdict.name, ...members.map(({ answered }) => answered)], [
+    "writes_open",
+    true,
+    true,
+    true,
+  ]);
+  for (const { id } of lab.nodes) assert.equal((await api.node({ node: id })).gtids?.extra, "");
 }
 
 /** The sources of the release, run by the same runtime. */

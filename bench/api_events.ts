@@ -1,0 +1,103 @@
+/**
+ * Measures the API's event stream: the CPU use of the serving agent with 0, 1 and 10 subscribers, and
+ * how long after a new primary becomes writable the stream shows it.
+ *
+ *     deno run -A bench/api_events.ts [--failovers 10] [--seconds 30]
+ */
+import { parseArgs } from "node:util";
+import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { createWorld } from "../cmd/real/world.ts";
+import { Lab } from "../lab/lab.ts";
+import type { LabNode } from "../lab/lab_node.ts";
+import { median } from "../lab/ledger.ts";
+import { pause } from "../lib/real_clock.ts";
+import { type ClusterDocument, createApiClient } from "../mod.ts";
+import { readMeter, useOf } from "./process_use.ts";
+
+const { values: options } = parseArgs({
+  args: Deno.args,
+  options: {
+    program: { type: "string", default: new URL("../dist/xenon", import.meta.url).pathname },
+    failovers: { type: "string", default: "10" },
+    seconds: { type: "string", default: "30" },
+  },
+});
+const healthyMs = 120_000;
+
+const world = createWorld("bench");
+await using lab = new Lab({
+  mysqld: await findMysqld(undefined, world),
+  cacheFolder: templateFolder(world),
+  program: options.program.split(" "),
+  timing: "default",
+  say() {},
+});
+await lab.open();
+const token = (await lab.xenon((await roles()).replica, ["token", "create", "bench"])).stdoutTail;
+
+for (const subscribers of [0, 1, 10]) {
+  const { replica } = await roles();
+  await using _streams = subscribe(replica, subscribers, () => {});
+  const before = readMeter(replica.agentPid ?? 0);
+  await pause(1_000 * Number(options.seconds));
+  const { processorPercent } = useOf([before, readMeter(replica.agentPid ?? 0)]);
+  print(`${subscribers} subscribers: ${processorPercent.toFixed(1)}% of a core`);
+}
+const delays: number[] = [];
+while (delays.length < Number(options.failovers)) {
+  delays.push(await failOver(delays.length % 2 === 1));
+}
+print(`delay of a failover with 10 subscribers: median ${median(delays)} ms (${delays.join(" ")})`);
+
+async function roles() {
+  const primary = await lab.waitWhole(healthyMs) ? await lab.leader() : null;
+  const replica = lab.nodes.find((node) => node !== primary);
+  if (primary === null || replica === undefined) throw new Error("The cluster is not healthy");
+  return { primary, replica };
+}
+
+function subscribe(
+  node: LabNode,
+  count: number,
+  receive: (document: ClusterDocument) => void,
+): AsyncDisposable {
+  const stop = new AbortController();
+  const streams = Array.from({ length: count }, async () => {
+    using client = createApiClient({ agent: `http://${node.id}`, token });
+    for await (const document of client.events({ signal: stop.signal })) receive(document);
+  });
+  return {
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await Promise.all(streams);
+    },
+  };
+}
+
+/** With `frozen` the old primary's agent hangs, as if its host had failed. */
+async function failOver(frozen: boolean): Promise<number> {
+  const { primary, replica } = await roles();
+  let shownAt = Infinity;
+  await using _streams = subscribe(replica, 10, ({ primary: id, verdict }) => {
+    if (id !== primary.id && verdict.name === "writes_open") {
+      shownAt = Math.min(shownAt, performance.now());
+    }
+  });
+  await pause(2_000);
+  if (frozen) primary.signalAgent("SIGSTOP");
+  await primary.signalServer("SIGKILL");
+  const others = lab.nodes.filter((node) => node !== primary);
+  const endsAt = performance.now() + healthyMs;
+  const waiting = () => performance.now() < endsAt;
+  while (waiting() && !(await Promise.all(others.map((node) => node.open()))).includes(true)) {
+    await pause(20);
+  }
+  const writableAt = performance.now();
+  while (waiting() && shownAt === Infinity) await pause(20);
+  if (frozen) primary.signalAgent("SIGCONT");
+  return Math.round(shownAt - writableAt);
+}
+
+function print(line: string): void {
+  Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
+}
