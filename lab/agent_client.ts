@@ -6,10 +6,13 @@ import { callPeer } from "../agent/rpc/call_peer.ts";
 import { readSecretFile } from "../agent/credentials/secrets.ts";
 
 const answerMs = 500;
+/** After a refused login, so that polling does not fill the audit log. */
+const anonymousMs = 10_000;
 
 export abstract class AgentClient {
   /** `host:port` of the agent. */
   readonly id: string;
+  #anonymousUntil = 0;
 
   constructor(id: string) {
     this.id = id;
@@ -22,7 +25,7 @@ export abstract class AgentClient {
 
   /** The agent's status, or null if it does not respond. */
   async status(): Promise<NodeStatus | null> {
-    const path = this.secretFile();
+    const path = performance.now() < this.#anonymousUntil ? null : this.secretFile();
     const secret = path === null
       ? null
       : await readSecretFile(path, "the secret").catch(() => null);
@@ -33,6 +36,7 @@ export abstract class AgentClient {
       if ("ok" in answer) return answer.ok;
       // A test may have given this agent another secret, or require TLS.
       if (answer.failed.kind !== "denied") return null;
+      this.#anonymousUntil = performance.now() + anonymousMs;
     }
     const said = await this.#page("status");
     if (said === null) return null;

@@ -33,7 +33,7 @@ export interface ApiOptions {
   readonly tokensAreCurrent: () => Promise<boolean>;
   readonly audit: Pick<AuditLog, "change" | "deny">;
   /** The OpenAPI document as JSON. */
-  readonly openApi: () => Promise<string>;
+  readonly openApi: () => Promise<Uint8Array>;
 }
 
 interface Call {

@@ -38,7 +38,7 @@ function scene({ quorum = true } = {}) {
       change: (event) => Promise.resolve(void audited.push(event)),
       deny: (event) => void audited.push(event),
     },
-    openApi: () => Promise.resolve("{}"),
+    openApi: () => Promise.resolve(new Uint8Array()),
   });
   async function send(role: string, line: string, body?: unknown) {
     const [method = "", path] = line.split(" ");

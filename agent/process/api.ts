@@ -72,10 +72,10 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
   const cluster = createMembers({ self, clock, peers, methods: () => methods, members, onFault });
   const feed = new Feed({ cluster, clock, date, tls, vip: vip.address, onFault });
   const authenticate = createAuthenticate({ ...parts, tokens, date });
-  let document: Promise<string> | null = null;
+  let document: Promise<Uint8Array> | null = null;
   const openApi = () =>
     document ??= import("../api/openapi.ts").then(({ openApiDocument }) =>
-      JSON.stringify(openApiDocument(parts.version))
+      new TextEncoder().encode(JSON.stringify(openApiDocument(parts.version)))
     );
   const tokensAreCurrent = () => tokens.refresh();
   tokens.start();

@@ -16,12 +16,18 @@ const usualWorkMs = 600_000;
 const usualWaitMs = 60_000;
 
 /** A token in the environment takes precedence over a config file, unless --config names one. */
-export async function openCluster(
+export async function openCluster(common: CommonOptions, around: Surroundings): Promise<Cluster> {
+  const remote = common.config === undefined ? remoteAccess(around.world) : null;
+  return await (remote === null
+    ? openLocalCluster(common, around)
+    : around.programs.openRemote(remote));
+}
+
+/** Ignores a token, for commands that also change this host's files. */
+export async function openLocalCluster(
   common: CommonOptions,
   { world, programs }: Surroundings,
 ): Promise<Cluster> {
-  const remote = common.config === undefined ? remoteAccess(world) : null;
-  if (remote !== null) return await programs.openRemote(remote);
   return await programs.openCluster(await findConfig(world, common.config));
 }
 

@@ -12,7 +12,13 @@ import { clusterIsHealthy, primaryIsWritable } from "../../agent/cluster/conditi
 import { type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { watch } from "../output/watch.ts";
-import { factsDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/open.ts";
+import {
+  factsDeadlineMs,
+  openCluster,
+  openLocalCluster,
+  roundDeadlineMs,
+  waitMs,
+} from "../calls/open.ts";
 import { findConfig } from "../lookup.ts";
 import type { FactsForm } from "../options.ts";
 import type { Cluster, Surroundings, World } from "../ports.ts";
@@ -38,7 +44,8 @@ const views = {
 
 export async function runCluster(command: ClusterCommand, around: Surroundings): Promise<Outcome> {
   const { world } = around;
-  const cluster = await openCluster(command.common, around);
+  const isLocal = command.kind === "leave" || command.kind === "readdress";
+  const cluster = await (isLocal ? openLocalCluster : openCluster)(command.common, around);
   const show = (facts: Facts, { form }: { readonly form: FactsForm }) =>
     printFacts(facts, { form, world });
   switch (command.kind) {
