@@ -1,6 +1,6 @@
 /**
- * What depends on the release of a server, in one table: which one brought it, which one took it away, and
- * where MySQL's documents or sources say so. Whoever needs one of these asks `has`, and compares no version.
+ * The features that depend on the MySQL version, with the releases that added and removed each and
+ * a reference. Other code calls `has` instead of comparing versions.
  */
 import { atLeast, type Version } from "./version.ts";
 
@@ -9,7 +9,7 @@ type Release = `${number}.${number}.${number}`;
 interface Span {
   /** The first release that has it. */
   readonly from: Release;
-  /** The first release that has it no more. */
+  /** The first release without it. */
   readonly until?: Release;
   readonly source: string;
 }
@@ -40,7 +40,7 @@ const spans = {
   "RESET MASTER": gone,
   "SET PERSIST": { from: "8.0.11", source: "manual, Persisted System Variables" },
 
-  // Words within statements.
+  // Clauses and limits.
   "GET_SOURCE_PUBLIC_KEY": { from: "8.0.4", source: `${notes("8.0.4")}, as GET_MASTER_PUBLIC_KEY` },
   "RETAIN CURRENT PASSWORD": { from: "8.0.14", source: notes("8.0.14") },
   "attributes of accounts": { from: "8.0.21", source: notes("8.0.21") },
@@ -127,9 +127,9 @@ export type Capability = keyof typeof spans;
 
 export const capabilities = Object.keys(spans) as readonly Capability[];
 
-/** Does a server of this version have it? */
-export function has(version: Version, word: Capability): boolean {
-  const { from, until }: Span = spans[word];
+/** Whether a server of this version has the capability. */
+export function has(version: Version, capability: Capability): boolean {
+  const { from, until }: Span = spans[capability];
   return isFrom(version, from) && (until === undefined || !isFrom(version, until));
 }
 

@@ -9,7 +9,7 @@ function version(text: string): Version {
   return read.version;
 }
 
-Deno.test("has() knows from which release on and until which", () => {
+Deno.test("has() respects the releases that add and remove a feature", () => {
   const known = (word: typeof capabilities[number]) =>
     ["5.7.44", "8.0.21", "8.0.22", "8.3.0", "8.4.0", "9.7.4"].filter((one) =>
       has(version(one), word)

@@ -1,8 +1,10 @@
 /**
- * The MySQL beside an agent, as operations: look, freeze, promote, fence, follow and what a leader needs.
+ * The agent's operations on its local MySQL server: poll, stop the receiver, promote, demote,
+ * fence, replicate, and reconcile a primary.
  *
- * Decisions are the plans' (`plan*.ts`). Here they meet connections, deadlines and one another: all
- * changes go through one queue, a fence ends whatever is in it, and nothing given up is forgotten.
+ * The pure functions in `plans/` decide which statements to run, and `operations/` runs them. This
+ * file serializes the operations: all changes go through one queue, a fence aborts whatever is in
+ * the queue, and abandoned statements are killed before the next change.
  */
 import { Administration } from "./accounts/administration.ts";
 import { AdoptingPrimary } from "./operations/adopt_primary.ts";
@@ -52,23 +54,22 @@ import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
 import { busy, settledRound, WorkQueue } from "./operations/work_queue.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
-/** A marker of upkeep that is not acknowledged by then goes on waiting without the queue. */
-const upkeepMs = 1_000;
-/** Longer than it takes to switch semi-sync off and to begin following, as a leader does that handed over. */
+/** A reconciliation commit that is not acknowledged within this time stops blocking the queue. */
+const reconcileCommitMs = 1_000;
+/** Enough for a demoted primary to turn semi-sync off and start replicating. */
 const finishMs = 3_000;
 
-/** The database port over real connections. */
+/** The agent's `Database` port over real connections. */
 export function createDatabase(settings: DatabaseSettings): MysqlDatabase {
   return new MysqlDatabase(settings);
 }
 
-/** One server, as its agent sees and changes it. */
 export class MysqlDatabase implements AsyncDisposable {
-  /** What an operator asks of this server besides the protocol. */
+  /** Operator commands outside the election protocol. */
   readonly administration: Administration;
-  /** What others need to copy this server. */
+  /** The donor side of a clone. */
   readonly cloning: CloneDonor;
-  /** New logins that prove what a failover needs: of others here, and of this agent everywhere. */
+  /** Temporary accounts and login probes, which verify the logins that a failover needs. */
   readonly trials: TemporaryAccounts;
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
@@ -80,15 +81,15 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #log: BinaryLogEnd;
   readonly #queue = new WorkQueue();
   readonly #request = new DemoteRequest();
-  /** How many changes the queue had seen when these facts were read. */
+  /** The queue's change counter at the time each set of facts was read. */
   readonly #readAt = new WeakMap<ServerFacts, number>();
   #facts: ServerFacts | null = null;
-  /** The last look that was asked for. */
-  #told: ServerFacts | null = null;
+  /** The last facts that `look` returned to the agent. */
+  #lastPoll: ServerFacts | null = null;
   #followerSysvars: string | null = null;
-  #brakes = false;
+  #throttled = false;
   #fencing: Promise<FenceResult> | null = null;
-  /** Aborted by the next fence, for what goes beside the queue. */
+  /** Aborted by the next fence; for work that bypasses the queue. */
   #unfenced = new AbortController();
 
   constructor(settings: DatabaseSettings) {
@@ -105,20 +106,20 @@ export class MysqlDatabase implements AsyncDisposable {
       ...own,
       unfenced: () => this.#unfenced.signal,
       queued: (name, statements) => this.#change(name, {}, (runner) => runner.run(statements)),
-      facts: () => this.#lookOver("look"),
+      facts: () => this.#readFacts("look"),
     };
     const { endpoint: { user: agentUser }, replication: { user: replicationUser } } = settings;
     this.administration = new Administration({ ...parts, agentUser, replicationUser });
     this.cloning = new CloneDonor(parts);
     const changed: TemporaryAccountsParts["changed"] = (name, work) =>
-      this.#change(name, {}, async (runner) => work(runner, await this.#lookOver("work")));
+      this.#change(name, {}, async (runner) => work(runner, await this.#readFacts("work")));
     this.trials = new TemporaryAccounts({ ...settings, ...parts, changed });
     const adopting = {
       ...parts,
       changed,
       accounts: this.#accounts,
       logins: this.logins,
-      facts: () => this.#lookOver("work"),
+      facts: () => this.#readFacts("work"),
       follow: (following: Following, facts: ServerFacts) => this.follow(following, facts),
       leaderSysvars: () => settings.leaderSysvars,
     };
@@ -128,46 +129,51 @@ export class MysqlDatabase implements AsyncDisposable {
     };
   }
 
-  /** Reads all facts; about 4 ms on an idle server. Never rejects. */
+  /** Polls the server; about 4 ms when it is idle. Never rejects. */
   async look(deadlineMs: number): Promise<PollResult> {
     const late = () => latePoll(deadlineMs);
     const parts = { sessions: this.#sessions, log: this.#log };
-    const looking = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
+    const poll = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
     try {
-      const facts = await within(deadlineMs, this.#lookOver("look", deadlineMs), late);
-      this.#told = facts;
+      const facts = await within(deadlineMs, this.#readFacts("look", deadlineMs), late);
+      this.#lastPoll = facts;
       this.#sessions.warm();
-      const stalled = this.#sessions.stalls.since(looking.begunAt);
+      const stalled = this.#sessions.stalls.since(poll.begunAt);
       const connection = await this.#sessions.get("look");
       const entering = await replicasCanLogIn(facts, connection, this.#settings.statementMs);
       return { kind: "seen", facts, stalled, replicasEnter: entering };
     } catch (error) {
-      return explainPollFailure(error, looking);
+      return explainPollFailure(error, poll);
     }
   }
 
-  /** Stops the receiver and gives the held set, read afterwards. An open server is fenced first. */
+  /**
+   * Stops the receiver, then returns the executed plus retrieved GTID set. Fences a writable server
+   * first.
+   */
   async freeze(wish: { readonly until: string; readonly untilMs: number }): Promise<string> {
     const endsAt = this.#settings.now() + wish.untilMs;
     const first = await this.#freezeOnce({ ...wish, endsAt });
     if (first.kind === "held") return first.set;
     const fenced = await this.fence(this.#settings.fenceMs);
     if (fenced.kind === "mustKill") {
-      throw new Error(`Cannot freeze: ${first.because}; SQL cannot close it: ${fenced.because}`);
+      throw new Error(
+        `Cannot stop the receiver: ${first.because}; fencing by SQL failed: ${fenced.because}`,
+      );
     }
     const second = await this.#freezeOnce({ ...wish, endsAt });
     if (second.kind === "held") return second.set;
-    throw new Error(`Cannot freeze: ${second.because}`);
+    throw new Error(`Cannot stop the receiver: ${second.because}`);
   }
 
-  /** Opens the server for a term: the whole promotion, verified. */
+  /** Promotes the server to primary for a term, and verifies the result. */
   async promote(wish: PromoteRequest, scope: Leadership): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: wish.progress };
     this.#followerSysvars = null;
     this.#accounts.forget();
     await this.#change("promote", { patience, scope }, async (runner) => {
       const work = await this.#sessions.get("work");
-      const run = () => this.#lookOver("work");
+      const run = () => this.#readFacts("work");
       await runPromotion({
         ...wish,
         runner,
@@ -184,19 +190,22 @@ export class MysqlDatabase implements AsyncDisposable {
           xaPending: 0,
         },
         accounts: this.#accounts,
-        look: () => runner.guarded(work, { what: "look at the server", run }),
+        look: () => runner.guarded(work, { what: "read the server status", run }),
         statementMs: this.#settings.statementMs,
       });
     });
   }
 
-  /** Closes the server at any price, within the deadline, or says that only SIGKILL can. */
+  /** Makes the server read-only within the deadline, or reports that it must be killed. */
   fence(deadlineMs: number): Promise<FenceResult> {
     this.#fencing ??= this.#fence(deadlineMs).finally(() => this.#fencing = null);
     return this.#fencing;
   }
 
-  /** Closes an open server for a switchover and gives its executed set; reopens it when it cannot. */
+  /**
+   * Demotes the primary for a switchover and returns `gtid_executed`. On failure it is writable
+   * again.
+   */
   async close(deadlineMs: number, scope: Leadership): Promise<string> {
     const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
     const work = (_: StatementRunner, signal: AbortSignal) =>
@@ -205,22 +214,23 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /**
-   * Switches semi-sync off behind a planned close, while the candidate still reads here: its leaving wakes
-   * the thread for which that waits, and it may need this server's acknowledgements at once. Never rejects.
+   * Turns semi-sync off after a demotion, while the candidate is still connected. The statement
+   * waits for the ack receiver thread, which the candidate's disconnect wakes up, and the new
+   * primary may need this server's acknowledgements immediately. Never rejects.
    */
   async release(): Promise<void> {
     try {
       await this.#change("release", {}, async (runner) => {
-        const facts = await this.#lookOver("work");
+        const facts = await this.#readFacts("work");
         const closed = facts.superReadOnly && facts.readOnly && facts.owned === "";
         if (closed) await runner.run(semiSync(facts, 0));
       });
     } catch {
-      // Nobody waits for it: whoever follows sees to it again.
+      // Best effort: `follow` turns it off in any case.
     }
   }
 
-  /** One round of following; nothing is sent when all is well. */
+  /** Reconciles a replica once. Sends no statement if it is already configured correctly. */
   async follow(wish: Following, facts: ServerFacts): Promise<Round> {
     const { followerSysvars } = this.#settings;
     const sysvarsDue = wish.source !== null && this.#followerSysvars !== sqlOf(followerSysvars);
@@ -234,9 +244,9 @@ export class MysqlDatabase implements AsyncDisposable {
     }
     if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
     const warnings: string[] = [];
-    const warn = (sentence: string) => void warnings.push(sentence);
+    const warn = (message: string) => void warnings.push(message);
     return await this.#change("follow", { warn }, async (runner) => {
-      const seen = fresh ? facts : await this.#lookOver("work");
+      const seen = fresh ? facts : await this.#readFacts("work");
       const user = isOwn || wish.mayShareAccount !== true
         ? own
         : await this.#accounts.login(wish.replica, seen);
@@ -250,14 +260,14 @@ export class MysqlDatabase implements AsyncDisposable {
         await runner.run(plan.statements);
         if (wish.source !== null) this.#channel.told(plan, { ...wish.source, user });
       }
-      for (const sentence of warnings) this.#settings.warn?.(sentence);
+      for (const message of warnings) this.#settings.warn?.(message);
       return { settled: plan.kind === "done", because: warnings[0] ?? null };
     });
   }
 
   /**
-   * One round of a leader's upkeep: its settings, accounts, the forgotten source, lower markers. A server
-   * that goes on confirming commits that nobody else has is fenced.
+   * Reconciles the primary once: settings, replication accounts, stale source settings and missing
+   * term markers. Fences a server that keeps committing without acknowledgements.
    */
   async settle(wish: PrimaryGoal, facts: ServerFacts): Promise<Round> {
     const fresh = this.#isFresh(facts);
@@ -265,12 +275,12 @@ export class MysqlDatabase implements AsyncDisposable {
     if (known && fresh && isReconciled(facts, wish, this.#events)) return this.#events.round;
     if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
     let because: string | null = null;
-    const warn = (sentence: string) => void (because = sentence);
+    const warn = (message: string) => void (because = message);
     const { mustClose, ...round } = await this.#change(
       "settle",
       { warn },
       async (runner, signal) => {
-        const seen = fresh ? facts : await this.#lookOver("work");
+        const seen = fresh ? facts : await this.#readFacts("work");
         const parts = { runner, signal, wish, accounts: this.#accounts, events: this.#events };
         return await reconcile(parts, seen);
       },
@@ -280,34 +290,36 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /**
-   * Changes how many acknowledgements commits need and cuts off a replica, then proves it by a commit.
+   * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */
   async arrange(wish: WaitCountChange, scope: Leadership): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
     await this.#change("arrange", { patience, scope }, async (runner) => {
-      const facts = await this.#lookOver("work");
+      const facts = await this.#readFacts("work");
       const work = await this.#sessions.get("work");
       if (wish.cutOff !== null) this.#accounts.forget();
       await changeWaitCount({ ...this.#settings, runner, work, facts }, wish);
     });
   }
 
-  /** Slows commits down for a successor that is behind, or ends that. */
+  /** Turns commit throttling on or off. It lets a lagging switchover candidate catch up. */
   async brake(wanted: boolean, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
-    this.#brakes ||= wanted;
+    this.#throttled ||= wanted;
     await this.#change("brake", {}, (runner) => runner.run(throttleCommits(facts, wanted)));
-    this.#brakes = wanted;
+    this.#throttled = wanted;
   }
 
-  /** Ends other agents' work, and makes a server that does not lead ready; once for each of its runs. */
+  /**
+   * Kills sessions of earlier agents and prepares a replica for failover. Once per mysqld process.
+   */
   async prepare(leads = false): Promise<void> {
     this.#followerSysvars = null;
     await this.#sessions.open();
     await this.#change("prepare", {}, async (runner) => {
       await killOtherAgents(this.#sessions, this.#settings.statementMs);
-      if (leads) return await runner.run(persistReadOnly(await this.#lookOver("work")));
+      if (leads) return await runner.run(persistReadOnly(await this.#readFacts("work")));
       await this.trials.sweep(runner);
-      const facts = await this.#lookOver("work");
+      const facts = await this.#readFacts("work");
       const work = await this.#sessions.get("work");
       await runPreparation({ ...this.#settings, runner, work }, facts);
       this.#channel.prepared();
@@ -315,8 +327,8 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /**
-   * Commits an empty transaction on a fresh connection. It goes beside the queue, because what it
-   * releases may be the very commit that the queue waits for.
+   * Commits an empty transaction on a new connection. It bypasses the queue, because the commit
+   * that it releases may be the one that blocks the queue.
    */
   nudge(deadlineMs: number): Promise<void> {
     const runner = (signal: AbortSignal) => this.#runner({ signal });
@@ -324,27 +336,30 @@ export class MysqlDatabase implements AsyncDisposable {
     return commitNoop({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
   }
 
-  /** Lets so many more connections in where all are taken, until the server's next start. */
+  /** Raises max_connections by `more` if the limit is reached. The change is not persisted. */
   makeRoom(more: number): Promise<number | null> {
     return raiseConnections(this.#sessions, { more, deadlineMs: this.#settings.statementMs });
   }
 
-  /** Lets what is under way come to its end: a server that is stopped during START REPLICA never ends. */
+  /** Waits for the queue to drain. A server that is shut down during START REPLICA hangs. */
   finish(): Promise<void> {
     return endOf(this.#queue.run("finish", () => Promise.resolve()), finishMs);
   }
 
-  /** Has the server told to stop between two operations, and closes the connections that it would wait for. */
+  /**
+   * Calls `stop` between two operations, then closes the connections that would delay the shutdown.
+   */
   letGo(stop: () => Promise<void>): Promise<void> {
     return this.#queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // An agent that handed over in order to end takes no further look.
-    const unbrake = async () => await this.brake(false, await this.#lookOver("look"));
-    if (this.#brakes) await endOf(unbrake(), finishMs);
+    // An agent that switches over in order to exit does not poll again, so throttling is removed
+    // here.
+    const unthrottle = async () => await this.brake(false, await this.#readFacts("look"));
+    if (this.#throttled) await endOf(unthrottle(), finishMs);
     await this.finish();
-    this.#queue.pause(new Error("Cannot go on as the agent ends"));
+    this.#queue.pause(new Error("Canceled because the agent is shutting down"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();
   }
@@ -353,7 +368,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const running = this.#queue.running;
     this.#unfenced.abort();
     this.#unfenced = new AbortController();
-    this.#queue.pause(new Error("Cannot go on: the server is being fenced"));
+    this.#queue.pause(new Error("Canceled because the server is being fenced"));
     if (running) this.#sessions.abandonWork();
     else this.#sessions.abandonFresh();
     this.#followerSysvars = null;
@@ -369,13 +384,13 @@ export class MysqlDatabase implements AsyncDisposable {
   #freezeOnce(wish: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
     return this.#change("freeze", {}, async (runner) => {
       const work = await this.#sessions.get("work");
-      const base = this.#facts ?? await this.#lookOver("work");
-      const parts = { runner, work, log: this.#log, base, told: this.#told };
+      const base = this.#facts ?? await this.#readFacts("work");
+      const parts = { runner, work, log: this.#log, base, told: this.#lastPoll };
       return await freezeOnce({ ...this.#settings, ...parts }, wish);
     });
   }
 
-  /** Runs an operation in the queue, after the end of all abandoned statements was seen. */
+  /** Runs an operation in the queue, once all abandoned statements are confirmed dead. */
   #change<T>(
     name: string,
     options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: Leadership },
@@ -396,14 +411,14 @@ export class MysqlDatabase implements AsyncDisposable {
     return new StatementRunner({
       sessions: this.#sessions,
       statementMs,
-      patience: { kind: "bounded", deadlineMs: upkeepMs },
+      patience: { kind: "bounded", deadlineMs: reconcileCommitMs },
       warn,
       ...(timing === undefined ? {} : { timing }),
       ...options,
     });
   }
 
-  async #lookOver(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
+  async #readFacts(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
     const readAt = this.#queue.changes;
     const connection = await this.#sessions.get(name, deadlineMs);
     const from = { connection, log: this.#log, sessions: this.#sessions };
@@ -417,7 +432,7 @@ export class MysqlDatabase implements AsyncDisposable {
     return facts;
   }
 
-  /** Facts that were read before the last change may be refuted by it. */
+  /** False if the server was changed after these facts were read. */
   #isFresh(facts: ServerFacts): boolean {
     return this.#readAt.get(facts) === this.#queue.changes;
   }

@@ -1,4 +1,4 @@
-/** What the database port is made from, what it is asked and what it answers. */
+/** The settings, requests and results of `MysqlDatabase`. */
 
 import type { Endpoint } from "./client/client.ts";
 import type { DatabaseErrorKind } from "./client/client_error.ts";
@@ -9,42 +9,42 @@ import type { ReplicationThreads } from "./replication/threads.ts";
 import type { SourceTransport } from "./replication/source_tls.ts";
 import type { Sysvars } from "./sql/sysvars.ts";
 
-/** Read each where it is used: the limits and the variables may change while the agent runs. */
+/** Read each field at the point of use: a config reload can change timeouts and variables. */
 export interface DatabaseSettings {
-  /** Where the server is, and the account of the agent. */
+  /** The server's address and the agent's account. */
   readonly endpoint: Endpoint;
-  /** Reads the password again; true when it was written since the last time. */
+  /** Rereads the password file; true if it was modified since the last read. */
   readonly renewPassword?: () => Promise<boolean>;
-  /** Name and password of which the accounts of the replicas are made. */
+  /** The base name and the password of the replication accounts. */
   readonly replication: {
     readonly user: string;
     readonly password: string;
-    /** TLS wherever the source offers it, unless given. */
+    /** By default, TLS is used if the source offers it. */
     readonly transport?: SourceTransport;
   };
   readonly leaderSysvars: Sysvars;
   readonly followerSysvars: Sysvars;
-  /** Limit for connecting and logging in. */
+  /** Timeout for connecting and logging in. */
   readonly connectMs: number;
-  /** Limit of a statement that normally takes a millisecond. */
+  /** Timeout for a statement that normally takes a millisecond. */
   readonly statementMs: number;
-  /** Limit of the fence that a freeze or an arrangement needs by itself. */
+  /** Timeout for a fence that `freeze` or `settle` starts. */
   readonly fenceMs: number;
-  /** What a fence does with commits that wait for an acknowledgement; released unless given. */
+  /** What a fence does with commits that wait for an acknowledgement; "released" by default. */
   readonly waiting?: Waiting;
   /** Monotonic milliseconds. */
   readonly now: () => number;
-  /** A connection that is kept open was closed by the server. */
+  /** Called when the server closes a persistent connection. */
   readonly lost?: () => void;
   /** Tracks which replication threads an operator stopped. */
   readonly threads?: ReplicationThreads;
-  /** Hears of settings of the operator that the server refused. */
+  /** Called when the server rejects an operator-configured setting. */
   readonly warn?: (sentence: string) => void;
-  /** Hears how many milliseconds each statement took. */
+  /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
 }
 
-/** What came of one look; see the port `Database` of the agent. */
+/** The result of one poll; see `Database` in agent/ports.ts. */
 export type PollResult =
   | {
     readonly kind: "seen";
@@ -64,26 +64,28 @@ export interface PromoteRequest {
   readonly clusterUuid: string;
   readonly term: number;
   readonly k: number;
-  /** GTID set that the voters were told; must be executed before anything is opened. */
+  /**
+   * The GTID set reported to the voters. It must be executed before the server becomes writable.
+   */
   readonly held: string;
-  /** Who may replicate from here, this server itself too: it may follow one day. */
+  /** The nodes that need a replication account, including this one. */
   readonly replicas: readonly ReplicaName[];
-  /** Fulfilled when the server may be opened; nothing that others could see is written before. */
+  /** Resolves when the server may become writable. No replicated write happens before that. */
   readonly allowed?: Promise<void>;
-  /** All but the opening: read_only stays ON. */
+  /** Performs every step except the last: read_only stays ON. */
   readonly staysClosed?: boolean;
-  /** Called when clients may write; only a last look at the server is still to come. */
+  /** Called once clients can write, before the final verification. */
   readonly admitted?: () => void;
-  /** One sentence a step: "wait until 12 received transactions are applied". */
+  /** Receives one message per step. */
   readonly progress: (sentence: string) => void;
 }
 
 export interface Following {
   readonly source: { readonly host: string; readonly port: number } | null;
   readonly acknowledge: boolean;
-  /** As whom this server logs in there. */
+  /** Determines this server's replication account. */
   readonly replica: ReplicaName;
-  /** Whose accounts a promotion here would look after. */
+  /** The nodes whose accounts a promotion of this server would need. */
   readonly replicas?: readonly ReplicaName[];
   /** The cluster may date from version 0.1.0, whose members shared one account. */
   readonly mayShareAccount?: boolean;
@@ -93,38 +95,41 @@ export interface Following {
   readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 
-/** What a round of upkeep came to. */
+/** The result of one reconciliation. */
 export interface Round {
   readonly settled: boolean;
   readonly because: string | null;
-  /** What was done to an open leader that somebody had changed: one sentence for the log. */
+  /** A log message if an external change to the primary was reverted. */
   readonly mended?: string;
 }
 
-/** What an operation of a leader belongs to. */
+/** Ties an operation to one leadership term. */
 export interface Leadership {
-  /** Aborted when the leadership is over. */
+  /** Aborted when the leadership ends. */
   readonly signal: AbortSignal;
   /**
-   * Asked right before each statement: does the run of the server that was elected go on? A process
-   * that was frozen in between may hold a connection to the next run, which must not be opened.
+   * Checked before each statement: whether the elected mysqld process is still running. After a
+   * pause, the agent may be connected to a restarted server, which must not be made writable.
    */
   readonly entitled: () => boolean;
 }
 
-/** What an open leader is kept at. */
+/** The desired state of the primary. */
 export interface PrimaryGoal {
   readonly clusterUuid: string;
   readonly term: number;
-  /** Acknowledgements that commits need; null leaves the settings as they are. */
+  /** The semi-sync wait count; null leaves the settings unchanged. */
   readonly k: number | null;
-  /** Who may replicate from here. */
+  /** The nodes that need a replication account. */
   readonly replicas: readonly ReplicaName[];
-  /** It only keeps the data for the next leader: new members need their accounts, and no more is done. */
+  /** A read-only leader that only holds the data for a successor. Only accounts are maintained. */
   readonly staysClosed?: boolean;
 }
 
 export type FenceResult =
   | { readonly kind: "closed" }
-  /** SQL cannot close this server, or not in time: SIGKILL is what remains. `answers`: it was not late. */
+  /**
+   * SQL cannot fence this server in time, so it needs SIGKILL. `answers`: the server was
+   * responsive.
+   */
   | { readonly kind: "mustKill"; readonly because: string; readonly answers?: true };

@@ -1,6 +1,5 @@
-/** Versions of the server: read, compared, and refused where this program cannot manage them. */
+/** Parses and compares MySQL versions, and rejects unsupported servers. */
 
-/** A version of a MySQL server this program can speak to. */
 export interface Version {
   readonly major: number;
   readonly minor: number;
@@ -14,19 +13,19 @@ export type VersionRead =
   | { readonly ok: true; readonly version: Version }
   | { readonly ok: false; readonly because: string };
 
-/** WAIT_FOR_EXECUTED_GTID_SET and super_read_only are in every release from here on. */
+/** The first release with both WAIT_FOR_EXECUTED_GTID_SET and super_read_only. */
 const oldest = [5, 7, 9] as const;
 
-/** Reads `@@version`, or the `--version` line of the server program. MariaDB and old servers are refused. */
+/** Parses `@@version` or the output of `mysqld --version`. Rejects MariaDB and old servers. */
 export function parseVersion(text: string): VersionRead {
   const shown = text.trim().slice(0, 80);
   if (/mariadb/i.test(text)) {
     return refuse(
-      `"${shown}" is MariaDB, whose GTIDs are of another kind: MySQL 5.7, 8.x or 9.x is needed`,
+      `"${shown}" is MariaDB, whose GTIDs are incompatible: MySQL 5.7, 8.x or 9.x is required`,
     );
   }
   const match = /(?:^|\bVer )(\d+)\.(\d+)\.(\d+)/.exec(text.trim());
-  if (match === null) return refuse(`"${shown}" is no MySQL version`);
+  if (match === null) return refuse(`"${shown}" is not a MySQL version`);
   const version: Version = {
     major: Number(match[1]),
     minor: Number(match[2]),

@@ -24,8 +24,8 @@ const refused: readonly (readonly [string, RegExp])[] = [
   ["5.5.5-10.11.6-MariaDB", /is MariaDB/],
   ["5.6.51", /too old: 5\.7\.9 or newer/],
   ["5.7.8-rc", /too old/],
-  ["nonsense", /no MySQL version/],
-  ["", /no MySQL version/],
+  ["nonsense", /not a MySQL version/],
+  ["", /not a MySQL version/],
 ];
 
 for (const [text, wanted] of refused) {

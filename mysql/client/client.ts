@@ -1,9 +1,9 @@
 /**
- * One connection to a MySQL server, with a deadline on everything.
+ * One connection to a MySQL server, with a timeout on every call.
  *
- * A statement that gets no answer in time closes the socket the hard way: only then does its
- * promise end and nothing keeps the process alive. The server may go on with such a statement, so
- * whoever cares ends it from a second connection and sees it gone (`killAndVerify`).
+ * A timeout destroys the socket, which is the only way to settle the statement's promise and let
+ * the process exit. The server may keep executing the statement; use `killAndVerify` on a second
+ * connection if that matters.
  */
 
 import type { Socket } from "node:net";
@@ -15,7 +15,7 @@ import { after, pause } from "../../lib/real_clock.ts";
 export type { ConnectOptions, Endpoint } from "./client_wire.ts";
 
 export interface QueryOptions {
-  /** Limit from the call to the whole answer, the wait behind other statements included. */
+  /** Covers the whole call, including the wait behind earlier statements. */
   readonly deadlineMs: number;
   /** Values for the question marks in the statement. */
   readonly values?: readonly Value[];
@@ -24,8 +24,8 @@ export interface QueryOptions {
 export type Value = string | number | bigint | boolean | null | Uint8Array;
 
 /**
- * One row: column name to value. BIGINT and DECIMAL columns are texts whatever their value, and so
- * are numeric system variables, dates and JSON; smaller numbers are numbers; binary ones are bytes.
+ * Column name to value. BIGINT, DECIMAL, numeric system variables, dates and JSON are strings.
+ * Smaller numeric types are numbers, and binary types are bytes.
  */
 export type Row = Readonly<Record<string, string | number | null | Uint8Array>>;
 
@@ -33,20 +33,20 @@ export interface ChangeResult {
   readonly affectedRows: number;
 }
 
-/** More statements than this waiting on one connection mean that somebody forgot to wait. */
+/** More queued statements than this indicate a missing await. */
 const queueMax = 32;
-/** A polite goodbye may take this long, then the socket is closed anyway. */
+/** Timeout for COM_QUIT, after which the socket is destroyed. */
 const closeMs = 200;
 
 /** A connection to one server. It runs one statement at a time, in the order of the calls. */
 export class Connection implements AsyncDisposable {
-  /** The server's number for this session, as in SHOW PROCESSLIST and KILL. */
+  /** The session ID, as in SHOW PROCESSLIST and KILL. */
   readonly id: number;
-  /** Where it leads: a socket path or host:port. */
+  /** A socket path or host:port. */
   readonly target: string;
-  /** Does the server take TLS, whether this connection uses it or not? */
+  /** Whether the server supports TLS, even if this connection does not use it. */
   readonly offersTls: boolean;
-  /** Settled when the socket is closed, by whichever side. It is never rejected. */
+  /** Resolves when either side closes the socket. */
   readonly closed: Promise<void>;
   readonly #wire: WireConnection;
   readonly #socket: Socket;
@@ -79,24 +79,24 @@ export class Connection implements AsyncDisposable {
 
   /** Runs a statement and returns its rows; none for a statement that gives no result set. */
   async query(sql: string, options: QueryOptions): Promise<readonly Row[]> {
-    const answer = await this.#run(sql, options);
-    return Array.isArray(answer) ? answer as readonly Row[] : [];
+    const result = await this.#run(sql, options);
+    return Array.isArray(result) ? result as readonly Row[] : [];
   }
 
-  /** Runs a statement that changes something and tells how many rows it touched. */
+  /** Runs a statement and returns the number of affected rows. */
   async change(sql: string, options: QueryOptions): Promise<ChangeResult> {
-    const answer = await this.#run(sql, options) as { readonly affectedRows?: number };
-    return { affectedRows: answer.affectedRows ?? 0 };
+    const result = await this.#run(sql, options) as { readonly affectedRows?: number };
+    return { affectedRows: result.affectedRows ?? 0 };
   }
 
-  /** Closes the socket at once. Statements under way are rejected as lost. */
+  /** Closes the socket immediately. Pending statements are rejected as lost. */
   destroy(): void {
-    // First, as TLS would fail what is under way with words of its own.
+    // First, so that pending statements get this error instead of a TLS error.
     this.#failAll("lost", `Closed the connection to ${this.target}`);
     this.#socket.destroy();
   }
 
-  /** Says goodbye where the connection is idle, and closes it either way. */
+  /** Closes the connection, with COM_QUIT if it is idle. */
   async close(): Promise<void> {
     if (this.#waiting.size > 0) this.destroy();
     if (!this.usable) return;
@@ -113,31 +113,31 @@ export class Connection implements AsyncDisposable {
   #run(sql: string, options: QueryOptions): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     if (!this.usable) {
-      reject(lost(`Cannot run "${shownSql(sql)}" as the connection to ${this.target} is closed`));
+      reject(lost(`Cannot run "${shownSql(sql)}": the connection to ${this.target} is closed`));
       return promise;
     }
     if (this.#waiting.size >= queueMax) {
-      const reason = `${queueMax} statements wait already on ${this.target}`;
-      reject(new RangeError(`Cannot run "${shownSql(sql)}" as ${reason}`));
+      const reason = `${queueMax} statements are already waiting on ${this.target}`;
+      reject(new RangeError(`Cannot run "${shownSql(sql)}": ${reason}`));
       return promise;
     }
-    const cancel = after(options.deadlineMs, () => this.#late(sql, options.deadlineMs));
+    const cancel = after(options.deadlineMs, () => this.#timeOut(sql, options.deadlineMs));
     const fail = (reason: DatabaseError) => {
       cancel();
       this.#waiting.delete(fail);
       reject(reason);
     };
     this.#waiting.add(fail);
-    this.#wire.query({ sql, values: [...options.values ?? []] }, (error, answer) => {
+    this.#wire.query({ sql, values: [...options.values ?? []] }, (error, result) => {
       if (error !== null) return fail(this.#failure(sql, error));
       cancel();
       this.#waiting.delete(fail);
-      resolve(answer);
+      resolve(result);
     });
     return promise;
   }
 
-  #late(sql: string, deadlineMs: number): void {
+  #timeOut(sql: string, deadlineMs: number): void {
     const what = `Cannot run "${shownSql(sql)}" on ${this.target}`;
     this.#failAll("timeout", `${what}: no answer within ${deadlineMs} ms`);
     this.#socket.destroy();
@@ -149,11 +149,14 @@ export class Connection implements AsyncDisposable {
   }
 
   #failure(sql: string, error: QueryError): DatabaseError {
-    const said = shownMessage(error, sql);
+    const message = shownMessage(error, sql);
     const details = detailsOf(error);
-    // A lost connection cannot be used again, whatever the driver thinks of it.
+    // A lost connection is never reused, whatever the driver's state.
     if (details.kind !== "sql") this.#socket.destroy();
-    return new DatabaseError(`Cannot run "${shownSql(sql)}" on ${this.target}: ${said}`, details);
+    return new DatabaseError(
+      `Cannot run "${shownSql(sql)}" on ${this.target}: ${message}`,
+      details,
+    );
   }
 }
 
@@ -162,24 +165,24 @@ function lost(text: string): DatabaseError {
 }
 
 export interface KillRequest {
-  /** The session to end, by its connection id. */
+  /** The connection ID of the session to kill. */
   readonly id: number;
-  /** End the whole session, or only the statement that it runs. */
+  /** Kill the whole session, or only its current statement. */
   readonly what: "connection" | "query";
   readonly deadlineMs: number;
 }
 
 export type KillResult =
   | { readonly kind: "ended"; readonly afterMs: number }
-  /** It was told to stop and is still there: a commit that waits for a replica stays, for one. */
+  /** It survived the KILL, as a commit that waits for a replica does. */
   | { readonly kind: "stillThere"; readonly afterMs: number; readonly state: string };
 
 const killPollMs = 10;
 const unknownThread = 1094;
 
 /**
- * Ends another session, or its statement, and looks until it is gone. A session that is gone
- * already counts as ended. See KILL in the MySQL reference manual.
+ * Kills another session or its statement, and polls until it is gone. A session that no longer
+ * exists counts as killed. See KILL in the MySQL manual.
  */
 export async function killAndVerify(
   connection: Connection,
@@ -206,7 +209,7 @@ async function kill(connection: Connection, request: KillRequest, leftMs: number
     const verb = request.what === "query" ? "KILL QUERY" : "KILL CONNECTION";
     await connection.query(`${verb} ${BigInt(request.id)}`, { deadlineMs: leftMs });
   } catch (error) {
-    // It ended between the look and the kill, which is what was wanted.
+    // It ended before the KILL.
     if (error instanceof DatabaseError && error.errno === unknownThread) return;
     throw error;
   }
@@ -214,7 +217,7 @@ async function kill(connection: Connection, request: KillRequest, leftMs: number
 
 interface SessionSeen {
   readonly state: string;
-  /** Tells one statement of the session from the next; empty while it runs none. */
+  /** Distinguishes consecutive statements; empty while the session is idle. */
   readonly statement: string;
 }
 

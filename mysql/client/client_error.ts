@@ -1,15 +1,15 @@
 /**
- * What went wrong with a connection or a statement, told apart by what a caller can do about it,
- * and told without secrets: statements that set a password are cut and their quoted parts hidden.
+ * Classifies connection and statement errors by what the caller can do about them, and keeps
+ * passwords out of their messages.
  */
 import { messageOf } from "../../lib/message_of.ts";
 
 export type DatabaseErrorKind =
-  /** Nobody listens there: the server is down, or about to be. The statement was not sent. */
+  /** Nothing is listening: the server is down or shutting down. The statement was not sent. */
   | "refused"
-  /** There is no way to it: an unknown name, a missing file, a network that is down. It may well run. */
+  /** Unknown host name, missing socket file or network failure. The server may be running. */
   | "unreachable"
-  /** The server is there and does not let this account in. */
+  /** The server is running but rejects the login. */
   | "denied"
   /** No answer in time. The connection is closed; whether the statement took effect is unknown. */
   | "timeout"
@@ -26,7 +26,7 @@ export interface DatabaseErrorDetails {
   readonly errno: number;
 }
 
-/** An error of a connection or a statement; its text never holds a password. */
+/** A connection or statement error. Its message never contains a password. */
 export class DatabaseError extends Error {
   override readonly name = "DatabaseError";
   readonly kind: DatabaseErrorKind;
@@ -52,8 +52,8 @@ export function detailsOf(failure: unknown): DatabaseErrorDetails {
     readonly sqlState?: unknown;
   };
   const code = typeof fields.code === "string" ? fields.code : "UNKNOWN";
-  // Operating system errors have a number in the same field, but no SQL state. The driver's name
-  // for a server error that it does not know does not begin with ER_.
+  // OS errors also have an errno, but no SQL state. The code of a server error that the driver does
+  // not know lacks the prefix ER_.
   const fromServer = code.startsWith("ER_") || typeof fields.sqlState === "string";
   const errno = fromServer && typeof fields.errno === "number" ? fields.errno : 0;
   return { kind: kindOf(code, errno), code, errno };
@@ -71,8 +71,8 @@ const unreachableCodes = new Set([
 ]);
 
 /**
- * Refusals of an account that a statement can get too: access denied (1045, 1044 is about a database and
- * stays "sql"), a password that expired (1820).
+ * Account errors that a statement can also return: access denied (1045) and expired password
+ * (1820). 1044 concerns one database and stays "sql".
  */
 const deniedNumbers = new Set([1045, 1820]);
 
@@ -88,12 +88,12 @@ function kindOf(code: string, errno: number): DatabaseErrorKind {
   return errno > 0 ? "sql" : "lost";
 }
 
-/** As the driver names it: no TLS was agreed on, whatever the reason. */
+/** The driver's code for any failed TLS handshake. */
 export const tlsFailed = "HANDSHAKE_SSL_ERROR";
 
 /**
- * Why nobody was logged in at `target`. Whatever number a server answers a login with, it is there and does
- * not let this account in, and no silence.
+ * The error for a failed login. Any server error counts as "denied", since it proves that the
+ * server is running.
  */
 export function cannotConnect(target: string, error: unknown): DatabaseError {
   const details = detailsOf(error);
@@ -112,22 +112,25 @@ export function shownSql(sql: string): string {
   return line.length > shownSqlMax ? `${line.slice(0, shownSqlMax)}…` : line;
 }
 
-/** What the server or the driver said about `sql`, without secrets and of bounded length. */
+/** The server's or driver's message about `sql`, truncated and without secrets. */
 export function shownMessage(failure: unknown, sql: string): string {
   const text = messageOf(failure);
   return hideSecrets(text, sql).replace(/\s+/g, " ").slice(0, shownMessageMax);
 }
 
 const knownReasons: ReadonlyMap<number, string> = new Map([
-  [1290, "the server is read-only by now"],
-  [1396, "the account exists already, or it does not exist"],
+  [1290, "the server has become read-only"],
+  [1396, "the account already exists or does not exist"],
   [1819, "the password does not satisfy the server's password policy"],
 ]);
 
-/** Why a statement that holds a secret failed, in words of ours: the server may quote the statement. */
+/**
+ * Why a statement with a secret failed. The server's message is not used, since it may quote the
+ * statement.
+ */
 export function secretReason({ kind, errno, code }: DatabaseErrorDetails): string {
   if (kind === "timeout" || kind === "lost") {
-    return "no answer came in time; whether it took effect is unknown";
+    return "no response in time; it is unknown whether the statement took effect";
   }
   return `${knownReasons.get(errno) ?? code} (error ${errno})`;
 }

@@ -5,7 +5,7 @@ function serverError(code: string, errno: number) {
   return Object.assign(new Error("text"), { code, errno, sqlState: "HY000" });
 }
 
-Deno.test("detailsOf() tells by kind what a caller can do", () => {
+Deno.test("detailsOf() classifies errors", () => {
   const kinds = [
     Object.assign(new Error(), { code: "ECONNREFUSED", errno: -111 }),
     Object.assign(new Error(), { code: "ENOENT", errno: -2 }),
@@ -36,12 +36,12 @@ Deno.test("detailsOf() tells by kind what a caller can do", () => {
   ]);
 });
 
-Deno.test("detailsOf() keeps the number of a server's error and drops that of the system", () => {
+Deno.test("detailsOf() keeps a server's error number and drops an OS errno", () => {
   assert.equal(detailsOf(serverError("ER_DUP_ENTRY", 1062)).errno, 1062);
   assert.equal(detailsOf({ code: "ECONNREFUSED", errno: -111 }).errno, 0);
 });
 
-Deno.test("shownSql() hides what a statement with a password quotes", () => {
+Deno.test("shownSql() hides the quoted parts of a statement with a password", () => {
   for (
     const sql of [
       "CREATE USER rep@'%' IDENTIFIED BY 'geheim'",

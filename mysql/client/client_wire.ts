@@ -1,4 +1,7 @@
-/** Opens the wire below a connection: finds the server, encrypts and logs in, all within one limit. */
+/**
+ * Opens the socket for a `Connection`: connects, negotiates TLS and logs in, all within one
+ * timeout.
+ */
 
 import { Buffer } from "node:buffer";
 import { connect as connectSocket, isIP, type Socket } from "node:net";
@@ -18,22 +21,22 @@ import { formatAddress } from "../../lib/format_address.ts";
 export interface Endpoint {
   readonly user: string;
   readonly password: string;
-  /** Path of a Unix socket; it goes before host and port. */
+  /** Path of a Unix socket. It takes precedence over host and port. */
   readonly socketPath?: string;
   readonly host?: string;
   readonly port?: number;
-  /** Where the same server listens too, for when the first address cannot be reached. */
+  /** Fallback addresses of the same server. */
   readonly elsewhere?: readonly Place[];
-  /** Encrypted wherever the server can, unless given. */
+  /** By default, TLS is used if the server offers it. */
   readonly transport?: Transport;
 }
 
 export interface ConnectOptions extends Endpoint {
-  /** Limit for connecting and logging in together. */
+  /** Timeout for connecting and logging in together. */
   readonly connectMs: number;
   /** Shown by the server as the attribute program_name of this session. */
   readonly programName?: string;
-  /** Called when the host takes the connection, and at the server's first word, before the login. */
+  /** Called after the TCP connect and after the server's greeting, both before the login. */
   readonly connected?: () => void;
   readonly greeted?: () => void;
   /** Ends the attempt. */
@@ -42,9 +45,9 @@ export interface ConnectOptions extends Endpoint {
 
 export interface Wire {
   readonly wire: WireConnection;
-  /** Closing it ends everything, the encryption on top of it too. */
+  /** Closing it also ends the TLS session. */
   readonly socket: Socket;
-  /** Where it leads: a socket path or host:port. */
+  /** A socket path or host:port. */
   readonly target: string;
   readonly offersTls: boolean;
 }
@@ -53,31 +56,31 @@ export type Place = { readonly host: string; readonly port: number };
 type Address = Place | { readonly path: string };
 
 const portDefault = 3306;
-/** A server says a name and a number in its first packet, or why it does not want to talk. */
+/** The first packet is a short greeting or an error. */
 const greetingBytesMax = 4_096;
 /** ER_SECURE_TRANSPORT_REQUIRED */
 const tlsRequired = 3159;
 
-/** Targets whose TLS this program cannot speak, as old servers have it. */
+/** Targets whose TLS handshake failed, typically old servers with obsolete protocols. */
 const withoutTls = new Set<string>();
 
 /** The driver is loaded at the first connection, so that commands without one start quickly. */
 export async function openWire(options: ConnectOptions): Promise<Wire> {
-  const opening = new Opening(options);
+  const attempt = new ConnectAttempt(options);
   try {
-    return await opening.open();
+    return await attempt.open();
   } finally {
-    opening.end();
+    attempt.end();
   }
 }
 
-/** What one call opens on its way; whatever it does not give away is closed at its end. */
-class Opening {
+/** One connection attempt. `end` closes any socket that was not returned. */
+class ConnectAttempt {
   readonly #options: ConnectOptions;
   readonly #transport: Transport;
-  readonly #late = Promise.withResolvers<never>();
+  readonly #timeout = Promise.withResolvers<never>();
   readonly #timer: ReturnType<typeof setTimeout>;
-  readonly #aborted = () => this.#late.reject(cannotConnect(this.#target, notWanted));
+  readonly #aborted = () => this.#timeout.reject(cannotConnect(this.#target, canceled));
   #socket: Socket | null = null;
   #address: Address;
 
@@ -86,11 +89,13 @@ class Opening {
     this.#options = options;
     this.#transport = transport;
     [this.#address] = addressesOf(options);
-    // Nobody may be listening when it comes.
-    this.#late.promise.catch(() => {});
+    // The rejection may come while nothing awaits it.
+    this.#timeout.promise.catch(() => {});
     this.#timer = setTimeout(() => {
       const text = `Cannot connect to ${this.#target}: no answer within ${connectMs} ms`;
-      this.#late.reject(new DatabaseError(text, { kind: "timeout", code: "ETIMEDOUT", errno: 0 }));
+      this.#timeout.reject(
+        new DatabaseError(text, { kind: "timeout", code: "ETIMEDOUT", errno: 0 }),
+      );
     }, connectMs);
     if (options.signal?.aborted === true) this.#aborted();
     options.signal?.addEventListener("abort", this.#aborted, { once: true });
@@ -113,10 +118,10 @@ class Opening {
       return await this.#once({ plain: prefers && withoutTls.has(this.#target) });
     } catch (error) {
       if (!prefers || !(error instanceof DatabaseError)) throw error;
-      // Another try shows again what is wrong with its TLS.
+      // The next attempt uses TLS again, and so reports the TLS error.
       if (error.errno === tlsRequired) withoutTls.delete(this.#target);
       if (error.code !== tlsFailed) throw error;
-      // Whoever only prefers TLS is better served without it than not at all.
+      // PREFERRED falls back to an unencrypted connection.
       withoutTls.add(this.#target);
       return await this.#once({ plain: true });
     }
@@ -128,9 +133,9 @@ class Opening {
     this.#options.greeted?.();
     const offered = { offersTls: offersTls(greeting), bySocket: "path" in this.#address };
     const encryption = plain ? "none" : encryptionFor(this.#transport, offered);
-    // An error in place of a greeting is for the driver to read.
+    // If the first packet is an error, the driver reports it.
     if (encryption === "impossible" && isGreeting(greeting)) {
-      throw cannotConnect(this.#target, withoutAny);
+      throw cannotConnect(this.#target, tlsUnsupported);
     }
     const wire = await this.#logIn(socket, encryption === "tls");
     this.#socket = null;
@@ -155,7 +160,8 @@ class Opening {
       } catch (error) {
         if (!(error instanceof DatabaseError) || error.kind === "timeout") throw error;
         failures.push(error);
-        // A socket that is there and refuses is a server that goes down: no other door matters.
+        // A socket file that refuses connections means a shutdown, so other addresses are not
+        // tried.
         if ("path" in address && error.kind !== "unreachable") break;
       }
     }
@@ -189,15 +195,16 @@ class Opening {
     const wire = createConnection({
       user,
       password,
-      // The socket is ours, because closing it hard is the only stop that always works.
+      // This code owns the socket, because destroying it is the only reliable way to abort.
       stream: socket,
-      // The driver only asks these how safe the way is, and whose name a certificate must have.
+      // The driver uses these only to judge transport security and to verify the certificate's
+      // name.
       ...("path" in this.#address
         ? { socketPath: this.#address.path }
         : { host: this.#address.host }),
       ...(encrypted ? { ssl: driverTls(this.#transport) } : {}),
       connectTimeout: 0,
-      // None is prepared, and room for the usual 16,000 costs each connection half a megabyte.
+      // No statements are prepared, and the default of 16,000 costs 0.5 MB per connection.
       maxPreparedStatements: 1,
       charset: "utf8mb4",
       supportBigNumbers: true,
@@ -207,7 +214,7 @@ class Opening {
       flags: ["-LOCAL_FILES"],
       connectAttributes: { program_name: programName },
     });
-    // Stays for the life of the connection: an error nobody listens to would end the process.
+    // Stays for the life of the connection: an unhandled error event would end the process.
     wire.on("error", (error: unknown) => reject(cannotConnect(this.#target, error)));
     wire.once("connect", () => resolve());
     socket.resume();
@@ -216,16 +223,16 @@ class Opening {
   }
 
   #inTime<T>(work: Promise<T>): Promise<T> {
-    // It may fail later, when nobody waits for it any more.
+    // It may fail after the timeout, when nothing awaits it.
     work.catch(() => {});
-    return Promise.race([work, this.#late.promise]);
+    return Promise.race([work, this.#timeout.promise]);
   }
 }
 
-const notWanted = new Error("it is not wanted any more");
-const closedEarly = new Error("the server closed the connection without a word");
-const withoutAny = Object.assign(
-  new Error("the server offers no TLS, and mysql.ssl-mode wants it"),
+const canceled = new Error("the attempt was canceled");
+const closedEarly = new Error("the server closed the connection before its greeting");
+const tlsUnsupported = Object.assign(
+  new Error("the server does not support TLS, but mysql.ssl-mode requires it"),
   {
     code: tlsFailed,
   },
@@ -239,7 +246,7 @@ function addressesOf(endpoint: Endpoint): readonly [Address, ...Address[]] {
 function openSocket(address: Address): Socket {
   if ("path" in address) return connectSocket(address);
   const socket = connectSocket(address).setNoDelay(true);
-  // Whose certificate is expected is asked of the socket, which knows names only, where it is an address.
+  // Certificate verification reads the expected host from the socket, which stores only DNS names.
   if (isIP(address.host) !== 0) Object.assign(socket, { _host: address.host });
   return socket;
 }

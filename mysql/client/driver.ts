@@ -1,7 +1,10 @@
-/** The driver, in a module of ours: a part of a bundle that is loaded by itself keeps only such a one's names. */
+/**
+ * Re-exports mysql2. A lazily loaded bundle chunk keeps named exports only for an ES module like
+ * this one.
+ */
 import { setMaxParserCache } from "mysql2";
 
 export { createConnection } from "mysql2";
 
-// One for each shape of an answer. Room for the usual 15,000 costs half a megabyte.
+// The driver caches one parser per result shape. The default of 15,000 costs 0.5 MB.
 setMaxParserCache(256);

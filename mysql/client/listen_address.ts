@@ -1,16 +1,16 @@
-/** Where a server takes logins. */
+/** Reads the address on which a server listens. */
 
 import { type Row, text } from "../sql/rows.ts";
 import { has } from "../capabilities.ts";
 import { quoteString } from "../sql/quote.ts";
 import { parseVersion } from "../version.ts";
 
-/** Where a server takes logins, by its own words, and the option files that say so. */
+/** The server's network settings, and the option files that set them. */
 export interface ListenAddress {
   readonly port: number;
   readonly bindAddress: string;
   readonly skipNetworking: boolean;
-  /** Paths by the name of the setting; nothing where it stands in no file. */
+  /** Option file paths by variable name; absent if no file sets it. */
   readonly files: Readonly<Record<string, string>>;
 }
 
@@ -44,7 +44,7 @@ async function filesOf(
     const rows = (await ask(sql)).map((row) => [text(row, "name"), text(row, "path", "")]);
     return Object.fromEntries(rows.filter(([, path]) => path !== ""));
   } catch {
-    // The path only makes an advice more exact.
+    // The path only makes the advice more specific.
     return {};
   }
 }

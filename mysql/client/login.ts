@@ -1,19 +1,19 @@
 /**
- * The agent's logins at its own server, which take a no for an answer.
+ * The agent's logins to its own server, with backoff.
  *
- * A refused login is tried ever more rarely, because wrong passwords lock an account
- * (FAILED_LOGIN_ATTEMPTS). It is tried at once when the password that the user keeps was written anew.
+ * Refused logins are retried less and less often, because wrong passwords can lock the account
+ * (FAILED_LOGIN_ATTEMPTS). A change to the password file triggers an immediate retry.
  */
 
 import type { Connection, ConnectOptions, Endpoint } from "./client.ts";
 import { DatabaseError } from "./client_error.ts";
 
 export interface LoginSettings {
-  /** Asked for at each login, as the password may be another one. */
+  /** Called for each login, since the password can change. */
   readonly endpoint: () => Endpoint;
-  /** Reads the password again; true when it was written since the last time. */
+  /** Rereads the password file; true if it was modified since the last read. */
   readonly renewPassword?: () => Promise<boolean>;
-  /** The account as the server shows it to a session that still lives; null where none does. */
+  /** SHOW CREATE USER, read over an existing session; null if there is none. */
   readonly account: () => Promise<string | null>;
   readonly connect: (options: ConnectOptions) => Promise<Connection>;
   /** Monotonic milliseconds. */
@@ -24,22 +24,22 @@ interface Refusal {
   readonly error: DatabaseError;
   readonly count: number;
   readonly notBefore: number;
-  /** The account that refused and may lock; null where that is not known. */
+  /** The definition of the account, if it is known to have a lockout policy. */
   readonly account: string | null;
 }
 
-/** All places are taken: that ends by itself, and asking again does no harm. */
+/** Connection limits. These clear up without intervention, and retrying is harmless. */
 const fullNumbers = new Set([1040, 1203, 1226, 3032]);
-/** ER_ACCESS_DENIED_ERROR and its sister: the server may count these, and lock the account. */
+/** Access-denied errors, which may count toward a lockout. */
 const countedNumbers = new Set([1045, 1698]);
-/** The fifth wrong password locks an account by common policies, and each start of an agent uses up two. */
+/** Common policies lock an account at the fifth wrong password, and each agent start uses two. */
 const countedPausesMs = [60_000, 21_600_000, 43_200_000];
 const locks = /FAILED_LOGIN_ATTEMPTS [1-9]/;
 const pauseMs = 1_000;
 const pauseMsMax = 30_000;
-/** How often a file is looked at while the server refuses what it held. */
+/** How often the password file is checked while its password is refused. */
 const renewEveryMs = 1_000;
-/** So long after a login that went well others may go side by side. */
+/** For this long after a successful login, logins may run concurrently. */
 const trustMs = 1_000;
 
 /** One account at one server. */
@@ -47,8 +47,8 @@ export class Login {
   readonly #settings: LoginSettings;
   #refusal: Refusal | null = null;
   #renewedAt = -Infinity;
-  #enteredAt = -Infinity;
-  /** The one that goes first: of many side by side, each would be counted. */
+  #succeededAt = -Infinity;
+  /** Other logins wait for this one, because each concurrent failure would count. */
   #first: Promise<unknown> | null = null;
 
   constructor(settings: LoginSettings) {
@@ -60,30 +60,32 @@ export class Login {
     return this.#refusal?.error ?? null;
   }
 
-  /** Logs in, or rejects with the last refusal where it is too early to try again. */
+  /** Logs in, or rejects with the last refusal if it is too early to retry. */
   async connect(options: Omit<ConnectOptions, keyof Endpoint>): Promise<Connection> {
     const { now } = this.#settings;
     while (this.#first !== null) await this.#first;
-    if (now() - this.#enteredAt < trustMs && this.#refusal === null) return this.#enter(options);
-    const entering = this.#mayTry().then(() => this.#enter(options));
-    const first = entering.then(() => {}, () => {}).then(() => {
+    if (now() - this.#succeededAt < trustMs && this.#refusal === null) return this.#login(options);
+    const login = this.#mayTry().then(() => this.#login(options));
+    const first = login.then(() => {}, () => {}).then(() => {
       if (this.#first === first) this.#first = null;
     });
     this.#first = first;
-    return await entering;
+    return await login;
   }
 
   async #mayTry(): Promise<void> {
     const { now } = this.#settings;
     if (this.#refusal === null) return;
     const { error, notBefore } = this.#refusal;
-    if (now() >= notBefore && !await this.#isVain(this.#refusal)) return;
+    if (now() >= notBefore && !await this.#isPointless(this.#refusal)) return;
     if (now() - this.#renewedAt < renewEveryMs || !await this.#renewed()) throw error;
     this.#refusal = null;
   }
 
-  /** The same password at the same account would only be counted once more. */
-  async #isVain(refusal: Refusal): Promise<boolean> {
+  /**
+   * True if the account is unchanged, so that the same password would only fail and count again.
+   */
+  async #isPointless(refusal: Refusal): Promise<boolean> {
     const { account, now } = this.#settings;
     if (refusal.account === null || await account() !== refusal.account) return false;
     this.#refusal = { ...refusal, notBefore: now() + pauseMsMax };
@@ -95,7 +97,7 @@ export class Login {
     return await this.#settings.renewPassword?.() ?? false;
   }
 
-  async #enter(options: Omit<ConnectOptions, keyof Endpoint>): Promise<Connection> {
+  async #login(options: Omit<ConnectOptions, keyof Endpoint>): Promise<Connection> {
     try {
       return await this.#once(options);
     } catch (error) {
@@ -112,7 +114,7 @@ export class Login {
     try {
       const connection = await connect({ ...endpoint(), ...options });
       this.#refusal = null;
-      this.#enteredAt = now();
+      this.#succeededAt = now();
       return connection;
     } catch (error) {
       if (error instanceof DatabaseError && error.kind === "denied") await this.#refused(error);
@@ -125,20 +127,20 @@ export class Login {
     const same = this.#refusal?.error.errno === error.errno;
     const count = same ? (this.#refusal?.count ?? 0) + 1 : 1;
     const notBefore = now() + pauseAfter(error.errno, count);
-    const careful: Refusal = { error, count, notBefore, account: null };
-    this.#refusal = careful;
+    const provisional: Refusal = { error, count, notBefore, account: null };
+    this.#refusal = provisional;
     if (!countedNumbers.has(error.errno)) return;
     const account = await this.#settings.account();
-    if (account === null || this.#refusal !== careful) return;
+    if (account === null || this.#refusal !== provisional) return;
     this.#refusal = {
-      ...careful,
+      ...provisional,
       notBefore: now() + harmlessPauseMs(count),
       account: locks.test(account) ? account : null,
     };
   }
 }
 
-/** How long the agent keeps away after so many refusals with one number. */
+/** The backoff after `count` consecutive refusals with this error number. */
 export function pauseAfter(errorNumber: number, count: number): number {
   if (fullNumbers.has(errorNumber)) return 0;
   if (!countedNumbers.has(errorNumber)) return harmlessPauseMs(count);

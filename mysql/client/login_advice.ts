@@ -1,29 +1,29 @@
-/** What helps when MySQL does not let the agent in, by the number of its error. */
+/** Remedies for the agent's failed MySQL logins, by error number. */
 import { type DatabaseError, type DatabaseErrorDetails, tlsFailed } from "./client_error.ts";
 
-const unlock = "ALTER USER ... ACCOUNT UNLOCK lets it in again";
-const full = "raise max_connections, or end clients that need none";
+const unlock = "run ALTER USER ... ACCOUNT UNLOCK";
+const full = "raise max_connections, or disconnect idle clients";
 
 const wrongPassword = 1045;
 
-const cures: ReadonlyMap<number, string> = new Map([
+const remedies: ReadonlyMap<number, string> = new Map([
   [1040, full],
-  [1129, "TRUNCATE TABLE performance_schema.host_cache lets this host in again"],
-  [1130, "make an account that may come from this address, or set mysql.socket"],
+  [1129, "run TRUNCATE TABLE performance_schema.host_cache to unblock this host"],
+  [1130, "create an account that may connect from this address, or set mysql.socket"],
   [1203, full],
-  [1226, "give the account more in ALTER USER ... WITH"],
+  [1226, "raise the account's resource limits with ALTER USER ... WITH"],
   [
     1698,
-    "the account is known by its user of the system: set mysql.socket, and run the agent as it",
+    "the account uses auth_socket: set mysql.socket, and run the agent as the matching OS user",
   ],
-  [1820, "its password expired: set it with ALTER USER, and PASSWORD EXPIRE NEVER"],
-  [1862, "its password expired: set it with ALTER USER, and PASSWORD EXPIRE NEVER"],
+  [1820, "the password has expired: set it with ALTER USER ... PASSWORD EXPIRE NEVER"],
+  [1862, "the password has expired: set it with ALTER USER ... PASSWORD EXPIRE NEVER"],
   [3118, unlock],
-  [3159, "TLS failed or is switched off: look at mysql.ssl-mode, or set mysql.socket"],
+  [3159, "TLS failed or is disabled: check mysql.ssl-mode, or set mysql.socket"],
   [3955, `too many logins failed: correct mysql.passwd, then ${unlock}`],
 ]);
 
-/** The error's text with its number and what helps, as a part of a sentence. */
+/** The error message with its number and remedy. */
 export function refusalOf(error: DatabaseError): string {
   const { because, cure } = explainRefusal(error);
   return `${because}: ${cure}`;
@@ -36,22 +36,22 @@ export function explainRefusal(
   const number = error.errno > 0 ? ` (error ${error.errno})` : "";
   return {
     because: `${error.message}${number}`,
-    cure: `${loginAdvice(error)}${strangerCure(error)}`,
+    cure: `${loginAdvice(error)}${clientHostAdvice(error)}`,
   };
 }
 
-/** MySQL tells accounts apart by where somebody comes from, and root mostly exists for localhost only. */
-function strangerCure({ message, errno }: DatabaseError): string {
+/** MySQL matches accounts by client host, and root usually exists only for localhost. */
+function clientHostAdvice({ message, errno }: DatabaseError): string {
   const seen = /for user ('[^']*'@'[^']*')/.exec(message)?.[1];
   return errno !== wrongPassword || seen === undefined || seen.endsWith("@'localhost'")
     ? ""
-    : `; MySQL takes the agent for ${seen}, an account of localhost needs mysql.socket`;
+    : `; MySQL sees the agent as ${seen}, and a localhost account needs mysql.socket`;
 }
 
-/** The same for a server to which there is no way. */
+/** The message for an unreachable server, with a remedy if the socket file is missing. */
 export function unreachableReason({ message }: DatabaseError): string {
   return /connect ENOENT/.test(message)
-    ? `${message}: its socket has no file, correct mysql.socket or restart MySQL, which makes it anew`
+    ? `${message}: the socket file is missing; correct mysql.socket or restart MySQL to recreate it`
     : message;
 }
 
@@ -60,5 +60,5 @@ export function loginAdvice({ errno, code }: Pick<DatabaseErrorDetails, "errno" 
   if (code === tlsFailed) {
     return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }
-  return cures.get(errno) ?? "check mysql.admin and mysql.passwd";
+  return remedies.get(errno) ?? "check mysql.admin and mysql.passwd";
 }

@@ -7,7 +7,7 @@ function answered(errno: number) {
   return cannotConnect("db:3306", error);
 }
 
-Deno.test("whatever number a server answers a login with, it keeps the agent out and is not silent", () => {
+Deno.test("any server error during login counts as denied, not as unreachable", () => {
   for (const errno of [1040, 1045, 1129, 1130, 1226, 1862, 3118, 3159, 3955, 4151, 9999]) {
     const refusal = answered(errno);
     assert.equal(refusal.kind, "denied");
@@ -17,7 +17,7 @@ Deno.test("whatever number a server answers a login with, it keeps the agent out
   assert.equal(answered(1053).kind, "lost", "it goes down");
 });
 
-Deno.test("a refusal has its cure", () => {
+Deno.test("a refused login comes with a remedy", () => {
   assert.match(
     loginAdvice(answered(3955)),
     /correct mysql\.passwd, then ALTER USER .* ACCOUNT UNLOCK/,
@@ -28,12 +28,12 @@ Deno.test("a refusal has its cure", () => {
     const error = Object.assign(new Error(text), { code: "ER_X", errno: 1045, sqlState: "28000" });
     return refusalOf(cannotConnect("db:3306", error));
   };
-  assert.match(denied("10.0.0.1"), /takes the agent for 'root'@'10\.0\.0\.1', .* mysql\.socket$/);
+  assert.match(denied("10.0.0.1"), /sees the agent as 'root'@'10\.0\.0\.1', .* mysql\.socket$/);
   assert.match(denied("localhost"), /check mysql\.admin and mysql\.passwd$/);
   assert.match(loginAdvice({ errno: 0, code: "HANDSHAKE_SSL_ERROR" }), /mysql\.ssl-ca/);
 });
 
-Deno.test("a socket without a file has its cure, and a cut cable none", () => {
+Deno.test("a missing socket file comes with a remedy, and a network failure does not", () => {
   const missing = Object.assign(new Error("connect ENOENT /run/s"), { code: "ENOENT", errno: -2 });
   assert.match(
     unreachableReason(cannotConnect("/run/s", missing)),

@@ -1,9 +1,9 @@
 /**
- * One new login at a MySQL server, here or on another host. Connections that were opened long ago prove
- * nothing about the logins that a failover needs.
+ * A login probe: one new login to a local or remote MySQL server. Existing connections do not prove
+ * that the logins in a failover would succeed.
  *
- * A visit changes nothing and ends its session. Who repeats one that failed must be careful: refused logins
- * lock accounts (FAILED_LOGIN_ATTEMPTS), broken ones lock whole hosts out (max_connect_errors).
+ * A probe changes nothing. Repeat a failed one with care: refused logins can lock the account
+ * (FAILED_LOGIN_ATTEMPTS), and aborted ones can block the host (max_connect_errors).
  */
 
 import { Connection, type Endpoint } from "./client.ts";
@@ -12,39 +12,41 @@ import { messageOf } from "../../lib/message_of.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 
 export interface LoginProbeRequest extends Endpoint {
-  /** Limit of the whole visit. */
+  /** Timeout for the whole probe. */
   readonly deadlineMs: number;
 }
 
 export type LoginProbeResult =
   | {
     readonly kind: "in";
-    /** Who answered: two addresses may lead to one server. */
+    /** Identifies the server, since two addresses may lead to the same one. */
     readonly serverUuid: string;
     readonly serverId: number;
-    /** Until the server's first word. It looks up the visitor's name before that, unless told not to. */
+    /**
+     * Time until the greeting, which includes a reverse DNS lookup unless skip_name_resolve is on.
+     */
     readonly greetingMs: number;
     readonly loggedInMs: number;
   }
   | {
     readonly kind: "failed";
     readonly reason: DatabaseErrorKind;
-    /** MySQL's number, 0 where the server said none. */
+    /** The MySQL error number, or 0. */
     readonly errorNumber: number;
-    /** Name of the error, such as ENOTFOUND; agents of earlier versions do not tell it. */
+    /** Such as ENOTFOUND. Older agents do not report it. */
     readonly code?: string | undefined;
     /** Where and why, with MySQL's text and no password. */
     readonly because: string;
-    /** Somebody took the connection. */
+    /** The TCP connection was accepted. */
     readonly connected: boolean;
-    /** Null where the server never said a word. */
+    /** Null if the server sent no greeting. */
     readonly greetingMs: number | null;
   };
 
-/** How the server shows such a session: the attribute program_name. */
-const visitName = "xenon-visit";
+/** The session's program_name attribute. */
+const probeProgramName = "xenon-visit";
 
-/** Logs in, asks who is there and leaves. Never rejects. */
+/** Logs in, reads the server's identity and disconnects. Never rejects. */
 export async function probeLogin(
   { deadlineMs, ...endpoint }: LoginProbeRequest,
 ): Promise<LoginProbeResult> {
@@ -56,7 +58,7 @@ export async function probeLogin(
     await using connection = await Connection.connect({
       ...endpoint,
       connectMs: deadlineMs,
-      programName: visitName,
+      programName: probeProgramName,
       connected: () => connected = true,
       greeted: () => greetingMs = passedMs(),
     });

@@ -1,11 +1,11 @@
-/** How often an agent knocks that is not let in. */
+/** The backoff of refused logins. */
 import assert from "node:assert/strict";
 import type { Connection } from "./client.ts";
 import { cannotConnect } from "./client_error.ts";
 import { Login } from "./login.ts";
 
-/** A server that counts wrong passwords, and an agent that wants in all the time. */
-class Door {
+/** A server that counts wrong passwords, and an agent that keeps logging in. */
+class FakeServer {
   now = 0;
   password = "old";
   offered = "old";
@@ -32,7 +32,7 @@ class Door {
   });
 
   /** Five at a time, as after a restart, and that once a second. */
-  async knockFor(seconds: number): Promise<number> {
+  async attemptsWithin(seconds: number): Promise<number> {
     const before = this.tries;
     for (let second = 0; second < seconds; second++) {
       const one = () => this.login.connect({ connectMs: 1 }).then(() => 1, () => 0);
@@ -43,37 +43,37 @@ class Door {
   }
 }
 
-Deno.test("wrong passwords are offered so rarely that no policy locks the account on the same day", async () => {
-  const door = new Door();
-  door.password = "new";
-  assert.equal(await door.knockFor(59), 1, "many at once are one try");
-  assert.equal(await door.knockFor(3_600), 1);
-  assert.equal(await door.knockFor(6 * 3_600), 1);
-  assert.equal(door.login.refusal?.errno, 1045);
+Deno.test("wrong passwords are retried too rarely to lock the account within a day", async () => {
+  const server = new FakeServer();
+  server.password = "new";
+  assert.equal(await server.attemptsWithin(59), 1, "many at once are one try");
+  assert.equal(await server.attemptsWithin(3_600), 1);
+  assert.equal(await server.attemptsWithin(6 * 3_600), 1);
+  assert.equal(server.login.refusal?.errno, 1045);
 });
 
-Deno.test("while a session lives a wrong password is offered once, and again when the account has changed", async () => {
-  const door = new Door();
-  Object.assign(door, { password: "new", account: "one FAILED_LOGIN_ATTEMPTS 3" });
-  assert.equal(await door.knockFor(3_600), 1);
-  Object.assign(door, { password: "old", account: "two FAILED_LOGIN_ATTEMPTS 3" });
-  assert.ok(await door.knockFor(31) >= 5);
+Deno.test("with a live session, a wrong password is retried only after the account changes", async () => {
+  const server = new FakeServer();
+  Object.assign(server, { password: "new", account: "one FAILED_LOGIN_ATTEMPTS 3" });
+  assert.equal(await server.attemptsWithin(3_600), 1);
+  Object.assign(server, { password: "old", account: "two FAILED_LOGIN_ATTEMPTS 3" });
+  assert.ok(await server.attemptsWithin(31) >= 5);
 });
 
-Deno.test("a password that was written is tried within a second, and all is forgotten when it is right", async () => {
-  const door = new Door();
-  door.password = "new";
-  await door.knockFor(30);
-  Object.assign(door, { offered: "new", written: true });
-  assert.ok(await door.knockFor(2) >= 5);
-  assert.equal(door.login.refusal, null);
+Deno.test("a new password is tried within a second, and success resets the backoff", async () => {
+  const server = new FakeServer();
+  server.password = "new";
+  await server.attemptsWithin(30);
+  Object.assign(server, { offered: "new", written: true });
+  assert.ok(await server.attemptsWithin(2) >= 5);
+  assert.equal(server.login.refusal, null);
 });
 
-Deno.test("where nothing locks an account, and for other refusals, half a minute is the longest pause", async () => {
+Deno.test("without a lockout risk, the longest backoff is 30 s", async () => {
   for (const change of [{ account: "no limit" }, { errno: 3118 }]) {
-    const door = new Door();
-    Object.assign(door, { password: "new", ...change });
-    const tries = await door.knockFor(600);
+    const server = new FakeServer();
+    Object.assign(server, { password: "new", ...change });
+    const tries = await server.attemptsWithin(600);
     assert.ok(tries > 15 && tries < 30, `${tries}`);
   }
 });

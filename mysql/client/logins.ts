@@ -1,6 +1,6 @@
 /**
- * Logins that an agent repeats to prove that a failover would work: sessions that were opened long ago say
- * nothing about new ones. They cost a few milliseconds each, and never lock an account.
+ * Periodic login probes, which verify that a failover could log in. Each costs a few milliseconds,
+ * and failures back off so that no account is locked.
  */
 
 import type { Endpoint } from "./client.ts";
@@ -22,51 +22,53 @@ export interface LoginsParts {
   readonly now: () => number;
 }
 
-/** Where a replica would log in, and as whom. */
 export interface ReplicaLogin {
-  /** Null for the server beside this agent. */
+  /** Null for the local server. */
   readonly source: { readonly host: string; readonly port: number } | null;
   readonly replica: ReplicaName;
-  /** As whom its receiver logs in already; null where it has none. */
+  /** The account that its receiver currently uses, if any. */
   readonly user: string | null;
 }
 
-/** A server that looks up names may take ten seconds for its first word, and that is worth knowing. */
-const visitMs = 15_000;
+/** Long enough to measure a greeting that DNS lookups delay by ten seconds. */
+const probeMs = 15_000;
 /** A wrong password or plugin. The server counts these, and may lock the account (FAILED_LOGIN_ATTEMPTS). */
 const wrongPassword: ReadonlySet<number> = new Set([1045, 1698]);
-/** No sensible limit for wrong passwords is lower. */
+/** Below any sensible lockout threshold. */
 const triesMax = 2;
-/** After a handshake that broke off; then twice as long each time, as 100 lock a host out (max_connect_errors). */
+/**
+ * The first backoff after an aborted handshake. It doubles, since 100 aborts block the host
+ * (max_connect_errors).
+ */
 const againMs = 30_000;
 
-/** An account as it is: another text as soon as its password was set. */
+/** A fingerprint of an account that changes whenever its password is set. */
 function stampQuery(condition: string): string {
   const parts = "plugin, authentication_string, password_last_changed";
   return `SELECT SHA2(GROUP_CONCAT(CONCAT_WS(' ', ${parts})), 256) AS stamp FROM mysql.user WHERE ${condition}`;
 }
 
-/** What is remembered of the last login with one account at one server, while it failed. */
+/** The last failed login of one account at one server. */
 interface Failure {
-  readonly visited: LoginProbeResult;
-  /** Password and account as they were: with others it is another login. */
+  readonly result: LoginProbeResult;
+  /** The credentials and account fingerprint at the time. A change resets the backoff. */
   readonly of: string;
   readonly times: number;
   readonly notBefore: number;
 }
 
-/** The new logins of one agent. None of them ever rejects. */
+/** No method rejects. */
 export class Logins {
   readonly #parts: LoginsParts;
-  readonly #visit: typeof probeLogin;
+  readonly #probe: typeof probeLogin;
   readonly #failures = new Map<string, Failure>();
 
   constructor(parts: LoginsParts, once = probeLogin) {
     this.#parts = parts;
-    this.#visit = once;
+    this.#probe = once;
   }
 
-  /** As the agent at its own server, by the same rules as all its logins there. */
+  /** Probes the agent's own login, subject to the usual backoff. */
   async agent(): Promise<LoginProbeResult> {
     const { now, sessions } = this.#parts;
     const begunAt = now();
@@ -79,33 +81,33 @@ export class Logins {
     }
   }
 
-  /** As a replica: at another member, or at the own server, where the others may log in one day. */
+  /** Probes a replication login: to another member, or to the local server as a future source. */
   async replica({ source, replica, user }: ReplicaLogin): Promise<LoginProbeResult> {
     const { endpoint, replication } = this.#parts;
     const name = user ?? replicationAccount(replication.user, replica);
-    const place = { ...(source ?? endpoint), user: name, password: replication.password };
+    const target = { ...(source ?? endpoint), user: name, password: replication.password };
     const key = source === null ? "replica" : `${source.host}:${source.port}`;
-    // All servers get the accounts of the leader, so a change there can be seen here.
-    return await this.#login(key, place, `User = ${quoteString(name)}`);
+    // Accounts are replicated, so a change on the primary is visible locally.
+    return await this.#login(key, target, `User = ${quoteString(name)}`);
   }
 
-  /** Where a failure must not be repeated yet, its answer is given again. */
+  /** During the backoff, returns the cached failure. */
   async #login(key: string, endpoint: Endpoint, account: string): Promise<LoginProbeResult> {
     const of = [endpoint.user, endpoint.password, await this.#stamp(account)].join(" ");
     const last = this.#failures.get(key);
     const before = last?.of === of ? last : undefined;
-    if (before !== undefined && this.#parts.now() < before.notBefore) return before.visited;
-    const visited = await this.#visit({ ...endpoint, deadlineMs: visitMs });
+    if (before !== undefined && this.#parts.now() < before.notBefore) return before.result;
+    const result = await this.#probe({ ...endpoint, deadlineMs: probeMs });
     const times = (before?.times ?? 0) + 1;
-    if (visited.kind === "in") this.#failures.delete(key);
+    if (result.kind === "in") this.#failures.delete(key);
     else {
-      const notBefore = this.#parts.now() + pauseAfter(visited, times);
-      this.#failures.set(key, { visited, of, times, notBefore });
+      const notBefore = this.#parts.now() + pauseAfter(result, times);
+      this.#failures.set(key, { result, of, times, notBefore });
     }
-    return visited;
+    return result;
   }
 
-  /** Asked over a session that is there: opening one would be the very login that must not be repeated. */
+  /** Uses an existing session, because a new login is what must be avoided. */
   async #stamp(account: string): Promise<string> {
     const { sessions, statementMs } = this.#parts;
     try {
@@ -115,7 +117,7 @@ export class Logins {
       );
       return rows[0] === undefined ? "" : text(rows[0], "stamp", "");
     } catch {
-      // Without a way to see a change only another password of the config makes a new try.
+      // Without a fingerprint, only a new configured password triggers a retry.
       return "";
     }
   }
@@ -135,7 +137,7 @@ function failed(error: unknown): LoginProbeResult {
   };
 }
 
-/** How long a login that failed so often is not tried again. */
+/** The backoff after `times` failures. */
 function pauseAfter(
   { connected, errorNumber }: LoginProbeResult & { readonly kind: "failed" },
   times: number,

@@ -4,7 +4,7 @@ import type { LoginProbeResult } from "./login_probe.ts";
 
 const login = { source: null, replica: { id: "a", since: 0 }, user: null };
 
-/** Logins that all fail in one way, and how often the server really sees one. */
+/** Logins that all fail the same way, counting those that reach the server. */
 class Stage {
   now = 0;
   stamp = "a";
@@ -55,12 +55,12 @@ Deno.test("a wrong password is tried twice, and again only when it or the accoun
   assert.equal(await stage.day(), 2);
 });
 
-Deno.test("handshakes that break off are far from locking the host out after days", async () => {
+Deno.test("aborted handshakes stay far below max_connect_errors over days", async () => {
   const stage = new Stage("timeout", 0);
   assert.ok(await stage.day() + await stage.day() < 20);
 });
 
-Deno.test("what does no harm is tried each time, so that a repair is seen at once", async () => {
+Deno.test("harmless failures are retried every time, so a fix is seen immediately", async () => {
   assert.equal(await new Stage("refused", 0).day(), 4_320);
   assert.equal(await new Stage("denied", 1129).day(), 4_320);
 });

@@ -1,7 +1,7 @@
 /**
- * Ends sessions of our own account that should not be there: those of an earlier agent, and those of
- * statements that this agent gave up. A statement of theirs that lands later could close or open a
- * server behind the back of its leader.
+ * Kills orphaned agent sessions: those of an earlier agent process, and those whose statements this
+ * agent abandoned. A late statement of theirs could make the server writable or read-only
+ * unexpectedly.
  */
 
 import type { Connection } from "./client.ts";
@@ -12,62 +12,62 @@ import { programName, type Sessions } from "./sessions.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, TimeLeft } from "../../lib/real_clock.ts";
 
-/** Only sessions of this very account, whatever other programs or people are connected. */
+/** Matches only xenon's sessions under the current account. */
 const ourAccount = "SELECT DISTINCT PROCESSLIST_ID AS id FROM " +
   "performance_schema.session_account_connect_attrs WHERE ATTR_NAME = 'program_name' " +
   `AND ATTR_VALUE = ${quoteString(programName)}`;
 
 const pollMs = 5;
-/** The last look may take so long after the time is over. */
+/** Extra time for the last query after the deadline. */
 const graceMs = 100;
 const unknownThread = 1094;
-/** Kills on their way at the same time on one connection. */
+/** Concurrent KILL statements per connection. */
 const killsMax = 16;
 
 /**
- * Kills what is left of this agent's abandoned statements, and sees it gone. Nothing is sent when there
- * is none.
+ * Kills the sessions of this agent's abandoned statements and waits until they are gone. Sends
+ * nothing if there are none.
  *
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
 export async function killOrphanedSessions(sessions: Sessions, deadlineMs: number): Promise<void> {
   if (sessions.strays.size === 0) return;
   const strays = new Set(sessions.strays);
-  await endAll(sessions, { deadlineMs, chosen: (id) => strays.has(id) });
+  await killAll(sessions, { deadlineMs, chosen: (id) => strays.has(id) });
   sessions.forget(strays);
 }
 
 /**
- * Kills all other sessions that carry our program's name under this account, and sees them gone.
+ * Kills all other xenon sessions under this account and waits until they are gone.
  *
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
 export async function killOtherAgents(sessions: Sessions, deadlineMs: number): Promise<void> {
   const strays = new Set(sessions.strays);
-  await endAll(sessions, { deadlineMs, chosen: () => true });
+  await killAll(sessions, { deadlineMs, chosen: () => true });
   sessions.forget(strays);
 }
 
-interface EndAll {
+interface KillAll {
   readonly deadlineMs: number;
   readonly chosen: (id: number) => boolean;
 }
 
-async function endAll(sessions: Sessions, wish: EndAll): Promise<void> {
-  const time = new TimeLeft(wish.deadlineMs);
+async function killAll(sessions: Sessions, request: KillAll): Promise<void> {
+  const time = new TimeLeft(request.deadlineMs);
   const connection = await sessions.get("fence");
   const killed = new Set<number>();
   while (true) {
     const rows = await connection.query(ourAccount, { deadlineMs: time.leftMs + graceMs });
     const own = sessions.ids;
     const others = rowsOf(rows).map((row) => integer(row, "id")).filter((id) =>
-      !own.has(id) && wish.chosen(id)
+      !own.has(id) && request.chosen(id)
     );
     if (others.length === 0) return;
     if (time.over) {
       throw new Error(
-        `Cannot go on as sessions ${others.join(", ")} of an earlier statement do not end within ` +
-          `${wish.deadlineMs} ms of their KILL`,
+        `Orphaned agent sessions ${others.join(", ")} are still running ` +
+          `${request.deadlineMs} ms after KILL`,
       );
     }
     const living = others.filter((id) => !killed.has(id));

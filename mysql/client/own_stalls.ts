@@ -1,9 +1,9 @@
 /**
- * Statements of ours that keep a server from answering anybody for a moment. Whoever looks at it meanwhile
- * learns nothing about its health.
+ * Tracks the agent's own statements that briefly stall the whole server. A slow poll during one
+ * says nothing about the server's health.
  *
- * Switching the source half of semi-sync off is one: it waits, with the lock of all variables in its hand,
- * for the thread that reads acknowledgements, which sleeps for up to a second where none arrive.
+ * Turning source semi-sync off is such a statement: it holds the global variables lock while it
+ * waits for the ack receiver thread, which sleeps for up to a second.
  */
 
 import { DatabaseError } from "./client_error.ts";
@@ -18,7 +18,7 @@ export class OwnStalls {
   #begunAt = -Infinity;
   #endedAt = -Infinity;
 
-  /** `now` gives monotonic milliseconds. */
+  /** `now` returns monotonic milliseconds. */
   constructor(now: () => number) {
     this.#now = now;
   }
@@ -32,7 +32,7 @@ export class OwnStalls {
       this.#endedAt = this.#now();
       return result;
     } catch (error) {
-      // Given up without an answer, it goes on for as long as it takes.
+      // An abandoned statement may keep running on the server.
       const answered = error instanceof DatabaseError && error.kind === "sql";
       this.#endedAt = answered ? this.#now() : this.#begunAt + longestMs;
       throw error;
@@ -41,7 +41,10 @@ export class OwnStalls {
     }
   }
 
-  /** Was the server stalled by us at any moment since then? One that takes too long is no excuse. */
+  /**
+   * Whether such a statement ran at any time since `at`. One that exceeds `longestMs` does not
+   * count.
+   */
   since(at: number): boolean {
     const now = this.#now();
     if (now - this.#begunAt > longestMs) return false;

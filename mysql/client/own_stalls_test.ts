@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DatabaseError } from "./client_error.ts";
 import { OwnStalls } from "./own_stalls.ts";
 
-Deno.test("a look beside a statement that stalls the server is excused, and not for ever", async () => {
+Deno.test("a slow poll during a stalling statement is excused, for a limited time", async () => {
   let now = 1_000;
   const stalls = new OwnStalls(() => now);
   assert.equal(stalls.since(0), false);

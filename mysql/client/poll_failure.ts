@@ -1,4 +1,4 @@
-/** Why a look at the server came to nothing, told apart by what that says about the server. */
+/** Classifies a failed poll by what it implies about the server's health. */
 
 import type { BinaryLogEnd } from "../binary_log/end.ts";
 import { DatabaseError } from "./client_error.ts";
@@ -7,26 +7,26 @@ import { refusalOf, unreachableReason } from "./login_advice.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** How a look goes to the server. */
+/** The connections that a poll uses. */
 export interface ConnectionState {
   readonly sessions: Pick<Sessions, "stalls" | "enters">;
   readonly log: Pick<BinaryLogEnd, "unheard">;
 }
 
-/** A look that is under way. */
+/** A poll in progress. */
 export interface PollState extends ConnectionState {
   readonly begunAt: number;
-  /** Did it begin with a login that waited for the server's first word? */
+  /** It started while a login was waiting for the server's greeting. */
   readonly entered: boolean;
 }
 
-/** Does a look wait for a login now, and that for the server's first word? */
+/** Whether a poll depends on a login that is waiting for the server's greeting. */
 export function isLoggingIn({ sessions, log }: ConnectionState): boolean {
   return sessions.enters("look") || (log.unheard && sessions.enters("log"));
 }
 
-export function explainPollFailure(error: unknown, looking: PollState): FailedPoll {
-  const { sessions, begunAt, entered } = looking;
+export function explainPollFailure(error: unknown, poll: PollState): FailedPoll {
+  const { sessions, begunAt, entered } = poll;
   const failed = { kind: "failed", because: messageOf(error) } as const;
   if (!(error instanceof DatabaseError)) return { ...failed, reason: "sql" };
   if (error.kind === "denied") return { ...failed, reason: "denied", because: refusalOf(error) };
@@ -35,6 +35,6 @@ export function explainPollFailure(error: unknown, looking: PollState): FailedPo
   }
   if (error.kind !== "timeout") return { ...failed, reason: error.kind };
   if (sessions.stalls.since(begunAt)) return { ...failed, reason: "stalled" };
-  // A login that took most of the time left none for the questions.
-  return { ...failed, reason: entered || isLoggingIn(looking) ? "entering" : "timeout" };
+  // A slow login may have left no time for the queries.
+  return { ...failed, reason: entered || isLoggingIn(poll) ? "entering" : "timeout" };
 }

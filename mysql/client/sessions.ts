@@ -1,8 +1,9 @@
 /**
- * The connections of one agent to its server: opened before they are needed, and known by their ids.
+ * The agent's persistent connections to its server. They are opened in advance and tracked by
+ * session ID.
  *
- * A connection that was given up while a statement ran leaves a stray: a session that may still act on
- * the server. Strays are remembered until somebody has seen them gone.
+ * Abandoning a connection in the middle of a statement leaves an orphaned session, which may still
+ * change the server. It is tracked until it is confirmed gone.
  */
 
 import { Connection, type ConnectOptions, type Endpoint } from "./client.ts";
@@ -15,9 +16,9 @@ import { lookupMsMax } from "./slow_logins.ts";
 import { within } from "../../lib/real_clock.ts";
 
 /**
- * "look" reads facts, "log" the one that waits for writes to the binary log. "work" runs the one queue of
- * changes. "request" carries the request for super_read_only, which may hang, "release" the end of
- * semi-sync, which may take long, and "fence" the kills and looks meanwhile. "spare" is the next fresh one.
+ * "look" polls the status. "log" reads the binary log position, which can block. "work" runs the
+ * change queue. "request" sets super_read_only and "release" turns semi-sync off; both can block,
+ * while "fence" polls and kills. "spare" is the next connection that `fresh` returns.
  */
 export type SessionName = "look" | "log" | "work" | "request" | "release" | "fence" | "spare";
 
@@ -25,15 +26,15 @@ export interface SessionSettings {
   readonly endpoint: Endpoint;
   /** See `LoginSettings`. */
   readonly renewPassword?: () => Promise<boolean>;
-  /** Limit for connecting and logging in together. */
+  /** Timeout for connecting and logging in together. */
   readonly connectMs: number;
-  /** A kept connection was closed by the other side: the first sign of a server that goes down. */
+  /** Called when the server closes a persistent connection, the first sign of a shutdown. */
   readonly lost?: () => void;
-  /** Left out, no thread counts as stopped by an operator. */
+  /** If omitted, no thread counts as stopped by an operator. */
   readonly threads?: ReplicationThreads;
 }
 
-/** How the server shows our sessions: the attribute program_name. */
+/** The program_name attribute of the agent's sessions. */
 export const programName = "xenon";
 
 const names: readonly SessionName[] = [
@@ -45,16 +46,15 @@ const names: readonly SessionName[] = [
   "log",
   "spare",
 ];
-/** More of them at a time mean that somebody forgot to release one. */
+/** More at once indicate a missing `release`. */
 const freshMax = 8;
-/** A server that looks up the agent's name would never be seen again, were each login cut off before that. */
+/** A login must be able to outlast a slow DNS lookup, or the agent would never connect. */
 const loginMsMax = lookupMsMax + 10_000;
-/** The oldest strays of a server that never lets go of them are forgotten. */
-const straysMax = 64;
+/** Beyond this many orphaned sessions, the oldest are forgotten. */
+const orphansMax = 64;
 
-/** Keeps the connections of one agent. */
 export class Sessions implements AsyncDisposable {
-  /** What the statements of these sessions keep others from. */
+  /** Server stalls caused by these sessions. */
   readonly stalls = new OwnStalls(() => performance.now());
   readonly endedAppliers: KilledAppliers;
   readonly threads: ReplicationThreads | undefined;
@@ -63,15 +63,15 @@ export class Sessions implements AsyncDisposable {
   readonly #opening = new Map<SessionName, Promise<Connection>>();
   readonly #fresh = new Set<Connection>();
   readonly #closing = new Set<Promise<void>>();
-  readonly #strays = new Set<number>();
+  readonly #orphans = new Set<number>();
   readonly #waiting = new Set<number>();
   #grants: readonly string[] = [];
   readonly #login: Login;
-  /** Past a socket whose file is missing: a no heard there says nothing about the socket. */
-  readonly #aside: Login;
-  /** Ends the logins that are under way. */
+  /** The TCP fallback for a missing socket file. Its refusals do not delay socket logins. */
+  readonly #fallback: Login;
+  /** Aborts pending logins. */
   readonly #ending = new AbortController();
-  /** Since when the server has said nothing to logins. */
+  /** Since when logins have been waiting for a greeting. */
   #silentSince: number | null = null;
   #disposed = false;
 
@@ -89,92 +89,95 @@ export class Sessions implements AsyncDisposable {
       ...usual,
       endpoint: () => ({ ...settings.endpoint, elsewhere: [] }),
     });
-    this.#aside = new Login({ ...usual, endpoint: () => asideOf(settings.endpoint) });
+    this.#fallback = new Login({ ...usual, endpoint: () => fallbackOf(settings.endpoint) });
   }
 
-  /** Why the server lets no new session of the agent in; null while it does, as far as was tried. */
+  /** Why the server refused the agent's last login; null if it did not. */
   get refusal(): DatabaseError | null {
     return this.#login.refusal;
   }
 
-  /** The server's numbers of all sessions that are ours now. */
+  /** The session IDs of all open connections. */
   get ids(): ReadonlySet<number> {
     const living = [...this.#kept.values(), ...this.#fresh].filter(({ usable }) => usable);
     return new Set(living.map(({ id }) => id));
   }
 
-  /** Does this login wait for the server's first word, no longer than a lookup of names takes? */
+  /** Whether this login is waiting for the greeting, for no longer than a DNS lookup can take. */
   enters(name: SessionName): boolean {
     const since = this.#silentSince;
     return this.#opening.has(name) && since !== null && performance.now() - since < loginMsMax;
   }
 
-  /** Does the server take TLS? True before anybody was there. */
+  /** Whether the server supports TLS. True before the first connection. */
   get offersTls(): boolean {
     return [...this.#kept.values()].every((connection) => connection.offersTls);
   }
 
-  /** What the account of "fence" was granted when that was opened, as SHOW GRANTS says it; empty before. */
+  /** SHOW GRANTS from when the "fence" connection was opened; empty before that. */
   get grants(): readonly string[] {
     return this.#grants;
   }
 
-  /** Sessions of ours that were given up and not yet seen gone. */
+  /** Abandoned sessions that are not yet confirmed gone. */
   get strays(): ReadonlySet<number> {
-    return this.#strays;
+    return this.#orphans;
   }
 
-  /** Strays whose commit waits for acknowledgements: no KILL ends them, only a fence releases them. */
+  /**
+   * Abandoned sessions whose commit waits for an acknowledgement. KILL cannot end them; a fence
+   * does.
+   */
   get waiting(): ReadonlySet<number> {
     return this.#waiting;
   }
 
-  /** One more login of the agent, ended at once. It is refused, and tried again, as any other would be. */
+  /** Logs in once more and disconnects, subject to the usual backoff. */
   async prove(): Promise<void> {
     const connection = await this.#connect();
     await connection.close();
   }
 
-  /** A kept connection if it is open, without any new login. */
+  /** A persistent connection if it is open. Never logs in. */
   openNow(name: SessionName): Connection | undefined {
     const kept = this.#kept.get(name);
     return kept?.usable === true ? kept : undefined;
   }
 
   /**
-   * A kept connection, opened now where it is missing or was lost. A login that takes longer goes on, and
-   * whoever asks next may find it done.
+   * A persistent connection, opened if necessary. A login that outlasts `waitMs` continues in the
+   * background for the next caller.
    */
   get(name: SessionName, waitMs = this.#settings.connectMs): Promise<Connection> {
     const kept = this.openNow(name);
     if (kept !== undefined) return Promise.resolve(kept);
     const opening = this.#opening.get(name) ?? this.#open(name);
     this.#opening.set(name, opening);
-    return within(waitMs, opening, () => this.#late(waitMs));
+    return within(waitMs, opening, () => this.#timeoutError(waitMs));
   }
 
-  /** Opens what is missing in the background; the next call tries again what failed. */
+  /** Opens missing connections in the background. */
   warm(): void {
     for (const name of names) {
-      // Whoever needs the connection gets the error then, with a caller to tell it to.
+      // The next caller that needs the connection gets the error.
       this.get(name).catch(() => {});
     }
   }
 
-  /** Opens all kept connections and waits for them. */
+  /** Opens all persistent connections and waits for them. */
   async open(): Promise<void> {
     await Promise.all(names.map((name) => this.get(name)));
   }
 
-  /** A connection of its own for one purpose: the spare one where there is one; see `release`. */
+  /** A single-use connection; the caller must `release` it. */
   async fresh(waitMs = this.#settings.connectMs): Promise<Connection> {
     if (this.#fresh.size >= freshMax) {
-      throw new RangeError(`Cannot open another connection as ${freshMax} are in use`);
+      throw new RangeError(`Cannot open another connection: ${freshMax} are in use`);
     }
     const endsAt = performance.now() + waitMs;
     for (;;) {
       const spare = await this.get("spare", Math.max(1, endsAt - performance.now()));
-      // Of several that waited for it one gets it.
+      // Only one of several waiting callers gets it.
       if (this.#kept.get("spare") !== spare) continue;
       this.#kept.delete("spare");
       this.#fresh.add(spare);
@@ -182,7 +185,7 @@ export class Sessions implements AsyncDisposable {
     }
   }
 
-  /** Ends a fresh connection that is idle. The goodbye has a limit and nobody needs to wait for it. */
+  /** Closes an idle single-use connection in the background. */
   release(connection: Connection): void {
     this.#fresh.delete(connection);
     const closing = connection.close().finally(() => this.#closing.delete(closing));
@@ -196,35 +199,35 @@ export class Sessions implements AsyncDisposable {
     for (const [name, kept] of this.#kept) {
       if (kept === connection) this.#kept.delete(name);
     }
-    const strays = how === "waits" ? this.#waiting : this.#strays;
+    const strays = how === "waits" ? this.#waiting : this.#orphans;
     strays.add(connection.id);
     const oldest = [...strays][0];
-    if (strays.size > straysMax && oldest !== undefined) strays.delete(oldest);
+    if (strays.size > orphansMax && oldest !== undefined) strays.delete(oldest);
   }
 
-  /** Abandons the connection of this name, if it is open, and all fresh ones. */
+  /** Abandons the "work" connection and all single-use ones. */
   abandonWork(): void {
     const work = this.#kept.get("work");
     if (work !== undefined) this.abandon(work);
     this.abandonFresh();
   }
 
-  /** Abandons all fresh connections: what they wait for is no longer wanted. */
+  /** Abandons all single-use connections. */
   abandonFresh(): void {
     for (const connection of [...this.#fresh]) this.abandon(connection, "waits");
   }
 
-  /** Closes all kept connections; whoever needs one opens it anew. */
+  /** Closes all persistent connections. They reopen on demand. */
   async letGo(): Promise<void> {
     const all = [...this.#kept.values()];
     this.#kept.clear();
     await Promise.all(all.map((connection) => connection.close()));
   }
 
-  /** These strays were seen gone. */
+  /** Stops tracking sessions that are confirmed gone. */
   forget(ids: Iterable<number>): void {
     for (const id of [...ids]) {
-      this.#strays.delete(id);
+      this.#orphans.delete(id);
       this.#waiting.delete(id);
     }
   }
@@ -244,7 +247,7 @@ export class Sessions implements AsyncDisposable {
     try {
       const connection = await this.#connect();
       this.#silentSince = null;
-      // Asked now, as it waits behind a change of accounts that waits for its acknowledgement.
+      // Read now: SHOW GRANTS blocks behind an account change that waits for an acknowledgement.
       if (name === "fence") this.#grants = await grantsOf(connection, this.#settings.connectMs);
       this.#kept.set(name, connection);
       connection.closed.then(() => {
@@ -259,22 +262,22 @@ export class Sessions implements AsyncDisposable {
     }
   }
 
-  #late(waitMs: number): DatabaseError {
+  #timeoutError(waitMs: number): DatabaseError {
     const text = `Cannot connect to the server: no answer within ${Math.round(waitMs)} ms`;
     return new DatabaseError(text, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
   }
 
   async #connect(): Promise<Connection> {
-    const closed = "Cannot connect as the connections were closed for good";
+    const closed = "Cannot connect: the agent has closed its connections";
     if (this.#disposed) throw new Error(closed);
-    const connection = await this.#enter();
+    const connection = await this.#logIn();
     await plainMode(connection, loginMsMax);
     if (!this.#disposed) return connection;
     await connection.close();
     throw new Error(closed);
   }
 
-  async #enter(): Promise<Connection> {
+  async #logIn(): Promise<Connection> {
     const how = { connectMs: loginMsMax, programName, signal: this.#ending.signal };
     try {
       return await this.#login.connect(how);
@@ -282,13 +285,13 @@ export class Sessions implements AsyncDisposable {
       const { elsewhere = [] } = this.#settings.endpoint;
       const lost = error instanceof DatabaseError && error.kind === "unreachable";
       if (!lost || elsewhere.length === 0) throw error;
-      return await this.#aside.connect(how).catch((other) => {
-        throw besides(error, other);
+      return await this.#fallback.connect(how).catch((other) => {
+        throw combineErrors(error, other);
       });
     }
   }
 
-  /** Asked of the session that is missed least, should the answer not come. */
+  /** Uses the least important session, since a timeout would destroy it. */
   async #account(): Promise<string | null> {
     const living = this.openNow("log");
     if (living === undefined) return null;
@@ -302,13 +305,15 @@ export class Sessions implements AsyncDisposable {
   }
 }
 
-function asideOf({ socketPath: _, elsewhere = [], ...endpoint }: Endpoint): Endpoint {
+function fallbackOf({ socketPath: _, elsewhere = [], ...endpoint }: Endpoint): Endpoint {
   const [first = {}, ...others] = elsewhere;
   return { ...endpoint, ...first, elsewhere: others };
 }
 
-/** A door that is closed everywhere is that of a server that goes down; all else says little about it. */
-function besides(error: DatabaseError, other: unknown): unknown {
+/**
+ * Combines both errors. Only a refused connection on the fallback suggests that the server is down.
+ */
+function combineErrors(error: DatabaseError, other: unknown): unknown {
   if (!(other instanceof DatabaseError)) return other;
   const { code, errno } = other;
   const kind = other.kind === "denied" ? "unreachable" : other.kind;
@@ -316,10 +321,10 @@ function besides(error: DatabaseError, other: unknown): unknown {
 }
 
 /**
- * A server's defaults for everybody are not for our sessions. Under NO_BACKSLASH_ESCAPES a backslash in a
- * name or a password would arrive twice; a marker would not commit, or end its session; looks would be cut
- * short, refused or cut off; and what was opened beforehand would be closed when a fence needs it, while
- * clients have taken all other connections.
+ * Overrides global defaults that would break the agent's sessions. NO_BACKSLASH_ESCAPES would
+ * double backslashes in names and passwords. completion_type and autocommit could keep a term
+ * marker from committing, or end its session. Limits could truncate or abort polls. wait_timeout
+ * would close idle connections that a fence needs when clients have taken all others.
  */
 const plainSettings = [
   "sql_mode = 'NO_ENGINE_SUBSTITUTION'",
@@ -332,12 +337,12 @@ const plainSettings = [
   // A year, the greatest value.
   "wait_timeout = 31536000",
 ];
-/** Before 5.7.20 this variable has another name, and the server takes it for a comment. */
+/** Before 5.7.20 transaction_read_only has another name, hence the versioned comment. */
 export const plainSql = `SET SESSION ${
   plainSettings.join(", ")
 } /*!50720 , transaction_read_only = OFF */`;
 
-/** For one session; a server that refuses it loses the connection. */
+/** Applies `plainSql`, and destroys the connection if that fails. */
 export async function plainMode(connection: Connection, deadlineMs: number): Promise<void> {
   try {
     await connection.query(plainSql, { deadlineMs });
@@ -347,7 +352,7 @@ export async function plainMode(connection: Connection, deadlineMs: number): Pro
   }
 }
 
-/** What the server refuses to say is empty: without grant tables everything is allowed. */
+/** Empty if the server rejects SHOW GRANTS, as it does with --skip-grant-tables. */
 async function grantsOf(connection: Connection, deadlineMs: number): Promise<readonly string[]> {
   try {
     const rows = await connection.query("SHOW GRANTS", { deadlineMs });

@@ -1,14 +1,14 @@
-/** The connections of an agent: how patient they are with a server that is slow. */
+/** The agent's connections to a slow server. */
 import assert from "node:assert/strict";
 import { Sessions } from "./sessions.ts";
 
 const connectMs = 25;
 
-Deno.test("a slow login goes on while nobody waits for it, and no other one is begun", async () => {
+Deno.test("a slow login continues in the background, and no second one starts", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const held: Deno.Conn[] = [];
   const accepting = (async () => {
-    // It accepts and says nothing, as a server does that looks up a name.
+    // Accepts without a greeting, like a server that is waiting for DNS.
     for await (const connection of listener) held.push(connection);
   })();
   const { port } = listener.addr;

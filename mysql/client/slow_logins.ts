@@ -1,6 +1,6 @@
 /**
- * Logins that a server answers late, because it looks up the name of whoever knocks (skip_name_resolve=OFF,
- * MySQL's default) and no name server answers: up to 30 s before its first word, each time anew.
+ * Handles logins delayed by DNS. With skip_name_resolve=OFF (the default) and an unresponsive DNS
+ * server, MySQL takes up to 30 s to send each greeting.
  */
 
 import type { Connection } from "./client.ts";
@@ -8,17 +8,17 @@ import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { type Plan, run, statement } from "../plans/plan.ts";
 import { integer } from "../sql/rows.ts";
 
-/** A name server is asked twice for 5 s, and there may be three of them. */
+/** Up to three DNS servers, each tried twice for 5 s. */
 export const lookupMsMax = 30_000;
 
 export const slowLoginAdvice =
-  "it may be looking up names that no name server knows: write skip_name_resolve=ON into its my.cnf";
+  "it may be waiting for DNS lookups: set skip_name_resolve=ON in its my.cnf";
 
 /** A session that waits for a lock of the account tables has another state. */
 const enteringQuery = "SELECT COUNT(*) AS entering FROM information_schema.PROCESSLIST " +
   `WHERE USER = 'unauthenticated user' AND STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}`;
 
-/** Do commits wait, and somebody for this server's first word, as replicas do then? */
+/** Whether commits are waiting while a client, probably a replica, is in a slow login. */
 export async function replicasCanLogIn(
   { semiSyncSource }: Pick<ServerFacts, "semiSyncSource">,
   connection: Connection,
@@ -29,14 +29,15 @@ export async function replicasCanLogIn(
   return integer(row, "entering") > 0;
 }
 
-/** CR_SERVER_LOST of a receiver, while it waits for the first word of its source. */
+/** CR_SERVER_LOST, which a receiver reports if the source's greeting times out. */
 const serverLost = 2013;
-const waitingLonger = "wait longer for a source that looks up names";
+const waitingLonger = "raise replica_net_timeout for a source with slow DNS lookups";
 const netTimeoutSeconds = 2 * lookupMsMax / 1_000;
 
 /**
- * A receiver gives a login up after replica_net_timeout, which the agent keeps short, and then begins anew
- * for ever. It reads the setting when it starts. Null where its source is not slow.
+ * A receiver aborts its login after replica_net_timeout, which the agent keeps short, and would
+ * retry forever. This plan raises the timeout and restarts the receiver. Null if the source is not
+ * slow.
  */
 export function waitLonger(facts: ServerFacts): Plan | null {
   const { replication } = facts;
@@ -55,7 +56,7 @@ export function waitLonger(facts: ServerFacts): Plan | null {
   );
 }
 
-/** Is this a plan of `waitLonger`? */
+/** Whether `waitLonger` produced this plan. */
 export function isLonger(plan: Plan): boolean {
   return plan.kind === "run" && plan.statements[0]?.what === waitingLonger;
 }

@@ -6,7 +6,7 @@ const receiverError = "Error connecting to source 'repl@db1:3306'. Message: Lost
   "MySQL server at 'waiting for initial communication packet', system error: 110";
 const late = { receiver: "connecting", receiverErrorNumber: 2013, receiverError } as const;
 
-Deno.test("a receiver that gave up before its source's first word is started with more patience", () => {
+Deno.test("a receiver that timed out before the greeting is restarted with a longer timeout", () => {
   const plan = waitLonger(followerWith({ replication: late }));
   assert.ok(plan?.kind === "run" && isLonger(plan));
   assert.deepEqual(plan.statements.map(({ sql }) => sql), [
@@ -16,7 +16,7 @@ Deno.test("a receiver that gave up before its source's first word is started wit
   ]);
 });
 
-Deno.test("other troubles of receivers are none of names", () => {
+Deno.test("other receiver errors are not attributed to DNS", () => {
   const dead = { ...late, receiverErrorNumber: 2003, receiverError: "Can't connect (111)" };
   const broken = { ...late, receiverError: "Lost connection to MySQL server during query" };
   for (const replication of [{}, dead, broken, { ...late, receiver: "running" } as const]) {

@@ -1,7 +1,7 @@
 /**
- * How a connection to a server is encrypted. The modes are those of MySQL's own programs (--ssl-mode).
+ * TLS settings for MySQL connections, with the modes of MySQL's --ssl-mode.
  *
- * The server says in its first packet whether it offers TLS, so one connection is enough to find out.
+ * The server's greeting shows whether it supports TLS, so no second connection is needed.
  */
 
 export const sslModes = [
@@ -15,21 +15,23 @@ export type SslMode = typeof sslModes[number];
 
 export interface Transport {
   readonly mode: SslMode;
-  /** Certificates of the authorities that are believed, as PEM; null for those of the system. */
+  /** Trusted CA certificates as PEM; null for the system's. */
   readonly ca: string | null;
 }
 
-/** Encrypted wherever the server offers it, whatever its certificate says. */
+/** Uses TLS if the server supports it, without verifying the certificate. */
 export const preferTls: Transport = { mode: "PREFERRED", ca: null };
 
-/** What the driver is told about TLS. */
+/** The driver's TLS options. */
 export interface DriverTls {
   readonly rejectUnauthorized: boolean;
   readonly verifyIdentity: boolean;
   readonly ca?: string;
 }
 
-/** The driver keeps sessions and parsed certificates by this object, so each transport has one. */
+/**
+ * The driver caches TLS sessions and certificates per options object, so each transport reuses one.
+ */
 const drivers = new WeakMap<Transport, DriverTls>();
 
 export function driverTls(transport: Transport): DriverTls {
@@ -43,10 +45,10 @@ export function driverTls(transport: Transport): DriverTls {
   return made;
 }
 
-/** What to do about a server; "impossible" where TLS is wanted and the server has none. */
+/** "impossible": TLS is required, but the server does not support it. */
 export type Encryption = "none" | "tls" | "impossible";
 
-/** Like MySQL's programs, it leaves a socket's traffic alone, which never leaves the host, unless told to. */
+/** Like MySQL's clients, PREFERRED does not encrypt a Unix socket. */
 export function encryptionFor(
   { mode }: Transport,
   server: { readonly offersTls: boolean; readonly bySocket: boolean },
@@ -61,23 +63,25 @@ const errorPacket = 0xff;
 /** CLIENT_SSL among the capabilities of a server. */
 const tlsCapability = 0x0800;
 
-/** Length of a server's first packet with its header, by its first bytes; Infinity while these are missing. */
+/** The length of the first packet including its header; Infinity until the header has arrived. */
 export function greetingBytes(received: Uint8Array): number {
   if (received.length < headerBytes) return Infinity;
   const [low = 0, middle = 0, high = 0] = received;
   return headerBytes + (low | middle << 8 | high << 16);
 }
 
-/** False for an error in place of a greeting: too many connections, a host that is blocked. */
+/** False if the first packet is an error, such as too many connections or a blocked host. */
 export function isGreeting(packet: Uint8Array): boolean {
   return packet[headerBytes] !== errorPacket;
 }
 
-/** Does the server take TLS? See "Protocol::HandshakeV10" in MySQL's source documentation. */
+/**
+ * Whether the server supports TLS. See "Protocol::HandshakeV10" in MySQL's source documentation.
+ */
 export function offersTls(greeting: Uint8Array): boolean {
   const versionEnd = greeting.indexOf(0, headerBytes + 1);
   if (!isGreeting(greeting) || versionEnd < 0) return false;
-  // Behind the version: session id (4), first part of the salt (8), a filler (1).
+  // After the version: session ID (4), first part of the salt (8), a filler (1).
   const at = versionEnd + 1 + 4 + 8 + 1;
   const [low = 0, high = 0] = greeting.subarray(at, at + 2);
   return ((low | high << 8) & tlsCapability) !== 0;

@@ -16,7 +16,7 @@ function greeting(capabilities: number): Uint8Array {
   return Uint8Array.from([body.length, 0, 0, 0, ...body]);
 }
 
-Deno.test("a greeting says whether the server takes TLS", () => {
+Deno.test("the greeting shows whether the server supports TLS", () => {
   assert.equal(offersTls(greeting(0xffff)), true);
   assert.equal(offersTls(greeting(0xf7ff)), false);
   assert.equal(offersTls(Uint8Array.from([1, 0, 0, 0])), false);
@@ -24,13 +24,13 @@ Deno.test("a greeting says whether the server takes TLS", () => {
   assert.deepEqual([isGreeting(blocked), offersTls(blocked)], [false, false]);
 });
 
-Deno.test("the length of a first packet is known from its header on", () => {
+Deno.test("the first packet's length is known once its header has arrived", () => {
   const whole = greeting(0);
   assert.equal(greetingBytes(whole.subarray(0, 3)), Infinity);
   assert.equal(greetingBytes(whole.subarray(0, 4)), whole.length);
 });
 
-Deno.test("modes mean what they mean to MySQL's own programs", () => {
+Deno.test("the modes behave like MySQL's --ssl-mode", () => {
   const all = (server: { offersTls: boolean; bySocket: boolean }) =>
     sslModes.map((mode: SslMode) => encryptionFor({ mode, ca: null }, server)).join(" ");
   assert.equal(all({ offersTls: true, bySocket: false }), "none tls tls tls tls");

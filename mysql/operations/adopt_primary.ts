@@ -1,4 +1,7 @@
-/** What an adoption does on the running primary. It never makes it read-only and ends no session. */
+/**
+ * The steps on the primary when xenon adopts existing replication. It stays writable, and no
+ * session is killed.
+ */
 import { emptyTransaction, noopCommit } from "../sql/empty_transaction.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { semiSyncTimeoutMs } from "../plans/primary_settings.ts";
@@ -28,7 +31,7 @@ export interface AdoptingPrimaryParts extends Pick<TemporaryAccountsParts, "chan
 
 const stepMs = 5_000;
 
-/** Each step can be repeated. All of them throw an Error with the reason if they fail. */
+/** Every step is idempotent and throws the reason on failure. */
 export class AdoptingPrimary {
   readonly #parts: AdoptingPrimaryParts;
 
@@ -39,10 +42,10 @@ export class AdoptingPrimary {
   /** Loads the source plugin and creates the replication accounts, before the replicas reconnect. */
   async prepare(k: number, replicas: readonly ReplicaName[]): Promise<void> {
     await this.#onWritable("prepare the primary", async (runner, facts) => {
-      await carryOut(runner, tolerateRestarts(facts, k));
+      await runPlan(runner, tolerateRestarts(facts, k));
       await this.#parts.accounts.create(runner, { replicas, facts });
       const time = new TimeLeft(stepMs);
-      while (await carryOut(runner, stopOwnChannel(await this.#parts.facts()))) {
+      while (await runPlan(runner, stopOwnChannel(await this.#parts.facts()))) {
         if (time.over) throw new Error("its own replication channel has unapplied transactions");
       }
     });
@@ -66,19 +69,22 @@ export class AdoptingPrimary {
     });
   }
 
-  /** Removes the timeout. On return, `k` replicas hold every commit that a client was told of. */
+  /**
+   * Removes the semi-sync timeout. On return, `k` replicas have every commit that was confirmed to
+   * a client.
+   */
   async protect(k: number): Promise<void> {
     if (k === 0) return;
     await this.#onWritable("remove the semi-sync timeout", async (runner) => {
       const facts = await this.#untilSynchronous(runner, k);
       await runner.run(setSemiSync(facts, { timeoutMs: semiSyncTimeoutMs }));
-      // A commit that was waiting already can still reach the former timeout.
+      // A commit that is already waiting can still hit the old timeout.
       await pause(2 * adoptionTimeoutMs);
       await this.#untilSynchronous(runner, k);
     });
   }
 
-  /** After an adoption that did not finish. */
+  /** Restores the semi-sync settings after a failed adoption. */
   async restore(settings: SemiSyncSettings): Promise<void> {
     await this.#parts.changed(
       "restore semi-sync",
@@ -103,7 +109,7 @@ export class AdoptingPrimary {
         );
       }
       // An idle server needs a commit to receive an acknowledgement.
-      await carryOut(runner, noopCommit(facts, purposeUuid(facts.serverUuid)));
+      await runPlan(runner, noopCommit(facts, purposeUuid(facts.serverUuid)));
       await pause(adoptionTimeoutMs);
     }
   }
@@ -120,7 +126,7 @@ export class AdoptingPrimary {
 }
 
 /** False if the plan had nothing left to do. */
-async function carryOut(runner: StatementRunner, plan: Plan): Promise<boolean> {
+async function runPlan(runner: StatementRunner, plan: Plan): Promise<boolean> {
   if (plan.kind === "refuse") throw new Error(plan.because);
   if (plan.kind === "run") await runner.run(plan.statements);
   return plan.kind === "run";

@@ -1,4 +1,7 @@
-/** What an adoption does on a replica: it ends no session, and restarts the receiver once. */
+/**
+ * The steps on a replica when xenon adopts existing replication. The receiver restarts once; no
+ * session is killed.
+ */
 import type { Logins } from "../client/logins.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { Following, Round } from "../database_types.ts";
@@ -32,7 +35,7 @@ const tablesQuery = "SELECT TABLE_SCHEMA AS name, COUNT(*) AS tables " +
 /** Listing the tables of a large server takes a while. */
 const tablesMs = 15_000;
 
-/** Each step can be repeated. All of them throw an Error with the reason if they fail. */
+/** Every step is idempotent and throws the reason on failure. */
 export class AdoptingReplica {
   readonly #parts: AdoptingReplicaParts;
 
@@ -65,7 +68,7 @@ export class AdoptingReplica {
     }
   }
 
-  /** After an `attach` that was interrupted. */
+  /** Restarts replication after an interrupted `attach`. */
   async startThreads(): Promise<void> {
     await this.#parts.changed("start replication", (runner, facts) => {
       const start = statement(dialectOfFacts(facts).startReplica, "start replication", thread);
@@ -85,9 +88,9 @@ export class AdoptingReplica {
     await this.#parts.changed("turn auto-position on", async (runner, facts) => {
       if (facts.replication?.autoPosition !== false) return;
       const { stopReplica, startReplica } = dialectOfFacts(facts);
-      const word = sourceKeyword(facts.version);
-      const change = `CHANGE ${word === "SOURCE" ? "REPLICATION SOURCE" : word} TO ` +
-        `${word}_AUTO_POSITION = 1 FOR CHANNEL ''`;
+      const keyword = sourceKeyword(facts.version);
+      const change = `CHANGE ${keyword === "SOURCE" ? "REPLICATION SOURCE" : keyword} TO ` +
+        `${keyword}_AUTO_POSITION = 1 FOR CHANNEL ''`;
       await runner.run([
         statement(stopReplica, "stop replication", thread),
         statement(change, "turn auto-position on", thread),

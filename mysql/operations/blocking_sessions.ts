@@ -1,4 +1,6 @@
-/** Ends the client sessions that hold a promotion up; whose those are is decided in `plan_blocking_sessions.ts`. */
+/**
+ * Kills client sessions whose locks block a promotion. `plan_blocking_sessions.ts` selects them.
+ */
 
 import type { Connection } from "../client/client.ts";
 import { killSessions, sessionOf } from "../client/orphaned_sessions.ts";
@@ -18,20 +20,20 @@ import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
 
 export interface BlockingSessionsParts {
-  /** An idle one: what is held up waits on another. */
+  /** An idle connection, other than the blocked one. */
   readonly connection: Connection;
   readonly sessions: Pick<Sessions, "ids">;
   readonly version: Version;
   readonly deadlineMs: number;
-  /** Hears a sentence when sessions were ended. */
+  /** Reports killed sessions. */
   readonly say: (sentence: string) => void;
 }
 
-/** How long a session that was ended may take to let go of its locks, and how often that is asked. */
-const letGoMs = 2_000;
+/** How long a killed session may take to release its locks. */
+const releaseMs = 2_000;
 const pollMs = 10;
 
-/** Ends the clients for whose locks the applier or a statement of ours waits, if there are any. */
+/** Kills clients that hold locks for which the applier or the agent is waiting. */
 export async function killBlockingClients(parts: BlockingSessionsParts): Promise<void> {
   const { connection, deadlineMs, version } = parts;
   const [list, rows] = await Promise.all([
@@ -41,20 +43,20 @@ export async function killBlockingClients(parts: BlockingSessionsParts): Promise
   const rowWaits = rowsOf(rows).map((row) => {
     return { waiter: integer(row, "waiter"), blocker: integer(row, "blocker") };
   });
-  await end(parts, waitsForClients({ ...seenOf(parts, list), rowWaits }));
+  await kill(parts, waitsForClients({ ...seenOf(parts, list), rowWaits }));
 }
 
 /**
- * Ends the clients that hold a lock of the whole server, and waits until they let go of it. Whoever takes
- * such a lock later than this look is left alone, as on any leader.
+ * Kills clients that hold a global lock, and waits until it is released. A lock taken after this
+ * check is left alone, as on any primary.
  */
 export async function killLockHolders(parts: BlockingSessionsParts): Promise<void> {
-  const time = new TimeLeft(letGoMs);
-  const ended = new Set<number>();
+  const time = new TimeLeft(releaseMs);
+  const killed = new Set<number>();
   for (let found = await serverLocks(parts); found !== null; found = await serverLocks(parts)) {
-    const ids = found.ids.filter((id) => !ended.has(id));
-    await end(parts, ids.length === 0 ? null : { ...found, ids });
-    for (const id of ids) ended.add(id);
+    const ids = found.ids.filter((id) => !killed.has(id));
+    await kill(parts, ids.length === 0 ? null : { ...found, ids });
+    for (const id of ids) killed.add(id);
     if (time.over) return;
     await pause(pollMs);
   }
@@ -77,7 +79,7 @@ function seenOf({ sessions }: BlockingSessionsParts, list: unknown) {
   return { sessions: seen, agentConnectionIds: sessions.ids };
 }
 
-async function end(parts: BlockingSessionsParts, found: BlockingSession | null): Promise<void> {
+async function kill(parts: BlockingSessionsParts, found: BlockingSession | null): Promise<void> {
   if (found === null) return;
   await killSessions(parts.connection, found.ids, { deadlineMs: parts.deadlineMs });
   parts.say(killedMessage(found));

@@ -1,6 +1,6 @@
 /**
- * What a server needs before others may clone it: the CLONE plugin, loaded in the one queue of
- * changes, and on the leader the account that joiners log in with. Manual:
+ * Prepares a server to be a clone donor: loads the clone plugin and, on the primary, creates the
+ * account that recipients log in with. Manual:
  * https://dev.mysql.com/doc/refman/9.7/en/clone-plugin-remote.html
  */
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
@@ -19,20 +19,21 @@ export interface CloneDonorParts {
   readonly statementMs: () => number;
   /** Aborted by the next fence. */
   readonly unfenced: () => AbortSignal;
-  /** Runs statements in the one queue of changes. */
+  /** Runs statements in the change queue. */
   readonly queued: (name: string, statements: readonly Statement[]) => Promise<void>;
-  /** Looks at the server; rejects where it does not answer. */
+  /** Polls the server; rejects if it does not respond. */
   readonly facts: () => Promise<ServerFacts>;
 }
 
-/** A change of an account, its acknowledgement included. */
-const admitMs = 8_000;
-/** A busy donor is slow, and a copy is in no hurry: the agent's own limit is made for failovers. */
+/** Timeout for an account change, including its acknowledgement. */
+const accountChangeMs = 8_000;
+/**
+ * A busy donor can be slow. The agent's usual timeout is tuned for failovers and too short here.
+ */
 const connectMs = 5_000;
-/** The library is loaded already. */
+/** Errors that mean the plugin is already loaded. */
 const installedAlready = [1125, 1968];
 
-/** One server, as a donor. */
 export class CloneDonor {
   readonly #parts: CloneDonorParts;
 
@@ -40,7 +41,10 @@ export class CloneDonor {
     this.#parts = parts;
   }
 
-  /** Loads the plugin unless it is there. A closed server is opened for the agent alone meanwhile. */
+  /**
+   * Loads the plugin if necessary. On a replica, super_read_only is off meanwhile; read_only stays
+   * on.
+   */
   async loadPlugin(): Promise<void> {
     const [row = {}] = await this.ask(
       `SELECT @@version AS version, @@GLOBAL.super_read_only AS closed, ${isLoaded} AS loaded`,
@@ -49,14 +53,18 @@ export class CloneDonor {
     const read = parseVersion(text(row, "version"));
     if (!read.ok || !has(read.version, "the plugin clone")) {
       const version = text(row, "version");
-      throw new Error(`MySQL can be cloned from 8.0.17 on, and this server is ${version}`);
+      throw new Error(`cloning requires MySQL 8.0.17 or later, but this server is ${version}`);
     }
     const load = "load the clone plugin";
     // The promotion occupies the queue until a replica acknowledges, and that replica needs this copy.
     if (await this.awaitsReplica()) return await this.#runUnlogged([installClone]);
     if (!flag(row, "closed")) return await this.#parts.queued(load, [installClone]);
-    // Closed again in the same breath, also where the library is missing.
-    await this.#parts.queued(load, [admitAgent, { ...installClone, mayFail: true }, closeAgain]);
+    // The same batch restores super_read_only, even if the library is missing.
+    await this.#parts.queued(load, [
+      superReadOnlyOff,
+      { ...installClone, mayFail: true },
+      superReadOnlyOn,
+    ]);
     const [after = {}] = await this.ask(`SELECT ${isLoaded} AS loaded`);
     if (!flag(after, "loaded")) {
       throw new Error(`Cannot ${load}: see plugin_dir and the server's error log`);
@@ -64,8 +72,8 @@ export class CloneDonor {
   }
 
   /**
-   * Creates the account that clones this cluster's servers, or gives it this password again. On the
-   * leader only; the others get it by replication, or with the copy if none could acknowledge it.
+   * Creates the clone account, or resets its password. Runs only on the primary; replicas get the
+   * account by replication, or with the clone if none is connected.
    *
    * @throws {Error} with the reason.
    */
@@ -74,16 +82,16 @@ export class CloneDonor {
     if (await this.awaitsReplica()) return await this.#runUnlogged(accountStatements(account));
     const [row = {}] = await this.ask("SELECT @@GLOBAL.read_only AS closed");
     if (flag(row, "closed")) {
-      throw new Error("Cannot create the account for copies as this server is not open for writes");
+      throw new Error("Cannot create the clone account because this server is read-only");
     }
     const missing = missingAcknowledgers((await facts()).semiSyncSource);
     if (missing !== null) return await this.#runUnlogged(accountStatements(account));
-    const signal = AbortSignal.any([unfenced(), AbortSignal.timeout(3 * admitMs)]);
+    const signal = AbortSignal.any([unfenced(), AbortSignal.timeout(3 * accountChangeMs)]);
     await using runner = new StatementRunner({
       sessions,
       statementMs: statementMs(),
       signal,
-      patience: { kind: "bounded", deadlineMs: admitMs },
+      patience: { kind: "bounded", deadlineMs: accountChangeMs },
       warn: () => {},
     });
     await runner.run(accountStatements(account));
@@ -107,9 +115,9 @@ export class CloneDonor {
     const { sessions } = this.#parts;
     const connection = await sessions.fresh(connectMs);
     try {
-      await connection.query("SET SESSION sql_log_bin = 0", { deadlineMs: admitMs });
+      await connection.query("SET SESSION sql_log_bin = 0", { deadlineMs: accountChangeMs });
       for (const { sql, what } of statements) {
-        await connection.query(sql, { deadlineMs: admitMs }).catch((error) => {
+        await connection.query(sql, { deadlineMs: accountChangeMs }).catch((error) => {
           if (error instanceof DatabaseError && installedAlready.includes(error.errno)) return;
           throw new Error(`Cannot ${what}: ${secretReason(error)}`);
         });
@@ -119,7 +127,7 @@ export class CloneDonor {
     }
   }
 
-  /** Runs one query on a connection of its own. */
+  /** Runs one query on a separate connection. */
   async ask(sql: string, deadlineMs = this.#parts.statementMs()) {
     const connection = await this.#parts.sessions.fresh(connectMs);
     try {
@@ -135,14 +143,17 @@ const isLoaded = "(SELECT COUNT(*) > 0 FROM information_schema.PLUGINS " +
 
 const installClone = statement(
   "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
-  "load the plugin that copies servers",
+  "load the clone plugin",
   { deadline: "thread", allowedErrors: installedAlready },
 );
-const admitAgent = statement(
+const superReadOnlyOff = statement(
   "SET GLOBAL super_read_only = OFF",
-  "admit the agent, clients stay read-only",
+  "turn super_read_only off, keeping read_only on",
 );
-const closeAgain = statement("SET GLOBAL super_read_only = ON", "close the server again");
+const superReadOnlyOn = statement(
+  "SET GLOBAL super_read_only = ON",
+  "turn super_read_only back on",
+);
 
 function accountStatements(
   { user, password }: { readonly user: string; readonly password: string },
@@ -151,8 +162,20 @@ function accountStatements(
   const options = { deadline: "acknowledged", connection: "marker", secret: true } as const;
   const identified = `IDENTIFIED BY ${quoteString(password)}`;
   return [
-    statement(`CREATE USER IF NOT EXISTS ${account} ${identified}`, "create its account", options),
-    statement(`ALTER USER ${account} ${identified} ACCOUNT UNLOCK`, "set its password", options),
-    statement(`GRANT BACKUP_ADMIN ON *.* TO ${account}`, "let it copy servers", options),
+    statement(
+      `CREATE USER IF NOT EXISTS ${account} ${identified}`,
+      "create the clone account",
+      options,
+    ),
+    statement(
+      `ALTER USER ${account} ${identified} ACCOUNT UNLOCK`,
+      "set the clone account's password",
+      options,
+    ),
+    statement(
+      `GRANT BACKUP_ADMIN ON *.* TO ${account}`,
+      "grant BACKUP_ADMIN to the clone account",
+      options,
+    ),
   ];
 }

@@ -1,10 +1,10 @@
-/** A donor is opened for the agent only where a plugin can be loaded, and closed again in any case. */
+/** super_read_only is turned off only if the plugin can be loaded, and is always restored. */
 import assert from "node:assert/strict";
 import { CloneDonor } from "./clone_donor.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import type { Sessions } from "../client/sessions.ts";
 
-/** A closed server without the plugin, and what was sent to it besides questions. */
+/** A read-only server without the plugin, which records the changes sent to it. */
 function closedServer(version: string, { library }: { readonly library: boolean }) {
   const sent: string[] = [];
   let loaded = 0;
@@ -31,12 +31,12 @@ function closedServer(version: string, { library }: { readonly library: boolean 
 Deno.test("a server that is too old to be cloned is not touched", async () => {
   for (const version of ["5.7.44", "8.0.16"]) {
     const { sent, cloning } = closedServer(version, { library: false });
-    await assert.rejects(cloning.loadPlugin(), /from 8\.0\.17 on, and this server is /);
+    await assert.rejects(cloning.loadPlugin(), /8\.0\.17 or later, but this server is /);
     assert.deepEqual(sent, []);
   }
 });
 
-Deno.test("a donor is closed again, also where its library is missing", async () => {
+Deno.test("super_read_only is restored, even if the library is missing", async () => {
   const found = closedServer("8.0.17", { library: true });
   await found.cloning.loadPlugin();
   assert.equal(found.sent.at(-1), "SET GLOBAL super_read_only = ON");

@@ -1,7 +1,7 @@
 /**
- * Closes a server for real: the hard fence, and the planned close of a switchover with its way back.
- *
- * The decisions are those of `plan_fence.ts`; here they meet connections that were opened beforehand.
+ * Demotes the primary for a switchover, and makes it writable again if that fails. Also holds the
+ * status query and the super_read_only request that fencing shares. `plan_fence.ts` makes the
+ * decisions; all connections are opened in advance.
  */
 
 import { type Connection, killAndVerify } from "../client/client.ts";
@@ -21,7 +21,9 @@ import { purposeUuid } from "../sql/purpose_uuid.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { endOf, TimeLeft } from "../../lib/real_clock.ts";
 
-/** The request for super_read_only: one at a time, as it may hang behind commits that wait. */
+/**
+ * The SET super_read_only statement. Only one runs at a time, since waiting commits can block it.
+ */
 export class DemoteRequest {
   #state: FenceFacts["request"] = "none";
   #ended: Promise<void> = Promise.resolve();
@@ -31,41 +33,41 @@ export class DemoteRequest {
     return this.#state;
   }
 
-  /** Settled when the present request ends, well or badly; never rejected. */
+  /** Resolves when the current request succeeds or fails. */
   get ended(): Promise<void> {
     return this.#ended;
   }
 
-  /** The session that holds the request. */
+  /** The session that runs the request. */
   get sessionId(): number {
     return this.#sessionId;
   }
 
-  /** Forgets a request that ended; one that hangs stays and is joined. */
+  /** Resets a completed request. A pending one is kept and reused. */
   renew(): void {
     if (this.#state === "completed") this.#state = "none";
   }
 
-  /** Sends the request unless one hangs already, and does not wait for it. */
+  /** Sends the request unless one is pending. Does not wait. */
   send(connection: Connection, deadlineMs: number): void {
     if (this.#state === "pending") return;
     this.#state = "pending";
     this.#sessionId = connection.id;
     this.#ended = connection.query(fenceSql.requestSuperReadOnly, { deadlineMs }).then(
       () => void (this.#state = "completed"),
-      // The plan sees that the request is gone, and asks for another one.
+      // The plan sees that no request is pending, and sends another.
       () => void (this.#state = "none"),
     );
   }
 }
 
-/** What a fence looks at, with the spelling of the semi-sync names that it found. */
+/** The facts for a fence, and the server's spelling of the semi-sync variables. */
 export interface DemoteSnapshot {
   readonly seen: FenceFacts;
   readonly words: SemiSyncNames;
 }
 
-/** Exact names are found by their index; a pattern would walk through all variables. */
+/** Exact names use the index; a LIKE pattern would scan all variables. */
 const switchesSql = "SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM " +
   "performance_schema.global_variables WHERE VARIABLE_NAME IN " +
   "('rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled', " +
@@ -78,7 +80,7 @@ export interface SnapshotOptions {
   readonly agentConnectionIds: ReadonlySet<number>;
 }
 
-/** One look at a server that is being closed; super_read_only is read before the sessions are. */
+/** Reads the state of a server being fenced. super_read_only must be read before the sessions. */
 export async function readDemoteSnapshot(
   connection: Connection,
   options: SnapshotOptions,
@@ -122,7 +124,7 @@ export async function readDemoteSnapshot(
   };
 }
 
-/** Closed already, with nothing that could still be acknowledged: super_read_only is complete at 1 and 1. */
+/** Fully read-only (both variables are ON), with no commit that could still be acknowledged. */
 export function isAlreadyReadOnly(seen: FenceFacts): boolean {
   return seen.superReadOnly && seen.readOnly && seen.owned === "" && !seen.semiSyncSourceEnabled &&
     seen.request !== "pending";
@@ -132,50 +134,53 @@ export interface DemoteParts {
   readonly sessions: Sessions;
   readonly request: DemoteRequest;
   readonly signal: AbortSignal;
-  /** Does the run of the server that is being closed go on? Another run is never reopened. */
+  /** Whether the same mysqld process is still running. A restarted one is never made writable. */
   readonly entitled: () => boolean;
   readonly deadlineMs: number;
 }
 
-/** Time for taking a close back: a kill, and two settings. */
-const reopenMs = 2_000;
+/** Timeout for undoing a demotion: one KILL and two settings. */
+const undoMs = 2_000;
 const pollMs = 50;
 
 /**
- * Closes an open server for a switchover and gives its executed set, which is true then, as nobody waits.
+ * Makes the primary read-only for a switchover. Returns `gtid_executed`, which is final because no
+ * commit is waiting.
  *
- * @throws {Error} when it cannot within the deadline; the sentence says whether it is open again.
+ * @throws {Error} on timeout; the message says whether the server is writable again.
  */
 export async function demote(parts: DemoteParts): Promise<string> {
   const { sessions, request, deadlineMs } = parts;
   const time = new TimeLeft(deadlineMs);
   request.renew();
   const connection = await sessions.get("fence");
-  const look = () => lookAtPlannedClose(connection, request, time.leftMs + reopenMs);
-  const first = await look();
-  const large = first.readOnly ? null : await largeTransaction(connection, time.leftMs + reopenMs);
-  if (large !== null) throw new Error(`Cannot close the server: ${large}`);
+  const poll = () => readDemoteFacts(connection, request, time.leftMs + undoMs);
+  const first = await poll();
+  const large = first.readOnly ? null : await largeTransaction(connection, time.leftMs + undoMs);
+  if (large !== null) throw new Error(`Cannot demote the primary: ${large}`);
   while (true) {
-    stopWhenOver(parts);
-    const seen = await look();
+    throwIfSuperseded(parts);
+    const seen = await poll();
     const action = planDemote(seen, time.over);
     if (action.kind === "done") return seen.executed;
     if (action.kind === "giveUp") {
-      if (first.readOnly) throw new Error(`Cannot close the server: ${action.because}`);
-      await takeBack(parts, connection);
-      throw new Error(`Cannot close the server: ${action.because}; it is open again`);
+      if (first.readOnly) throw new Error(`Cannot demote the primary: ${action.because}`);
+      await undoDemote(parts, connection);
+      throw new Error(`Cannot demote the primary: ${action.because}; it is writable again`);
     }
     if (action.kind === "requestSuperReadOnly") {
-      stopWhenOver(parts);
-      request.send(await sessions.get("request"), deadlineMs + reopenMs);
+      throwIfSuperseded(parts);
+      request.send(await sessions.get("request"), deadlineMs + undoMs);
     }
-    // Looking on while the request hangs would only keep the look after its end waiting.
+    // Polling while the request is pending would only delay the poll that follows it.
     await endOf(request.ended, pollMs);
   }
 }
 
-/** Clients wait meanwhile, so it asks for no more than the plan reads. The set is read last: it has all. */
-async function lookAtPlannedClose(
+/**
+ * Clients are blocked meanwhile, so this reads only what the plan needs. The GTID set is read last.
+ */
+async function readDemoteFacts(
   connection: Connection,
   { state: request }: DemoteRequest,
   deadlineMs: number,
@@ -196,39 +201,41 @@ async function lookAtPlannedClose(
   };
 }
 
-async function takeBack(parts: DemoteParts, connection: Connection): Promise<void> {
+async function undoDemote(parts: DemoteParts, connection: Connection): Promise<void> {
   const { sessions, request } = parts;
-  const time = new TimeLeft(reopenMs);
+  const time = new TimeLeft(undoMs);
   try {
     while (!time.over) {
       const deadlineMs = time.leftMs;
-      const seen = await lookAtPlannedClose(connection, request, deadlineMs);
-      stopWhenOver(parts);
+      const seen = await readDemoteFacts(connection, request, deadlineMs);
+      throwIfSuperseded(parts);
       const action = planUndoDemote(seen);
       if (action.kind === "done") return;
       if (action.kind === "run") {
         const work = await sessions.get("work");
-        stopWhenOver(parts);
+        throwIfSuperseded(parts);
         await work.query(action.sql, { deadlineMs });
       } else {
         const id = request.sessionId;
         const result = await killAndVerify(connection, { id, what: "connection", deadlineMs });
-        if (result.kind === "stillThere") throw new Error(`its request does not end`);
+        if (result.kind === "stillThere") throw new Error("SET super_read_only cannot be killed");
         await request.ended;
         await killOrphanedSessions(sessions, deadlineMs);
       }
     }
-    throw new Error(`it took more than ${reopenMs} ms`);
+    throw new Error(`it took more than ${undoMs} ms`);
   } catch (cause) {
-    throw new Error("Cannot close the server, and could not open it again: fence it", { cause });
+    throw new Error("Cannot demote the primary or make it writable again: it must be fenced", {
+      cause,
+    });
   }
 }
 
-/** A fence has taken over, or this is another run of the server: neither may be touched any more. */
-function stopWhenOver(parts: DemoteParts): void {
-  if (!parts.entitled()) throw new Error("Cannot close the server as planned: it was restarted");
+/** Throws if a fence has started or the server has restarted. */
+function throwIfSuperseded(parts: DemoteParts): void {
+  if (!parts.entitled()) throw new Error("Cannot demote the primary: it was restarted");
   if (!parts.signal.aborted) return;
-  throw new Error("Cannot close the server as planned: a fence has taken over", {
+  throw new Error("Cannot demote the primary: it is being fenced", {
     cause: parts.signal.reason,
   });
 }

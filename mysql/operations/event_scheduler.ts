@@ -1,4 +1,4 @@
-/** Lets the events of the scheduler run where the leader is: see `mysql/plans/events.ts`. */
+/** Keeps scheduled events running on the current primary; see `mysql/plans/events.ts`. */
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { plural } from "../../lib/plural.ts";
@@ -23,26 +23,27 @@ export interface EventSchedulerParts {
   readonly now: () => number;
 }
 
-/** What a leader knows of itself when it looks after its events. */
 export interface EventRequest {
   readonly facts: ServerFacts;
   readonly term: number;
-  /** The replication account that carries the note; null where nobody else could lead. */
+  /**
+   * The replication account whose attribute stores the event record; null in a single-node cluster.
+   */
   readonly account: string | null;
 }
 
-/** So old is the note at most. Events that changed later are nobody's to decide but their owner's. */
-const lookEveryMs = 5_000;
-/** Replicas that have to acknowledge are waited for. */
+/** The maximum age of the event record. Events changed after it are left to their owner. */
+const checkEveryMs = 5_000;
+/** Retry interval while the acknowledging replicas are not connected. */
 const waitMs = 500;
-/** Under the lock of a backup tool no event can be altered for hours, and each try leaves a session waiting. */
+/** A backup lock can block ALTER EVENT for hours, and each attempt leaves a waiting session. */
 const retryMsMax = 600_000;
 
 /** One for each server. */
 export class EventScheduler {
   readonly #parts: EventSchedulerParts;
   #term = -1;
-  #lookAt = -Infinity;
+  #checkAt = -Infinity;
   #failures = 0;
   #unknown: string | null = null;
 
@@ -50,20 +51,20 @@ export class EventScheduler {
     this.#parts = parts;
   }
 
-  /** A new leader looks at once, then now and again. */
+  /** Due immediately in a new term, then periodically. */
   isDue(term: number): boolean {
-    return term !== this.#term || this.#parts.now() >= this.#lookAt;
+    return term !== this.#term || this.#parts.now() >= this.#checkAt;
   }
 
-  /** What a round of upkeep comes to when nothing else is left: events that nobody decided about are said. */
+  /** The reconciliation result, with a warning about events whose intended state is unknown. */
   get round(): Round {
     return { settled: true, because: this.#unknown };
   }
 
   /**
-   * One round: restores, then writes down.
+   * Re-enables the recorded events, then updates the record.
    *
-   * @throws {Error} of the statement that failed; a later look goes on from there.
+   * @throws {Error} if a statement fails; a later call continues.
    */
   async keep(runner: StatementRunner, { facts, term, account }: EventRequest): Promise<void> {
     if (!this.isDue(term)) return;
@@ -71,15 +72,15 @@ export class EventScheduler {
     this.#term = term;
     const { now, sessions, statementMs } = this.#parts;
     if (missingAcknowledgers(facts.semiSyncSource) !== null) {
-      this.#lookAt = now() + waitMs;
+      this.#checkAt = now() + waitMs;
       return;
     }
-    this.#lookAt = now() + Math.min(lookEveryMs * 2 ** this.#failures, retryMsMax);
+    this.#checkAt = now() + Math.min(checkEveryMs * 2 ** this.#failures, retryMsMax);
     this.#failures++;
     const work = await sessions.get("work");
     const query = async (sql: string) => {
       const run = () => work.query(sql, { deadlineMs: statementMs() });
-      return await runner.guarded(work, { what: "look at the events of the scheduler", run });
+      return await runner.guarded(work, { what: "read the scheduled events", run });
     };
     const notes = notesQuery(facts.version);
     let events = readEvents(await query(eventsQuery));
@@ -89,13 +90,13 @@ export class EventScheduler {
     if (statements.length > 0) events = readEvents(await query(eventsQuery));
     const next = notes === null ? null : nextNote(events, note, term);
     if (next !== null && account !== null) await runner.run([writeNote(account, next)]);
-    this.#unknown = unknown.length === 0 ? null : undecided(unknown);
+    this.#unknown = unknown.length === 0 ? null : unknownEventsMessage(unknown);
     this.#failures = 0;
   }
 }
 
-function undecided(names: readonly string[]): string {
-  const off = plural(names.length, "event of the scheduler is", "events of the scheduler are");
-  return `${off} off since this node leads, as nobody wrote down whether to run them: ` +
+function unknownEventsMessage(names: readonly string[]): string {
+  const off = plural(names.length, "scheduled event is", "scheduled events are");
+  return `${off} disabled on the new primary because the previous state was not recorded: run ` +
     `ALTER EVENT ${names[0]} ENABLE or DISABLE${names.length > 1 ? ", and so on" : ""}`;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { EventScheduler } from "./event_scheduler.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 
-Deno.test("looks that fail come ever more rarely, and a new term begins anew", async () => {
+Deno.test("failed checks back off, and a new term resets the backoff", async () => {
   let [now, asked] = [0, 0];
   const sessions = { get: () => Promise.reject(new Error("it is locked")) };
   const keeper = new EventScheduler({ sessions, statementMs: () => 1, now: () => now });

@@ -1,4 +1,4 @@
-/** Drives the hard fence to its end over connections that were opened beforehand. */
+/** Fences a primary: runs `plan_fence.ts` to completion over connections opened in advance. */
 
 import { type DemoteRequest, isAlreadyReadOnly, readDemoteSnapshot } from "./demote.ts";
 import type { Connection } from "../client/client.ts";
@@ -27,15 +27,15 @@ export interface FenceParts {
   readonly waiting: Waiting;
 }
 
-/** Switching semi-sync off waits for a thread of the server that wakes up once a second. */
+/** Turning semi-sync off waits for a server thread that wakes up once a second. */
 const releaseMs = 3_000;
-/** A request that hangs ends by its own, so a look need not be more frequent. */
+/** A pending request wakes the loop when it ends, so faster polling is unnecessary. */
 const pollMs = 3;
 
-const blind =
-  "the agent's account lacks PROCESS, so nobody sees the clients that must not hear a commit";
+const noProcessPrivilege =
+  "the agent's account lacks the PROCESS privilege, so it cannot find and kill client sessions";
 
-/** Closes the server; see `plan_fence.ts` for the order that keeps the promise. It never throws. */
+/** Makes the server read-only without confirming an unacknowledged commit. Never throws. */
 export async function runFence(parts: FenceParts): Promise<FenceResult> {
   const fenceRun = new FenceRun(parts);
   try {
@@ -50,13 +50,13 @@ class FenceRun {
   #time: TimeLeft;
   readonly #killed = new Set<number>();
   #memory: FenceMemory = fenceStart;
-  /** Whether the look before this one showed no session of an abandoned statement. */
-  #quiet: boolean;
+  /** Whether the previous poll showed no orphaned session. */
+  #noOrphans: boolean;
 
   constructor(parts: FenceParts) {
     this.#parts = parts;
     this.#time = new TimeLeft(parts.deadlineMs);
-    this.#quiet = strayIds(parts.sessions).size === 0;
+    this.#noOrphans = orphanIds(parts.sessions).size === 0;
   }
 
   async run(): Promise<FenceResult> {
@@ -64,26 +64,29 @@ class FenceRun {
     request.renew();
     let connection = await this.#connection("fence");
     for (let first = true; this.#time.leftMs > 0; first = false) {
-      // It may have been lost, or killed by an operator: another one takes its place.
+      // The connection may have been lost, or killed by an operator.
       if (!connection.usable) connection = await this.#connection("fence");
-      const found = await this.#look(connection);
+      const found = await this.#poll(connection);
       if (found === null) continue;
-      if (first && this.#quiet && isAlreadyReadOnly(found.seen)) return { kind: "closed" };
+      if (first && this.#noOrphans && isAlreadyReadOnly(found.seen)) return { kind: "closed" };
       if (first && !seesSessions(this.#parts.sessions.grants)) {
-        return { kind: "mustKill", because: blind };
+        return { kind: "mustKill", because: noProcessPrivilege };
       }
       const ended = await this.#act(connection, found);
       if (ended !== null) return ended;
     }
-    return { kind: "mustKill", because: `it is not closed within ${this.#parts.deadlineMs} ms` };
+    return {
+      kind: "mustKill",
+      because: `it was not read-only within ${this.#parts.deadlineMs} ms`,
+    };
   }
 
   async #act(
     connection: Connection,
     found: { readonly seen: FenceFacts; readonly words: SemiSyncNames },
   ): Promise<FenceResult | null> {
-    const quietBefore = this.#quiet;
-    this.#quiet = this.#strayFree(found.seen);
+    const noOrphansBefore = this.#noOrphans;
+    this.#noOrphans = this.#checkOrphans(found.seen);
     const step = fence(this.#memory, found.seen, this.#parts.waiting);
     this.#memory = step.memory;
     for (const action of step.actions) {
@@ -91,8 +94,8 @@ class FenceRun {
         return { kind: "mustKill", because: action.because, answers: true };
       }
       if (action.kind === "done") {
-        // A statement that was given up could have changed the switch after it was read.
-        if (!this.#quiet || !quietBefore) continue;
+        // An abandoned statement could have changed the variable after it was read.
+        if (!this.#noOrphans || !noOrphansBefore) continue;
         if (!action.admitClients) await this.#keepClientsOut(connection);
         return { kind: "closed" };
       }
@@ -123,12 +126,13 @@ class FenceRun {
   }
 
   /**
-   * Switches semi-sync off. Commits that wait end at once, but the statement returns only when the thread
-   * that reads acknowledgements wakes up, after up to a second, and nobody can read a variable until then.
-   * Killing the dump threads would wake it up, but was seen to break logins of other clients right after.
+   * Turns semi-sync off. Waiting commits end immediately, but the statement returns only when the
+   * ack receiver thread wakes up, after up to a second, and blocks all variable reads until then.
+   * Killing the dump threads would wake it, but was seen to break other clients' logins.
    */
   async #semiSyncOff(words: SemiSyncNames): Promise<void> {
-    // Nobody can be told "committed" any more: the deadline of the fence is kept, the rest is tidying.
+    // No client can receive a commit confirmation any more, so the fence's deadline is met. The
+    // rest is cleanup.
     this.#time = new TimeLeft(Math.max(releaseMs, this.#time.leftMs));
     const release = await this.#connection("release");
     const sql = `SET GLOBAL rpl_semi_sync_${words}_enabled = OFF`;
@@ -136,20 +140,20 @@ class FenceRun {
     await this.#parts.sessions.stalls.during(run);
   }
 
-  /** Prepared XA transactions wait for somebody, and XA COMMIT ignores super_read_only. */
+  /** Prepared XA transactions exist, and XA COMMIT ignores super_read_only. */
   async #keepClientsOut(connection: Connection): Promise<void> {
     await connection.query("SET GLOBAL offline_mode = ON", { deadlineMs: this.#time.leftMs });
   }
 
-  #strayFree(seen: FenceFacts): boolean {
-    const strays = strayIds(this.#parts.sessions);
+  #checkOrphans(seen: FenceFacts): boolean {
+    const strays = orphanIds(this.#parts.sessions);
     const present = new Set(seen.sessions.map(({ id }) => id).filter((id) => strays.has(id)));
     this.#parts.sessions.forget([...strays].filter((id) => !present.has(id)));
     return present.size === 0;
   }
 
-  /** A look, or null when its connection broke while there is time for another one. */
-  async #look(connection: Connection) {
+  /** Null if the connection was lost and there is time to retry. */
+  async #poll(connection: Connection) {
     const { sessions, request } = this.#parts;
     try {
       return await readDemoteSnapshot(connection, {
@@ -174,6 +178,6 @@ class FenceRun {
   }
 }
 
-function strayIds(sessions: Sessions): ReadonlySet<number> {
+function orphanIds(sessions: Sessions): ReadonlySet<number> {
   return new Set([...sessions.strays, ...sessions.waiting]);
 }

@@ -1,4 +1,7 @@
-/** Stops the receiver of a closed server, and tells what is held then; decisions are those of `plan_freeze.ts`. */
+/**
+ * Stops a replica's receiver before a vote, and reads its executed plus retrieved GTID set. See
+ * `plan_freeze.ts`.
+ */
 
 import type { BinaryLogEnd } from "../binary_log/end.ts";
 import type { Connection } from "../client/client.ts";
@@ -14,16 +17,16 @@ export interface FreezingParts {
   readonly runner: StatementRunner;
   readonly work: Connection;
   readonly log: BinaryLogEnd;
-  /** What a refresh starts from. */
+  /** The facts that a partial refresh starts from. */
   readonly base: ServerFacts;
-  /** The last look that the agent was told of. */
+  /** The last facts reported to the agent. */
   readonly told: ServerFacts | null;
   readonly statementMs: number;
   /** Monotonic milliseconds. */
   readonly now: () => number;
 }
 
-/** What a freeze came to: a server that is open has to be fenced first. */
+/** "open": the server is writable and must be fenced first. */
 export type FreezeResult =
   | { readonly kind: "held"; readonly set: string }
   | { readonly kind: "open"; readonly because: string };
@@ -31,10 +34,10 @@ export type FreezeResult =
 const receivedPollMs = 3;
 
 /**
- * Receives up to a GTID set, and no longer than `endsAt`; then the receiver is stopped, and the held set is
- * read afterwards.
+ * Waits until `until` is received, at most until `endsAt`. Then stops the receiver and reads the
+ * GTID set.
  *
- * @throws {Error} when the set does not come, or the receiver does not stop.
+ * @throws {Error} if the set does not arrive or the receiver does not stop.
  */
 export async function freezeOnce(
   { runner, work, log, base, told, statementMs, now }: FreezingParts,
@@ -42,29 +45,31 @@ export async function freezeOnce(
 ): Promise<FreezeResult> {
   let facts = base;
   const run = () => refresh({ connection: work, log }, facts, statementMs);
-  const look = () => runner.guarded(work, { what: "freeze", run });
-  facts = await look();
+  const poll = () => runner.guarded(work, { what: "read the replication status", run });
+  facts = await poll();
   const refused = freeze({ ...facts, replication: null });
   if (refused.kind === "refuse") return { kind: "open", because: refused.because };
   const until = parse(wish.until);
   while (!contains(heldSet(facts), until)) {
     const receiver = facts.replication?.receiver ?? "stopped";
     if (receiver === "stopped" || now() >= wish.endsAt) {
-      const why = receiver === "stopped" ? "the receiver is stopped" : "it took too long";
+      const why = receiver === "stopped" ? "the receiver is stopped" : "timed out";
       throw new Error(`Cannot receive up to "${wish.until.slice(0, 200)}": ${why}`);
     }
     await pause(receivedPollMs);
-    facts = await look();
+    facts = await poll();
   }
   const plan = freeze(facts);
   if (plan.kind === "run") {
     await runner.run(plan.statements);
-    facts = await look();
+    facts = await poll();
   }
-  if (freeze(facts).kind !== "done") throw new Error("Cannot freeze: the receiver still runs");
-  // The next look tells the agent, which votes on it then as one that may have forgotten something.
+  if (freeze(facts).kind !== "done") {
+    throw new Error("Cannot stop the receiver: it is still running");
+  }
+  // The next poll reports this, and the agent then votes as an uncertain voter.
   if (told !== null && relayLogEmptied(told, facts)) {
-    throw new Error("Cannot freeze: somebody emptied the relay log a moment ago");
+    throw new Error("Cannot report the GTID set: the relay log was just reset outside xenon");
   }
   return { kind: "held", set: format(heldSet(facts)) };
 }

@@ -1,4 +1,4 @@
-/** Makes a server that does not lead ready for the next failover; decisions are those of `plan_prepare.ts`. */
+/** Prepares a replica for a fast failover. `plan_prepare.ts` makes the decisions. */
 
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -21,19 +21,22 @@ export async function runPreparation(parts: PreparingParts, facts: ServerFacts):
   const plan = preparePlan(facts);
   if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.because}`);
   if (plan.kind === "run") await parts.runner.run(plan.statements);
-  await rehearse(parts, facts);
+  await warmUp(parts, facts);
 }
 
-/** At the first question a server opens its tables, for some milliseconds: better now than while clients wait. */
-async function rehearse(parts: PreparingParts, facts: ServerFacts): Promise<void> {
+/**
+ * The first use of each query opens tables, which takes milliseconds. This does it before a
+ * failover.
+ */
+async function warmUp(parts: PreparingParts, facts: ServerFacts): Promise<void> {
   const { runner, work, statementMs: deadlineMs } = parts;
-  const questions = [shortPoll(facts), serverLocksQuery];
-  if (has(facts.version, "what an applier applies")) questions.push(partialTransactionQuery);
-  const run = () => Promise.all(questions.map((sql) => work.query(sql, { deadlineMs })));
+  const queries = [shortPoll(facts), serverLocksQuery];
+  if (has(facts.version, "what an applier applies")) queries.push(partialTransactionQuery);
+  const run = () => Promise.all(queries.map((sql) => work.query(sql, { deadlineMs })));
   try {
-    await runner.guarded(work, { what: "rehearse the questions of a failover", run });
+    await runner.guarded(work, { what: "warm up the failover queries", run });
   } catch (error) {
-    // It only saves time: whoever needs an answer sees to a refusal.
+    // This is only an optimization. The real query handles errors.
     if (!(error instanceof DatabaseError)) throw error;
   }
 }

@@ -1,4 +1,7 @@
-/** Runs the promotion plan to its verified end, with as few looks as the plan can do with. */
+/**
+ * Promotes a replica: runs `plan_promote.ts` until the result is verified, with as few polls as
+ * possible.
+ */
 
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -33,13 +36,15 @@ import { helpUntil } from "../../lib/real_clock.ts";
 export interface PromotionParts {
   readonly runner: StatementRunner;
   readonly work: Connection;
-  /** Connections for what must run beside a statement. */
+  /** Connections for work that runs alongside a blocked statement. */
   readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "endedAppliers">;
   readonly goal: PromoteGoal;
   readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave">;
-  /** GTID set that the voters were told; nothing is opened before it is executed here. */
+  /**
+   * The GTID set reported to the voters. It must be executed before the server becomes writable.
+   */
   readonly held: string;
-  /** Fulfilled when the server may be opened. */
+  /** Resolves when the server may become writable. */
   readonly allowed?: Promise<void> | undefined;
   readonly admitted?: (() => void) | undefined;
   readonly look: () => Promise<ServerFacts>;
@@ -47,22 +52,18 @@ export interface PromotionParts {
   readonly statementMs: number;
 }
 
-/** More rounds than this that only repeat themselves mean that the server does not do what it says. */
+/** More rounds than this mean that the statements have no effect. */
 const roundsMax = 12;
-/** A statement that takes so long may wait for a client's lock; quick ones are given up after more. */
-const heldUpMs = 1_000;
+/** After this time a statement is assumed to wait for a client's lock. Shorter than its timeout. */
+const blockedMs = 1_000;
 
-/**
- * Promotes.
- *
- * @throws {Error} with the plan's reason, or the failed statement's. Asked again, it goes on from there.
- */
+/** @throws {Error} with the plan's reason or the statement's error. A second call continues. */
 export async function runPromotion(parts: PromotionParts): Promise<void> {
   const { runner, progress } = parts;
   runner.prepareMarker();
   const [first, present] = await Promise.all([parts.look(), withPresentAccounts(parts)]);
   let facts = first;
-  let goal = await withPending(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
+  let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;
   for (let rounds = 0; rounds < roundsMax;) {
     const plan = promote(facts, goal);
@@ -76,24 +77,24 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     if (isDecisive(plan)) await parts.allowed;
     if (!isWaiting(plan)) rounds++;
     for (const { what, connection } of plan.statements) {
-      // The runner tells how the marker fares.
+      // The runner reports the term marker's progress itself.
       if (connection !== "marker") progress(what);
     }
     if (stopsApplier(plan, facts)) await stopApplier(parts, { plan, facts });
     else if (isWaiting(plan)) await runner.run(plan.statements);
-    else await runHeldUp(parts, { plan, facts });
+    else await runKillingBlockers(parts, { plan, facts });
     if (makesWritable(plan)) parts.admitted?.();
     goal = afterRun(goal, plan.statements);
     if (changedAccounts(plan)) {
       goal = accountsMade(parts, facts, goal);
-      // The passwords may have taken the connection that was opened for the marker.
+      // The account statements may have used the connection opened for the marker.
       runner.prepareMarker();
     }
     const before = facts;
-    facts = wroteMarker(plan) ? marked(facts, goal) : await parts.look();
-    if (isWaiting(plan) && facts.executed === before.executed) await endHoldUp(parts, facts);
+    facts = wroteMarker(plan) ? withMarker(facts, goal) : await parts.look();
+    if (isWaiting(plan) && facts.executed === before.executed) await killBlockers(parts, facts);
   }
-  throw new Error(`Cannot promote: the server is not open after ${roundsMax} rounds`);
+  throw new Error(`Cannot promote: the server is still read-only after ${roundsMax} rounds`);
 }
 
 function stopsApplier(plan: Plan & { readonly kind: "run" }, facts: ServerFacts): boolean {
@@ -101,13 +102,15 @@ function stopsApplier(plan: Plan & { readonly kind: "run" }, facts: ServerFacts)
   return plan.statements.some(({ sql }) => sql === stopReplica);
 }
 
-/** All that was received whole is applied by now: an applier that is still at work waits in vain. */
+/**
+ * All complete transactions are applied, so a busy applier waits for events that will never arrive.
+ */
 async function stopApplier(
   { runner, work, spare, statementMs }: PromotionParts,
   { plan, facts }: { readonly plan: Plan & { readonly kind: "run" }; readonly facts: ServerFacts },
 ): Promise<void> {
   const how = { version: facts.version, deadlineMs: statementMs };
-  const what = "end appliers that wait for the rest of a transaction";
+  const what = "kill appliers that wait for the rest of a partial transaction";
   const end = async (connection: Connection) => {
     spare.endedAppliers.note(await killPartialAppliers(connection, how));
   };
@@ -120,41 +123,41 @@ async function stopApplier(
   await stopped;
 }
 
-/** Runs statements, and ends the clients whose locks they wait for. */
-async function runHeldUp(
+/** Runs statements, and kills clients whose locks block them. */
+async function runKillingBlockers(
   parts: PromotionParts,
   { plan, facts }: { readonly plan: Plan & { readonly kind: "run" }; readonly facts: ServerFacts },
 ): Promise<void> {
   const ran = parts.runner.run(plan.statements);
-  await helpUntil(ran, () => endHoldUp(parts, facts), heldUpMs);
+  await helpUntil(ran, () => killBlockers(parts, facts), blockedMs);
   await ran;
 }
 
-/** Behind a standstill. It is no reason to give up that this cannot be asked: the wait just goes on. */
-async function endHoldUp(parts: PromotionParts, { version }: ServerFacts): Promise<void> {
+/** Called when there is no progress. If the check fails, the promotion keeps waiting. */
+async function killBlockers(parts: PromotionParts, { version }: ServerFacts): Promise<void> {
   const { runner, spare, statementMs: deadlineMs, progress: say } = parts;
   try {
     const connection = await spare.fresh();
-    const wish = { connection, sessions: spare, version, deadlineMs, say };
-    const what = "end clients that hold the promotion up";
-    await runner.guarded(connection, { what, run: () => killBlockingClients(wish) })
+    const request = { connection, sessions: spare, version, deadlineMs, say };
+    const what = "kill client sessions that block the promotion";
+    await runner.guarded(connection, { what, run: () => killBlockingClients(request) })
       .finally(() => spare.release(connection));
   } catch (error) {
-    say(`Cannot look who holds the promotion up: ${messageOf(error)}`);
+    say(`Cannot check for sessions that block the promotion: ${messageOf(error)}`);
   }
 }
 
-/** Under them the applier is not stopped, or a leader is opened whose writes wait. */
+/** A global lock would block STOP REPLICA, or the writes on the new primary. */
 async function clearServerLocks(parts: PromotionParts, { version }: ServerFacts): Promise<void> {
   const { runner, work, spare, statementMs: deadlineMs, progress: say } = parts;
-  const wish = { connection: work, sessions: spare, version, deadlineMs, say };
-  const what = "end clients that lock the server";
+  const request = { connection: work, sessions: spare, version, deadlineMs, say };
+  const what = "kill client sessions that hold a global lock";
   try {
-    await runner.guarded(work, { what, run: () => killLockHolders(wish) });
+    await runner.guarded(work, { what, run: () => killLockHolders(request) });
   } catch (error) {
-    // An older server may not know the question, or not let this account ask it.
+    // An older server may not support the query, or the account may lack the privilege.
     if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;
-    say(`Cannot look who locks the server: ${messageOf(error)}`);
+    say(`Cannot check for global locks: ${messageOf(error)}`);
   }
 }
 
@@ -177,15 +180,15 @@ function withGivenPasswords(
   goal: PromoteGoal,
 ): PromoteGoal {
   const replicationAccounts = goal.replicationAccounts.map((account) => {
-    // The login that proved it may have been on the server before its upgrade.
+    // The login that verified the password may predate a server upgrade.
     const given = accounts.isGiven(serverUuid, account.user) && !isOutdated(version, account);
     return { ...account, given };
   });
   return { ...goal, replicationAccounts };
 }
 
-/** Asks for prepared XA transactions where a fence may have left clients kept out because of them. */
-async function withPending(
+/** Counts prepared XA transactions if offline_mode is on, since a fence sets it because of them. */
+async function withPendingXa(
   { runner, work, statementMs }: PromotionParts,
   { facts, goal }: { readonly facts: ServerFacts; readonly goal: PromoteGoal },
 ): Promise<PromoteGoal> {
@@ -199,7 +202,7 @@ function changedAccounts({ statements }: Plan & { readonly kind: "run" }): boole
   return statements.some(({ sql }) => sql.startsWith("ALTER USER"));
 }
 
-/** A batch that changes accounts makes all that are missing and gives the others their password, or fails. */
+/** An account batch creates all missing accounts and sets all passwords, or else fails. */
 function accountsMade(
   { accounts }: PromotionParts,
   { serverUuid }: ServerFacts,
@@ -216,7 +219,7 @@ function wroteMarker(plan: Plan): boolean {
   return plan.kind === "run" && plan.statements.some(({ deadline }) => deadline === "acknowledged");
 }
 
-/** The first steps: the receiver stops, and what it received is applied. */
+/** The first steps: stop the receiver and apply the relay log. */
 function isDraining(plan: Plan & { readonly kind: "run" }, facts: ServerFacts): boolean {
   const { stopReceiver } = dialectOfFacts(facts);
   return isWaiting(plan) || plan.statements.every(({ sql }) => sql === stopReceiver);
@@ -226,19 +229,19 @@ function isWaiting(plan: Plan & { readonly kind: "run" }): boolean {
   return plan.statements.some(({ deadline }) => deadline === "wait");
 }
 
-/** The voters granted what they were told: less than that would lose what they hold. */
+/** The votes were granted for this GTID set. Promoting with less would lose transactions. */
 function requireHeld(parts: PromotionParts, facts: ServerFacts): void {
   const executed = parse(facts.executed);
   const missing = subtract(parse(parts.held), executed);
   if (contains(executed, parse(parts.held))) return;
   throw new Error(
-    `Cannot promote as the server has not executed what the voters were told: it lacks ` +
+    `Cannot promote: the server has not executed the GTID set reported to the voters; it lacks ` +
       `"${format(missing).slice(0, 200)}"`,
   );
 }
 
-/** The commit returned, so it is acknowledged and executed: the server need not be asked for that. */
-function marked(facts: ServerFacts, goal: PromoteGoal): ServerFacts {
+/** The marker's commit returned, so it is acknowledged and executed. No poll is needed. */
+function withMarker(facts: ServerFacts, goal: PromoteGoal): ServerFacts {
   const marker = fromInterval(goal.clusterUuid, { first: goal.term, last: goal.term });
   const executed = format(union(parse(facts.executed), marker));
   return { ...facts, superReadOnly: false, executed };

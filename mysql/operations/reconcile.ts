@@ -1,4 +1,7 @@
-/** One round of an open leader's upkeep, the settings that its acknowledgements rest on first. */
+/**
+ * One reconciliation of the primary: first the semi-sync settings, then accounts, markers and
+ * events.
+ */
 
 import { DatabaseError } from "../client/client_error.ts";
 import type { PrimaryGoal, Round } from "../database_types.ts";
@@ -12,20 +15,19 @@ import type { StatementRunner } from "./statement_runner.ts";
 
 export interface ReconcileParts {
   readonly runner: StatementRunner;
-  /** Aborted when somebody else closes the server. */
+  /** Aborted by a fence. */
   readonly signal: AbortSignal;
   readonly wish: PrimaryGoal;
   readonly accounts: Pick<ReplicaAccounts, "knows" | "make" | "nameOf">;
   readonly events: Pick<EventScheduler, "keep" | "round">;
 }
 
-/** What a round came to. */
 export interface ReconcileResult extends Round {
-  /** The server confirms commits that nobody else has, and that could not be mended. */
+  /** The server commits without acknowledgements, and that could not be fixed. */
   readonly mustClose: boolean;
 }
 
-/** Is nothing left to do, but for accounts that were not looked for? */
+/** Whether nothing is left to do, apart from accounts, which the caller checks. */
 export function isReconciled(
   facts: ServerFacts,
   wish: PrimaryGoal,
@@ -33,30 +35,28 @@ export function isReconciled(
 ): boolean {
   if (reconcilePrimary(facts, wish.k).kind !== "done") return false;
   return wish.staysClosed === true ||
-    !events.isDue(wish.term) && tidy(facts, wish).kind === "done";
+    !events.isDue(wish.term) && cleanupPlan(facts, wish).kind === "done";
 }
 
-/**
- * Does one round.
- *
- * @throws {Error} of the statement that failed; asked again, it goes on from there.
- */
+/** @throws {Error} if a statement fails; a second call continues. */
 export async function reconcile(
   parts: ReconcileParts,
   facts: ServerFacts,
 ): Promise<ReconcileResult> {
   const { runner, wish, accounts, events } = parts;
-  const arranging = reconcilePrimary(facts, wish.k);
-  if (arranging.kind === "refuse") return unsettled({ because: arranging.because });
-  // The round ends there: whether an account waits for acknowledgements is for the next look to say.
-  // Nothing may stand before it, as LOCK INSTANCE FOR BACKUP lets nobody make accounts for hours.
-  if (arranging.kind === "run") return await arrange(parts, { plan: arranging, facts });
+  const settingsPlan = reconcilePrimary(facts, wish.k);
+  if (settingsPlan.kind === "refuse") return unsettled({ because: settingsPlan.because });
+  // The round ends here: the next poll shows whether an account change could be acknowledged. This
+  // must come first, because LOCK INSTANCE FOR BACKUP can block account changes for hours.
+  if (settingsPlan.kind === "run") {
+    return await restoreSettings(parts, { plan: settingsPlan, facts });
+  }
   if (!accounts.knows(wish.replicas)) await accounts.make(runner, { ...wish, facts });
   if (wish.staysClosed === true) return { settled: true, because: null, mustClose: false };
-  const tidying = tidy(facts, wish);
-  if (tidying.kind === "refuse") return unsettled({ because: tidying.because });
-  if (tidying.kind === "run") {
-    await runner.run(tidying.statements);
+  const cleanup = cleanupPlan(facts, wish);
+  if (cleanup.kind === "refuse") return unsettled({ because: cleanup.because });
+  if (cleanup.kind === "run") {
+    await runner.run(cleanup.statements);
     return unsettled({});
   }
   const [account = null] = wish.replicas.map((replica) => accounts.nameOf(replica)).sort();
@@ -64,30 +64,33 @@ export async function reconcile(
   return { ...events.round, mustClose: false };
 }
 
-/** The settings; where they cannot be had, the server must not stay open and confirm commits alone. */
-async function arrange(
+/**
+ * Restores the semi-sync settings. If that fails, a server that commits unacknowledged must be
+ * fenced.
+ */
+async function restoreSettings(
   { runner, signal, wish }: ReconcileParts,
   { plan, facts }: { readonly plan: Plan & { readonly kind: "run" }; readonly facts: ServerFacts },
 ): Promise<ReconcileResult> {
   try {
     await runner.run(plan.statements);
   } catch (error) {
-    // A connection that broke says nothing about the server: the next round has another one.
+    // A lost connection says nothing about the server; the next round reconnects.
     const isAnswer = error instanceof Error && error.cause instanceof DatabaseError &&
       (error.cause.kind === "sql" || error.cause.kind === "timeout");
     if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, wish.k)) throw error;
     const mended =
-      `I close my open server, as it confirms commits that nobody else has: ${error.message}`;
+      `Fencing the primary because it commits without replica acknowledgements: ${error.message}`;
     return unsettled({ mended, mustClose: true });
   }
   const all = plan.statements.map(({ what }) => what).join(", ");
-  return unsettled({ mended: `Somebody changed my open server, and I put it right: ${all}` });
+  return unsettled({ mended: `Reverted an external change to the primary's settings: ${all}` });
 }
 
-function tidy(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Plan {
+function cleanupPlan(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Plan {
   return reconcilePlan(facts, { clusterUuid, term: BigInt(term) });
 }
 
-function unsettled(but: Partial<ReconcileResult>): ReconcileResult {
-  return { settled: false, because: null, mustClose: false, ...but };
+function unsettled(changes: Partial<ReconcileResult>): ReconcileResult {
+  return { settled: false, because: null, mustClose: false, ...changes };
 }

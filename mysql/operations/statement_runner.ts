@@ -1,6 +1,6 @@
 /**
- * Runs the statements of plans: the right connection, its deadline, and an end at once when whoever
- * asked for them is no longer entitled to.
+ * Runs the statements of a plan, each on the right connection and with its timeout. Stops
+ * immediately when the operation is canceled.
  */
 
 import type { Connection } from "../client/client.ts";
@@ -12,35 +12,35 @@ import { after, stopwatch } from "../../lib/real_clock.ts";
 
 /** How long a commit may wait for its acknowledgements. */
 export type CommitTimeout =
-  /** Until the signal is aborted; `progress` hears a sentence each second. */
-  | { readonly kind: "unbounded"; readonly progress: (sentence: string) => void }
-  /** It is left alone after so long, still waiting, and the error says so. */
+  /** Until the signal is aborted; `progress` is called every second. */
+  | { readonly kind: "unbounded"; readonly progress: (message: string) => void }
+  /** After `deadlineMs` the commit is left waiting and an error is thrown. */
   | { readonly kind: "bounded"; readonly deadlineMs: number };
 
 export interface RunnerOptions {
   readonly sessions: Sessions;
-  /** Aborted when the operation is over: nothing more is sent, what runs is abandoned. */
+  /** On abort, no further statement is sent and the running one is abandoned. */
   readonly signal: AbortSignal;
-  /** Asked right before each statement; false ends the operation. */
+  /** Checked before each statement; false ends the operation. */
   readonly entitled?: () => boolean;
-  /** Limit of a quick statement. */
+  /** Timeout of a quick statement. */
   readonly statementMs: number;
   readonly patience: CommitTimeout;
-  /** Hears of a statement that may fail and did. */
-  readonly warn: (sentence: string) => void;
-  /** Hears the milliseconds of each statement. */
+  /** Reports the failure of a statement marked `mayFail`. */
+  readonly warn: (message: string) => void;
+  /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
 }
 
 export interface GuardedCall<T> {
-  /** Short sentence for the error of a call that came too late. */
+  /** Completes "Cannot ..." if the operation is canceled. */
   readonly what: string;
   /** True for a commit that may wait for acknowledgements. */
   readonly waits?: boolean;
   readonly run: () => Promise<T>;
 }
 
-/** The longest timer there is, 24 days: commits that wait end by acknowledgement or by the signal. */
+/** The longest timer, 24 days. A waiting commit ends by acknowledgement or abort. */
 const longestMs = 2_147_483_647;
 
 /** Runs statements for one operation. */
@@ -52,17 +52,17 @@ export class StatementRunner implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** Opens the connection of the marker in the background, so that it is there when its turn comes. */
+  /** Opens the term marker's connection in the background, to save time later. */
   prepareMarker(): void {
     this.#marker ??= this.#options.sessions.fresh();
-    // The error reaches whoever awaits the connection, if anybody does.
+    // The statement that uses the connection reports the error.
     this.#marker.catch(() => {});
   }
 
   /**
    * Runs statements one after the other.
    *
-   * @throws {Error} "Cannot <what the statement is for>: <why>"; what follows it was not sent.
+   * @throws {Error} "Cannot <what>: <why>". The remaining statements are not sent.
    */
   async run(statements: readonly Statement[]): Promise<void> {
     for (const [index, next] of statements.entries()) {
@@ -75,14 +75,14 @@ export class StatementRunner implements AsyncDisposable {
   /** Runs a call on a connection; an abort or a missed deadline abandons that connection. */
   async guarded<T>(connection: Connection, call: GuardedCall<T>): Promise<T> {
     const { sessions, signal, entitled } = this.#options;
-    if (signal.aborted || entitled?.() === false) throw overError(call.what, signal);
+    if (signal.aborted || entitled?.() === false) throw canceledError(call.what, signal);
     const abandon = () => sessions.abandon(connection, call.waits === true ? "waits" : "runs");
     signal.addEventListener("abort", abandon, { once: true });
     try {
       return await call.run();
     } catch (error) {
       if (error instanceof DatabaseError && error.kind !== "sql") abandon();
-      if (signal.aborted) throw overError(call.what, signal);
+      if (signal.aborted) throw canceledError(call.what, signal);
       throw error;
     } finally {
       signal.removeEventListener("abort", abandon);
@@ -95,7 +95,7 @@ export class StatementRunner implements AsyncDisposable {
 
   async #runOne(next: Statement): Promise<void> {
     const { sessions, signal } = this.#options;
-    if (signal.aborted) throw overError(next.what, signal);
+    if (signal.aborted) throw canceledError(next.what, signal);
     if (next.warning !== undefined) this.#options.warn(next.warning);
     const elapsedMs = stopwatch();
     if (next.connection === "marker") this.prepareMarker();
@@ -111,7 +111,7 @@ export class StatementRunner implements AsyncDisposable {
       await this.guarded(connection, { what: next.what, waits, run });
     } catch (error) {
       if (next.connection === "marker") await this.#dropMarker(next.deadline === "acknowledged");
-      this.#judge(next, error);
+      this.#handleError(next, error);
     }
     this.#options.timing?.(next.what, elapsedMs());
   }
@@ -138,15 +138,15 @@ export class StatementRunner implements AsyncDisposable {
     return deadline === "quick" ? statementMs : deadlinesMs[deadline];
   }
 
-  #judge(next: Statement, error: unknown): void {
+  #handleError(next: Statement, error: unknown): void {
     if (!(error instanceof DatabaseError)) throw error;
     if (next.allowedErrors.includes(error.errno)) return;
     const why = next.secret ? secretReason(error) : error.message;
-    const sentence = `Cannot ${next.what}: ${why}`;
+    const message = `Cannot ${next.what}: ${why}`;
     if (!next.mayFail || error.kind !== "sql") {
-      throw new Error(sentence, next.secret ? {} : { cause: error });
+      throw new Error(message, next.secret ? {} : { cause: error });
     }
-    this.#options.warn(sentence);
+    this.#options.warn(message);
   }
 
   async #releaseMarker(): Promise<void> {
@@ -169,6 +169,6 @@ export class StatementRunner implements AsyncDisposable {
   }
 }
 
-function overError(what: string, signal: AbortSignal): Error {
-  return new Error(`Cannot ${what}: what it belongs to is over`, { cause: signal.reason });
+function canceledError(what: string, signal: AbortSignal): Error {
+  return new Error(`Cannot ${what}: the operation was canceled`, { cause: signal.reason });
 }

@@ -1,4 +1,7 @@
-/** What helps a leader whose commits wait: another commit, and room for replicas that are kept out. */
+/**
+ * Remedies for a primary with stuck commits: a no-op commit, and more connections for locked-out
+ * replicas.
+ */
 
 import type { BinaryLogEnd } from "../binary_log/end.ts";
 import { noopCommit } from "../sql/empty_transaction.ts";
@@ -20,7 +23,7 @@ export interface UnblockParts {
   readonly runner: (signal: AbortSignal) => StatementRunner;
 }
 
-/** Commits an empty transaction on a fresh connection, unless enough of them wait already. */
+/** Commits an empty transaction on a new connection, unless enough are already waiting. */
 export async function commitNoop(
   { sessions, log, unfenced, runner: runnerFor }: UnblockParts,
   deadlineMs: number,
@@ -29,24 +32,24 @@ export async function commitNoop(
   const from = { connection: fresh, log };
   const facts = await pollServer(from, deadlineMs).finally(() => sessions.release(fresh));
   const plan = noopCommit(facts, purposeUuid(facts.serverUuid));
-  if (plan.kind === "refuse") throw new Error(`Cannot nudge: ${plan.because}`);
+  if (plan.kind === "refuse") throw new Error(`Cannot run a no-op commit: ${plan.because}`);
   const signal = AbortSignal.any([AbortSignal.timeout(deadlineMs), unfenced]);
   await using runner = runnerFor(signal);
   if (plan.kind === "run") await runner.run(plan.statements);
 }
 
-/** Raises max_connections where all are taken; gives the new number, or null where there is room. */
+/** Raises max_connections if it is reached. Returns the new value, or null if unchanged. */
 export async function raiseConnections(
   sessions: Sessions,
-  wish: { readonly more: number; readonly deadlineMs: number },
+  request: { readonly more: number; readonly deadlineMs: number },
 ): Promise<number | null> {
-  const limits = { deadlineMs: wish.deadlineMs };
-  // This connection is there already: another one might be refused as well.
+  const limits = { deadlineMs: request.deadlineMs };
+  // Use an existing connection, since a new one might be refused.
   const connection = await sessions.get("look");
   const [row] = await connection.query(connectionsQuery, limits);
   const seen = connectionsOf(row ?? {});
-  const plan = raiseConnectionLimit(seen, wish.more);
+  const plan = raiseConnectionLimit(seen, request.more);
   if (plan.kind !== "run") return null;
   for (const { sql } of plan.statements) await connection.query(sql, limits);
-  return seen.connectionsMax + wish.more;
+  return seen.connectionsMax + request.more;
 }

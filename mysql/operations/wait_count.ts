@@ -1,4 +1,4 @@
-/** Changes whose acknowledgements the commits of an open leader need, and proves it by a commit. */
+/** Changes the primary's semi-sync wait count, and verifies the change with a commit. */
 
 import type { Connection } from "../client/client.ts";
 import { type ReplicaRevocation, revokeReplica } from "../accounts/revoke_replica.ts";
@@ -17,29 +17,31 @@ export interface WaitCountParts extends Pick<DatabaseSettings, "statementMs" | "
   readonly facts: ServerFacts;
 }
 
-/** How many acknowledgements commits need, and whose no longer count. */
+/** The new wait count, and a replica whose acknowledgements must no longer count. */
 export interface WaitCountChange {
   readonly k: number;
   readonly cutOff: ReplicaRevocation | null;
 }
 
-/** Ends when a commit was acknowledged in the new way. */
+/** Resolves when a commit has been acknowledged under the new settings. */
 export async function changeWaitCount(
   { runner, work, facts, statementMs, replication: { user } }: WaitCountParts,
-  { k, cutOff: whom }: WaitCountChange,
+  { k, cutOff: revoked }: WaitCountChange,
 ): Promise<void> {
   const plan = reconcilePrimary(facts, k);
-  if (plan.kind === "refuse") throw new Error(`Cannot arrange: ${plan.because}`);
-  if (whom !== null) {
+  if (plan.kind === "refuse") {
+    throw new Error(`Cannot set the semi-sync wait count: ${plan.because}`);
+  }
+  if (revoked !== null) {
     const run = (statements: readonly Statement[]) => runner.run(statements);
     const parts = { connection: work, user, k, deadlineMs: statementMs, run };
     await runner.guarded(work, {
-      what: "shut a replica out",
-      run: () => revokeReplica(parts, whom),
+      what: "revoke a replica's access",
+      run: () => revokeReplica(parts, revoked),
     });
   }
   if (plan.kind === "run") await runner.run(plan.statements);
   const purpose = purposeUuid(facts.serverUuid);
   const number = lastOf(union(parse(facts.executed), parse(facts.owned)), purpose) + 1n;
-  await runner.run(emptyTransaction(purpose, number, "prove that commits are acknowledged"));
+  await runner.run(emptyTransaction(purpose, number, "verify that commits are acknowledged"));
 }

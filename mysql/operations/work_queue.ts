@@ -1,6 +1,6 @@
-/** One operation at a time: all statements that change a server go through one queue. */
+/** The change queue: operations that modify the server run one at a time. */
 
-/** More operations than this waiting mean that the server does not keep up: refuse, do not pile up. */
+/** A longer queue means that the server is not keeping up, so further operations are refused. */
 const waitingMax = 16;
 
 interface Entry {
@@ -9,7 +9,7 @@ interface Entry {
   readonly refuse: (reason: Error) => void;
 }
 
-/** Runs operations in the order in which they were asked for; a fence ends them all. */
+/** Runs operations in FIFO order. A fence aborts them all. */
 export class WorkQueue {
   readonly #waiting: Entry[] = [];
   #running: { readonly name: string; readonly controller: AbortController } | null = null;
@@ -26,24 +26,21 @@ export class WorkQueue {
     return this.#running !== null;
   }
 
-  /** Grows with every operation that began or ended: equal numbers mean that nothing was changed between. */
+  /** Increases whenever an operation starts or ends, so equal values mean that nothing changed. */
   get changes(): number {
     return this.#finished;
   }
 
-  /** Did an operation run at any time since `changes` had this value? */
+  /** Whether an operation has run since `changes` had this value. */
   workedSince(changes: number): boolean {
     return this.running || this.#finished !== changes;
   }
 
-  /**
-   * Runs an operation when its turn comes. Its signal is aborted when a fence ends it; it must then
-   * stop at once.
-   */
+  /** Queues an operation. It must stop immediately when its signal is aborted. */
   run<T>(name: string, operation: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     if (this.#waiting.length >= waitingMax) {
-      reject(new RangeError(`Cannot ${name} as ${waitingMax} operations wait already`));
+      reject(new RangeError(`Cannot ${name}: ${waitingMax} operations are already waiting`));
       return promise;
     }
     const start = async () => {
@@ -65,7 +62,7 @@ export class WorkQueue {
     return promise;
   }
 
-  /** Ends the running operation, refuses the waiting ones, and starts none until `resume`. */
+  /** Aborts the running operation, rejects the waiting ones, and starts none until `resume`. */
   pause(reason: Error): void {
     this.#paused = true;
     for (const entry of this.#waiting.splice(0)) entry.refuse(reason);
@@ -81,15 +78,15 @@ export class WorkQueue {
   #next(): void {
     if (this.#paused || this.#running !== null) return;
     const entry = this.#waiting.shift();
-    // It never rejects: its failure goes to whoever asked for the operation.
+    // Never rejects: a failure goes to the caller of `run`.
     if (entry !== undefined) void entry.start();
   }
 }
 
-/** The answer to whoever does not want to wait for his turn. */
+/** The result for a caller that does not wait for the queue. */
 export function busy(name: string): { readonly settled: false; readonly because: string } {
   return { settled: false, because: `the server is busy: ${name}` };
 }
 
-/** The answer where nothing was left to do. */
+/** The result if nothing needed to be done. */
 export const settledRound = { settled: true, because: null } as const;

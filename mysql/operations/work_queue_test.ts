@@ -18,13 +18,13 @@ Deno.test("WorkQueue runs one operation at a time, in the order of the calls", a
   assert.equal(queue.busyWith, null);
 });
 
-Deno.test("WorkQueue goes on after an operation that failed", async () => {
+Deno.test("WorkQueue continues after a failed operation", async () => {
   const queue = new WorkQueue();
   await assert.rejects(queue.run("bad", () => Promise.reject(new Error("no"))), /no/);
   assert.equal(await queue.run("good", () => Promise.resolve(7)), 7);
 });
 
-Deno.test("WorkQueue ends the running operation and refuses the waiting ones when it is paused", async () => {
+Deno.test("WorkQueue.pause() aborts the running operation and rejects the waiting ones", async () => {
   const queue = new WorkQueue();
   const running = queue.run("running", (signal) => {
     return new Promise((_, reject) => {
@@ -42,7 +42,7 @@ Deno.test("WorkQueue ends the running operation and refuses the waiting ones whe
   assert.equal(await later, 2);
 });
 
-Deno.test("WorkQueue counts changes: equal numbers mean that nothing ran between", async () => {
+Deno.test("WorkQueue.changes is unchanged only if nothing ran", async () => {
   const queue = new WorkQueue();
   const before = queue.changes;
   assert.equal(queue.changes, before);
@@ -53,7 +53,7 @@ Deno.test("WorkQueue counts changes: equal numbers mean that nothing ran between
   assert.notEqual(queue.changes, before);
 });
 
-Deno.test("WorkQueue refuses to pile up", async () => {
+Deno.test("WorkQueue limits its length", async () => {
   const queue = new WorkQueue();
   const all = Array.from({ length: 20 }, () => queue.run("work", () => Promise.resolve()));
   const results = await Promise.allSettled(all);

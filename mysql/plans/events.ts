@@ -1,10 +1,10 @@
 /**
- * Events of the scheduler run on the leader only. A replica switches off every event that it receives, also
- * one that its owner had switched off, so a new leader cannot tell the two apart.
+ * Scheduled events run only on the primary. A replica marks every replicated event as disabled,
+ * including those that their owner disabled, so a new primary cannot tell the two apart.
  *
- * Therefore a leader writes down which events run and which do not, each with the time of its last change. The
- * note is an attribute of a replication account, so it is replicated like the events themselves. The next
- * leader restores what did not change since.
+ * The primary therefore keeps a record (the "note") of which events are enabled, with the time of
+ * each one's last change. The note is an attribute of a replication account, so it is replicated
+ * like the events. The next primary restores the state of every event that has not changed since.
  */
 
 import { flag, integer, type Row, rowsOf, text } from "../sql/rows.ts";
@@ -18,34 +18,34 @@ export interface EventRow {
   readonly schema: string;
   readonly name: string;
   readonly definer: string;
-  /** "replica": switched off as it came by replication. */
+  /** "replica": disabled because it arrived by replication. */
   readonly state: "on" | "off" | "replica";
   readonly sqlMode: string;
   readonly characterSet: string;
   readonly collation: string;
   /** In seconds; the same on all servers. */
   readonly alteredAt: number;
-  /** It was for one time, which is over, and stays afterwards: nobody knows whether it ran. */
+  /** A preserved one-time event whose time has passed. It is unknown whether it ran. */
   readonly over: boolean;
 }
 
-/** What a leader wrote down. */
+/** The primary's record of its events. */
 export interface EventNote {
   readonly term: number;
-  /** Counts the notes, as a later one may stand at another account. */
+  /** A sequence number, since a later note may be stored on another account. */
   readonly number: number;
   readonly on: readonly EventKey[];
   readonly off: readonly EventKey[];
 }
 
-/** An event is another one after a change. */
+/** Includes the change time, so an altered event no longer matches. */
 type EventKey = readonly [schema: string, name: string, alteredAt: number];
 
 export const eventsQuery = "SELECT EVENT_SCHEMA AS event_schema, EVENT_NAME AS name, " +
   "DEFINER AS definer, STATUS AS status, SQL_MODE AS sql_mode, " +
   "CHARACTER_SET_CLIENT AS character_set, COLLATION_CONNECTION AS collation, " +
   "UNIX_TIMESTAMP(LAST_ALTERED) AS altered_at, ON_COMPLETION = 'PRESERVE' AND " +
-  // The server may lack the names of time zones.
+  // The server's time zone tables may be empty.
   "COALESCE(CONVERT_TZ(EXECUTE_AT, TIME_ZONE, '+00:00') <= UTC_TIMESTAMP(), " +
   "EXECUTE_AT IS NOT NULL) AS is_over " +
   "FROM information_schema.EVENTS ORDER BY EVENT_SCHEMA, EVENT_NAME";
@@ -73,7 +73,7 @@ function stateOf(status: string): EventRow["state"] {
 
 const attribute = "xenon_events";
 
-/** All notes of leaders; null where accounts have no attributes, before 8.0.21. */
+/** The query for all notes; null before 8.0.21, which has no account attributes. */
 export function notesQuery(version: Version): string | null {
   if (!has(version, "attributes of accounts")) return null;
   return `SELECT JSON_EXTRACT(ATTRIBUTE, '$.${attribute}') AS note ` +
@@ -89,7 +89,7 @@ export function newestNote(rows: unknown): EventNote | null {
 
 function readNote(row: Row): EventNote | null {
   const value = row["note"];
-  // Drivers hand JSON over as text or read already.
+  // The driver returns JSON as text or already parsed.
   const found: unknown = typeof value === "string" ? JSON.parse(value) : value;
   if (typeof found !== "object" || found === null) return null;
   const { term, number, on, off } = found as Readonly<Record<string, unknown>>;
@@ -105,7 +105,7 @@ function keysOf(list: unknown): readonly EventKey[] {
   );
 }
 
-/** What a leader does about events that came by replication, and whose will nobody knows. */
+/** The statements that restore replicated events, and the names of those whose state is unknown. */
 export function restoreEvents(
   events: readonly EventRow[],
   note: EventNote | null,
@@ -122,7 +122,7 @@ export function restoreEvents(
   return { statements, unknown };
 }
 
-/** The next note; null where the newest one says the same. Events that nobody decided about are left out. */
+/** The next note; null if nothing changed. Events with an unknown state are omitted. */
 export function nextNote(
   events: readonly EventRow[],
   newest: EventNote | null,
@@ -136,22 +136,22 @@ export function nextNote(
   return { term, number: number + 1, ...now };
 }
 
-/** Writes the note to an account of the cluster's own. */
+/** Stores the note on one of the cluster's replication accounts. */
 export function writeNote(user: string, note: EventNote): Statement {
   const value = quoteString(JSON.stringify({ [attribute]: note }));
   const sql = `ALTER USER ${quoteAccount(user, "%")} ATTRIBUTE ${value}`;
-  return statement(sql, "write down which events run", {
+  return statement(sql, "record which scheduled events are enabled", {
     deadline: "acknowledged",
     connection: "marker",
   });
 }
 
-/** ER_EVENT_DOES_NOT_EXIST: it was dropped meanwhile. */
+/** ER_EVENT_DOES_NOT_EXIST: the event was dropped meanwhile. */
 const noSuchEvent = 1539;
 
 /**
- * Whoever alters an event becomes its definer, and gives it the sql_mode and the character set of his session:
- * all of that is kept. A definer that is gone is only a note to the server.
+ * ALTER EVENT takes the definer, sql_mode and character set from the session, so all three are set
+ * to the event's own. A definer that no longer exists only causes a note.
  */
 function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statement[] {
   const name = nameOf(event);
@@ -162,10 +162,10 @@ function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statemen
     `character_set_client = ${quoteString(event.characterSet)}, ` +
     `collation_connection = ${quoteString(event.collation)}`;
   const sql = `ALTER DEFINER = ${definer} EVENT ${name} ${change}`;
-  const what = `${change === "ENABLE" ? "let the event run here" : "keep the event off"}: ${name}`;
+  const what = `${change.toLowerCase()} the event ${name}`;
   const on = { connection: "marker" } as const;
   return [
-    statement(session, `speak as the owner of the event ${name}`, on),
+    statement(session, `use the session settings of the event ${name}`, on),
     statement(sql, what, {
       ...on,
       deadline: "acknowledged",
@@ -175,7 +175,7 @@ function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statemen
   ];
 }
 
-/** In another character set than ours the server would read another name. */
+/** Under another character set the server would misread a non-ASCII name. */
 function isPlain(event: EventRow): boolean {
   return event.characterSet.startsWith("utf8") ||
     // deno-lint-ignore no-control-regex

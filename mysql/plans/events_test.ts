@@ -23,7 +23,7 @@ const event: EventRow = {
 };
 const note: EventNote = { term: 3, number: 7, on: [["shop", "nightly", 100]], off: [] };
 
-Deno.test("an event that ran at the old leader is enabled as it was, and one that did not stays off", () => {
+Deno.test("events get back the state that they had on the old primary", () => {
   const weird = { ...event, name: "it`s 'off'", definer: "o`x@y@%" };
   const told: EventNote = { ...note, off: [["shop", weird.name, 100]] };
   const { statements, unknown } = restoreEvents([event, weird], told);
@@ -38,7 +38,7 @@ Deno.test("an event that ran at the old leader is enabled as it was, and one tha
   assert.deepEqual(unknown, []);
 });
 
-Deno.test("what changed after the note, ran out or was never noted is nobody's to decide", () => {
+Deno.test("events that changed after the note, expired or were never recorded are left alone", () => {
   const over = { ...event, over: true };
   const later = { ...event, alteredAt: 101 };
   const foreign = { ...event, characterSet: "latin1", name: "nächtlich" };
@@ -63,7 +63,7 @@ Deno.test("a note is written when the events changed, and the newest one counts"
   assert.equal(newestNote([]), null);
 });
 
-Deno.test("a note is an attribute of an account, where the version has them", () => {
+Deno.test("a note is an account attribute, if the version supports those", () => {
   const version = (patch: number) => ({ major: 8, minor: 0, patch, text: `8.0.${patch}` });
   assert.equal(notesQuery(version(20)), null);
   assert.match(notesQuery(version(21)) ?? "", /USER_ATTRIBUTES/);
@@ -74,7 +74,7 @@ Deno.test("a note is an attribute of an account, where the version has them", ()
   );
 });
 
-Deno.test("the states of events are read in the words of all versions", () => {
+Deno.test("event states are read in every version's spelling", () => {
   const row = {
     event_schema: "shop",
     name: "nightly",

@@ -1,29 +1,29 @@
 /**
- * What a plan says: nothing more to do, the next statements in order, or why not.
+ * A plan is a pure function of the server's facts. It returns "done", the next statements, or a
+ * refusal.
  *
- * A plan is asked with fresh facts, its statements run one after the other, then it is asked again,
- * until it is done. It may be interrupted after any statement: asked again, it goes on from what the
- * server shows. The caller checks before every statement that its term is still the present one.
+ * The caller reads fresh facts, runs the statements in order, and repeats until the plan is done.
+ * It may stop after any statement, since the plan continues from whatever the server shows. Before
+ * every statement the caller checks that its term is still current.
  */
 
-/** The answer of a plan for one look at the server. */
 export type Plan =
   | { readonly kind: "done" }
   | { readonly kind: "run"; readonly statements: readonly Statement[] }
   | { readonly kind: "refuse"; readonly because: string };
 
-/** How long a statement may take before it is killed and its end verified. */
+/** The timeout class of a statement. After a timeout the statement is killed and confirmed gone. */
 export type Deadline =
-  /** A setting or a look: milliseconds normally. */
+  /** A setting or a status query: normally milliseconds. */
   | "quick"
-  /** Threads start or stop, files are thrown away or plugins loaded: mostly milliseconds, at times seconds. */
+  /** Starts or stops threads, deletes files or loads plugins: sometimes seconds. */
   | "thread"
   /** A bounded wait on the server of at most `waitSliceSeconds`. */
   | "wait"
-  /** A commit that must be acknowledged by k replicas: never killed, only looked at again. */
+  /** A commit that needs k acknowledgements. It is never killed, only polled. */
   | "acknowledged";
 
-/** The default of each deadline in milliseconds. */
+/** The default timeout of each class. */
 export const deadlinesMs: Readonly<Record<Deadline, number>> = {
   quick: 2_000,
   thread: 10_000,
@@ -31,37 +31,37 @@ export const deadlinesMs: Readonly<Record<Deadline, number>> = {
   acknowledged: 2_000,
 };
 
-/** One wait on the server: short, so that progress is seen and a lost term is noticed. */
+/** Server-side waits are short, so that progress is visible and a lost term is noticed. */
 export const waitSliceSeconds = 1;
 
 /**
- * Which connection runs a statement. "work" is the one queue of all changes. Statements of "marker" that
- * stand next to each other share one fresh connection, closed after the last of them or after a failure,
- * because `gtid_next` belongs to the session. "request" is one that may hang: the request for
- * super_read_only. "fence" is held open in advance for kills and looks while others hang.
+ * The connection that runs a statement. "work" runs the change queue. Consecutive "marker"
+ * statements share one new connection, because `gtid_next` is per session; it is closed after the
+ * last of them or on failure. "request" sets super_read_only, which can block. "fence" is kept open
+ * for kills and polls while others are blocked.
  */
 export type Connection = "work" | "marker" | "request" | "fence";
 
 /** One statement of a plan. */
 export interface Statement {
   readonly sql: string;
-  /** One short sentence for logs and status; never holds a secret. */
+  /** A short description for logs, status and "Cannot ..." errors. Never contains a secret. */
   readonly what: string;
   readonly deadline: Deadline;
   readonly connection: Connection;
-  /** Error numbers of the server that mean "already so". */
+  /** Error numbers that mean the change is already in effect. */
   readonly allowedErrors: readonly number[];
-  /** True when `sql` holds a password: it must not be logged, shown or quoted in errors. */
+  /** `sql` contains a password and must not be logged, shown or quoted in errors. */
   readonly secret: boolean;
-  /** True when the server may answer nobody for about a second while it runs. */
+  /** The whole server may stall for about a second while it runs. */
   readonly stalls: boolean;
-  /** True for a setting of the operator: its failure is a warning, and the next statement runs. */
+  /** A failure is only a warning, and the next statement runs. Used for operator settings. */
   readonly mayFail: boolean;
   /** Logged when it runs, for a statement that operators must know about. */
   readonly warning?: string;
 }
 
-/** A statement of the work queue; the options overrule the defaults. */
+/** Creates a statement; by default a quick one on the "work" connection. */
 export function statement(
   sql: string,
   what: string,
@@ -83,12 +83,12 @@ export function statement(
 /** The plan that has reached its goal. */
 export const done: Plan = { kind: "done" };
 
-/** A plan that runs statements, or is done where there are none. */
+/** Runs the statements; done if there are none. */
 export function run(...statements: readonly Statement[]): Plan {
   return statements.length === 0 ? done : { kind: "run", statements };
 }
 
-/** A plan that cannot go on, with the reason as one sentence without a full stop. */
+/** A plan that cannot proceed. The reason has no final period. */
 export function refuse(because: string): Plan {
   return { kind: "refuse", because };
 }

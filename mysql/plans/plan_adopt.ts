@@ -21,7 +21,7 @@ export function semiSyncSettingsOf({ semiSyncSource }: ServerFacts): SemiSyncSet
   return { enabled, waitForCount, timeoutMs, waitNoReplica, waitPoint };
 }
 
-/** The statements for the settings that differ; the timeout first, and the switch last. */
+/** Statements for the settings that differ: the timeout first, `enabled` last. */
 export function setSemiSync(
   facts: ServerFacts,
   wanted: Partial<SemiSyncSettings>,

@@ -1,4 +1,4 @@
-/** What several plans begin with: the receiver stands still, and what it received is applied. */
+/** The first steps of several plans: stop the receiver and apply the relay log. */
 
 import {
   applierHasFailed,
@@ -11,12 +11,12 @@ import { count, format, isEmpty } from "../gtid.ts";
 import { type Plan, refuse, run, statement, waitSliceSeconds } from "./plan.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
 
-/** Asking a server without a source to stop its receiver is no mistake. */
+/** Errors from stopping the receiver on a server that has no source. */
 const notConfigured = [1200, 3084];
 
 /**
- * Stops the receiver, or nothing when it stands still. The caller gets fresh facts before anything else
- * happens, as the receiver may have written more until it stopped.
+ * Stops the receiver; undefined if it is stopped. The caller must then read fresh facts, because
+ * the receiver may have written more before it stopped.
  */
 export function stopReceiver(facts: ServerFacts): Plan | undefined {
   if (facts.replication === null || facts.replication.receiver === "stopped") return undefined;
@@ -26,7 +26,7 @@ export function stopReceiver(facts: ServerFacts): Plan | undefined {
   }));
 }
 
-/** Lets the applier go on until everything received is executed, in short waits with visible progress. */
+/** Waits for the applier to execute everything received, in short slices that show progress. */
 export function applyReceived(facts: ServerFacts): Plan | undefined {
   const missing = unapplied(facts);
   if (isEmpty(missing) || facts.replication === null) return undefined;
@@ -40,12 +40,12 @@ export function applyReceived(facts: ServerFacts): Plan | undefined {
   return run(startApplier(facts), wait);
 }
 
-/** Starts the applier alone. */
+/** Starts only the applier. */
 export function startApplier(facts: ServerFacts) {
   return statement(dialectOfFacts(facts).startApplier, "start the applier", { deadline: "thread" });
 }
 
-/** The sentence about an applier that gave up. The server's own text may quote rows, so it is cut short. */
+/** Describes a failed applier. The server's error may quote row data, so it is truncated. */
 export function applierFailed(replication: ReplicationFacts): string {
   const text = replication.applierError.replaceAll(/\s+/g, " ").slice(0, 160);
   return `the applier stopped with error ${replication.applierErrorNumber}: "${text}"`;

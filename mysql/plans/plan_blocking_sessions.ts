@@ -1,11 +1,12 @@
 /**
- * Which client sessions hold a promotion up: `FLUSH TABLES WITH READ LOCK`, a backup, a dump whose open
- * transaction keeps an ALTER waiting. A client that holds a lock may take hours, and a leader comes first.
+ * Selects the client sessions that block a promotion: FLUSH TABLES WITH READ LOCK, a backup, or a
+ * dump whose open transaction blocks an ALTER. A client may hold a lock for hours, and the
+ * promotion has priority.
  *
- * Two questions. Behind a standstill: does the applier, or a statement of ours, wait for a lock? A long
- * transaction is none: it works. And before the applier is stopped: does a client hold a lock of the whole
- * server? Under that of a backup STOP REPLICA is refused, and under a global read lock, which lets the
- * marker through, the leader would open and every write of a client would wait.
+ * There are two checks. When the promotion makes no progress: is the applier or the agent waiting
+ * for a lock? (A long transaction that is working does not count.) And before the applier is
+ * stopped: does a client hold a global lock? A backup lock makes STOP REPLICA fail. A global read
+ * lock lets the term marker through, but would block every write on the new primary.
  */
 
 import { clientSessions, isSystem, type Session } from "./plan_fence.ts";
@@ -13,12 +14,12 @@ import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 import { plural } from "../../lib/plural.ts";
 
-/** A session with what it does at the moment, as SHOW PROCESSLIST words it. */
+/** A session with its State from SHOW PROCESSLIST. */
 export interface BusySession extends Session {
   readonly state: string;
 }
 
-/** The sessions of a server, and which of them are ours. */
+/** A server's sessions, and which of them are the agent's. */
 export interface SessionFacts {
   readonly sessions: readonly BusySession[];
   readonly agentConnectionIds: ReadonlySet<number>;
@@ -30,71 +31,70 @@ export interface RowWait {
   readonly blocker: number;
 }
 
-/** One session holds, or is about to get, a lock of the whole server. */
+/** A session that holds or has requested a global lock. */
 export interface ServerLock {
   readonly id: number;
-  /** As performance_schema words it: "GLOBAL", "COMMIT" or "BACKUP LOCK". */
+  /** OBJECT_TYPE in performance_schema: "GLOBAL", "COMMIT" or "BACKUP LOCK". */
   readonly type: string;
 }
 
-/** Sessions to end, and by what they hold the promotion up. */
+/** The sessions to kill, and what they block the promotion with. */
 export interface BlockingSession {
   readonly ids: readonly number[];
   readonly by: string;
 }
 
 /**
- * Metadata locks, the global read lock, the backup lock and locks of whole tables have such states. What an
- * applier waits for otherwise (an event, a preceding transaction, an acknowledgement) has others.
+ * The states for metadata locks, table locks, the global read lock and the backup lock. An
+ * applier's other waits (for an event, a preceding transaction or an acknowledgement) do not match.
  */
 const lockWait = /^Waiting for (?:.+ lock|table flush)$/;
 
 /**
- * Whom a standstill is owed to, or null. Who holds a metadata lock cannot be seen on every server, and
- * sessions wait for one another in chains: so all clients are named, as a fence would end them.
+ * The clients that block the applier or the agent, or null. For a metadata lock it selects all
+ * clients, as a fence would, because not every server shows the holder and waits can form chains.
  */
 export function waitsForClients(
   seen: SessionFacts & { readonly rowWaits: readonly RowWait[] },
 ): BlockingSession | null {
   const clients = clientSessions(seen).filter(({ command }) => command !== "Killed");
-  const held = seen.sessions.filter((session) =>
+  const protectedSessions = seen.sessions.filter((session) =>
     isSystem(session) || seen.agentConnectionIds.has(session.id)
   );
-  const waiting = held.find(({ state }) => lockWait.test(state));
-  if (waiting !== undefined) return holdUp(clients, `a lock ("${waiting.state}")`);
-  const heldIds = new Set(held.map(({ id }) => id));
+  const waiting = protectedSessions.find(({ state }) => lockWait.test(state));
+  if (waiting !== undefined) return blocking(clients, `a lock ("${waiting.state}")`);
+  const protectedIds = new Set(protectedSessions.map(({ id }) => id));
   const blockers = new Set(
-    seen.rowWaits.filter(({ waiter }) => heldIds.has(waiter)).map(({ blocker }) => blocker),
+    seen.rowWaits.filter(({ waiter }) => protectedIds.has(waiter)).map(({ blocker }) => blocker),
   );
-  return holdUp(clients.filter(({ id }) => blockers.has(id)), "locked rows");
+  return blocking(clients.filter(({ id }) => blockers.has(id)), "locked rows");
 }
 
-/** The clients that hold a lock of the whole server, or null. */
+/** The clients that hold a global lock, or null. */
 export function serverLockHolders(
   seen: SessionFacts & { readonly locks: readonly ServerLock[] },
 ): BlockingSession | null {
   const holders = new Set(seen.locks.map(({ id }) => id));
-  // One that is told to end holds its lock until it does.
+  // A killed session keeps its lock until it exits.
   const chosen = clientSessions(seen).filter(({ id }) => holders.has(id));
   const ids = new Set(chosen.map(({ id }) => id));
   const global = seen.locks.some(({ id, type }) => ids.has(id) && type !== "BACKUP LOCK");
   const what = global ? "a global read lock (FLUSH TABLES WITH READ LOCK)" : "a backup lock";
-  return holdUp(chosen, what);
+  return blocking(chosen, what);
 }
 
-/** One sentence for the log. */
+/** The log message. */
 export function killedMessage({ ids, by }: BlockingSession): string {
-  const who = plural(ids.length, "client session: it", "client sessions: they");
-  return `ended ${who} held the promotion up by ${by}`;
+  return `killed ${plural(ids.length, "client session")} that blocked the promotion with ${by}`;
 }
 
-/** Locks of the whole server; nothing where its instrument is off, as in 5.7 by default. */
+/** Global locks. Empty if the metadata lock instrument is off, the default in 5.7. */
 export const serverLocksQuery = "SELECT t.PROCESSLIST_ID AS id, m.OBJECT_TYPE AS type " +
   "FROM performance_schema.metadata_locks AS m JOIN performance_schema.threads AS t " +
   "ON t.THREAD_ID = m.OWNER_THREAD_ID WHERE m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT', 'BACKUP LOCK') " +
   "AND m.LOCK_TYPE = 'SHARED' AND t.PROCESSLIST_ID IS NOT NULL";
 
-/** Who waits for whose rows. */
+/** The query for row lock waits. */
 export function rowWaitsQuery(version: Version): string {
   if (!has(version, "the table data_lock_waits")) {
     return "SELECT r.trx_mysql_thread_id AS waiter, b.trx_mysql_thread_id AS blocker " +
@@ -109,6 +109,6 @@ export function rowWaitsQuery(version: Version): string {
     "WHERE r.PROCESSLIST_ID IS NOT NULL AND b.PROCESSLIST_ID IS NOT NULL";
 }
 
-function holdUp(clients: readonly Session[], by: string): BlockingSession | null {
+function blocking(clients: readonly Session[], by: string): BlockingSession | null {
   return clients.length === 0 ? null : { ids: clients.map(({ id }) => id), by };
 }

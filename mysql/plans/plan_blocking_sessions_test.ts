@@ -45,13 +45,13 @@ for (
     "Waiting for table flush",
   ]
 ) {
-  Deno.test(`clients are ended while the applier or the agent is "${state}"`, () => {
+  Deno.test(`clients are killed while the applier or the agent is "${state}"`, () => {
     assert.equal(ended(state), "11,12");
     assert.equal(ended("", state), "11,12");
   });
 }
 
-Deno.test("nobody is ended while the applier works, or waits for something that is no lock", () => {
+Deno.test("no client is killed while the applier works or waits for something other than a lock", () => {
   for (
     const state of [
       "",
@@ -65,13 +65,13 @@ Deno.test("nobody is ended while the applier works, or waits for something that 
   ) assert.equal(ended(state), "nobody", state);
 });
 
-Deno.test("a client that waits itself ends nobody, whatever it calls itself", () => {
+Deno.test("a client that is itself waiting causes no kill, whatever its user name", () => {
   const state = "Waiting for table metadata lock";
   const sessions = [applier, client, { ...applier, id: 15, host: "10.0.0.9:5", state }];
   assert.equal(waitsForClients({ sessions, agentConnectionIds, rowWaits: [] }), null);
 });
 
-Deno.test("only clients that locked rows of the applier are ended for that", () => {
+Deno.test("for a row lock wait, only the blocking client is killed", () => {
   const byClient = { waiter: 7, blocker: 12 };
   const byApplier = { waiter: 7, blocker: 8 };
   const amongClients = { waiter: 12, blocker: 11 };
@@ -88,7 +88,7 @@ function holders(...locks: readonly ServerLock[]): string {
   return found === null ? "nobody" : `${found.ids.join()} by ${found.by}`;
 }
 
-Deno.test("clients with a lock of the whole server are named, and nobody else", () => {
+Deno.test("only clients that hold a global lock are selected", () => {
   const readLock = "a global read lock (FLUSH TABLES WITH READ LOCK)";
   assert.equal(holders(), "nobody");
   assert.equal(holders({ id: 12, type: "BACKUP LOCK" }), "12 by a backup lock");
@@ -101,13 +101,13 @@ Deno.test("clients with a lock of the whole server are named, and nobody else", 
   assert.equal(holders({ id: 1, type: "GLOBAL" }, { id: 7, type: "BACKUP LOCK" }), "nobody");
 });
 
-Deno.test("the log says how many sessions were ended, and why", () => {
+Deno.test("the log message gives the number of killed sessions and the reason", () => {
   assert.equal(
     killedMessage({ ids: [11, 12], by: "a backup lock" }),
-    "ended 2 client sessions: they held the promotion up by a backup lock",
+    "killed 2 client sessions that blocked the promotion with a backup lock",
   );
   assert.equal(
     killedMessage({ ids: [11], by: "locked rows" }),
-    "ended 1 client session: it held the promotion up by locked rows",
+    "killed 1 client session that blocked the promotion with locked rows",
   );
 });

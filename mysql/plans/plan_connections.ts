@@ -1,15 +1,16 @@
-/** Room for the replicas of a leader whose connections are used up by clients that wait for their commits. */
+/**
+ * Raises max_connections when clients waiting for acknowledgements have locked the replicas out.
+ */
 
 import { done, type Plan, run, statement } from "./plan.ts";
 import { integer, type Row } from "../sql/rows.ts";
 
-/** How many connections there are, and may be. */
 export interface ConnectionFacts {
   readonly connected: number;
   readonly connectionsMax: number;
 }
 
-/** Cheap, and only asked while a leader waits for replicas that are not there. */
+/** Runs only while the primary is waiting for disconnected replicas. */
 export const connectionsQuery = "SELECT @@GLOBAL.max_connections AS connections_max, " +
   "(SELECT VARIABLE_VALUE FROM performance_schema.global_status " +
   "WHERE VARIABLE_NAME = 'Threads_connected') AS connected";
@@ -23,8 +24,8 @@ export function connectionsOf(row: Row): ConnectionFacts {
 }
 
 /**
- * Lets so many more in while all connections are taken. Replicas log in like everybody else and are
- * refused then (error 1040), while the clients that took their places wait for their acknowledgement.
+ * Raises the limit by `more` if it is reached. Replicas are refused like any client (error 1040),
+ * while the clients that hold the connections wait for those replicas.
  */
 export function raiseConnectionLimit(
   { connected, connectionsMax }: ConnectionFacts,
@@ -32,5 +33,5 @@ export function raiseConnectionLimit(
 ): Plan {
   if (connected < connectionsMax) return done;
   const sql = `SET GLOBAL max_connections = ${connectionsMax + more}`;
-  return run(statement(sql, `let ${more} more connections in`));
+  return run(statement(sql, `raise max_connections by ${more}`));
 }

@@ -7,9 +7,9 @@ function sqlAt(connected: number): readonly string[] {
   return statementsOf(raiseConnectionLimit(seen, 3)).map(({ sql }) => sql);
 }
 
-Deno.test("makeRoom() lets a few more in only while all connections are taken", () => {
+Deno.test("raiseConnectionLimit() acts only when max_connections is reached", () => {
   assert.deepEqual(sqlAt(150), []);
-  // One more than the limit is in where an administrator is among them.
+  // An administrator's connection can exceed the limit by one.
   for (const taken of [151, 152]) {
     assert.deepEqual(sqlAt(taken), ["SET GLOBAL max_connections = 154"]);
   }

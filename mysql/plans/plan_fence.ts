@@ -1,14 +1,15 @@
 /**
- * Closing a server, as decisions over what is seen: the hard fence and the gentle close of a switchover.
+ * The decisions for making a primary read-only: the hard fence, and the graceful demotion of a
+ * switchover.
  *
- * The order of the fence is what keeps a promise: super_read_only is requested first, and while it is
- * pending no new write commits. Then every client session is killed, so that none is told "committed".
- * Only then semi-sync goes off, which lets the waiting commits end and the request complete. The other way
- * round, unreplicated commits would be acknowledged.
+ * A fence is safe because of its order. It first requests super_read_only, which blocks new commits
+ * while pending. It then kills every client session, so that none can receive a commit
+ * confirmation. Only then does it turn semi-sync off, which releases the waiting commits and lets
+ * the request complete. In any other order, unreplicated commits would be confirmed to clients.
  */
 import { plural } from "../../lib/plural.ts";
 
-/** One row of SHOW PROCESSLIST. That statement shows kills, performance_schema does not. */
+/** One row of SHOW PROCESSLIST, which unlike performance_schema shows killed sessions. */
 export interface Session {
   readonly id: number;
   readonly user: string;
@@ -16,77 +17,81 @@ export interface Session {
   readonly command: string;
 }
 
-/** What a fence sees of a session besides. */
+/** The additional columns that a fence needs. */
 export interface FenceSession extends Session {
   readonly state: string;
-  /** Its statement. That of a plugin's session, such as one of the X Protocol, has "PLUGIN" in front. */
+  /**
+   * The current statement. For a plugin session, such as the X Protocol's, it starts with "PLUGIN".
+   */
   readonly info: string;
 }
 
-/** One look at a server that is being closed, all read after `superReadOnly`. */
+/** One poll of a server being fenced. Everything else is read after `superReadOnly`. */
 export interface FenceFacts {
-  /** `@@super_read_only`: 1 also while the request hangs. Must be read before the sessions are. */
+  /** `@@super_read_only`, which already reads 1 while the request is pending. */
   readonly superReadOnly: boolean;
   readonly readOnly: boolean;
-  /** The request of this fence: not sent, hanging, or ended. An ended one that failed counts as "none". */
+  /** The state of this fence's SET super_read_only. A failed request counts as "none". */
   readonly request: "none" | "pending" | "completed";
-  /** The session that holds the request. */
+  /** The session that runs the request. */
   readonly requestId?: number;
   readonly sessions: readonly FenceSession[];
-  /** True where performance_schema gave that list: it tells neither kills nor sessions of plugins. */
+  /** The list came from performance_schema, so it omits kills and plugin sessions. */
   readonly listLacks?: boolean;
   /** Sessions whose KILL returned, or was answered with "unknown thread" (1094). */
   readonly killedIds: ReadonlySet<number>;
   readonly agentConnectionIds: ReadonlySet<number>;
   readonly semiSyncSourceEnabled: boolean;
-  /** GTIDs that sessions hold, without those of replication: not empty while a commit waits. */
+  /** `gtid_owned` without the applier's GTIDs. Not empty while a commit is waiting. */
   readonly owned: string;
-  /** Is one of them a GTID of this server? Others are markers of terms, which every later leader writes too. */
+  /**
+   * One of them originated here. The others are term markers, which every later primary writes too.
+   */
   readonly ownsOwn?: boolean;
   /** How many prepared XA transactions XA RECOVER lists. */
   readonly xaPending: number;
 }
 
 /**
- * What becomes of commits that wait for an acknowledgement. released: semi-sync goes off, and they are
- * committed here, which nobody can undo. killed: the server ends with them, and its next start rolls back
- * what was cut off its binary log before.
+ * What happens to commits that wait for an acknowledgement. "released": semi-sync is turned off and
+ * they commit locally, which is irreversible. "killed": the server is killed, so that they can be
+ * rewound from the binary log and rolled back at the next start.
  */
 export type Waiting = "released" | "killed";
 
-/** What a fence remembers from one look to the next. */
+/** The state that a fence carries between polls. */
 export interface FenceMemory {
-  /** Sessions of the first list that was read after super_read_only read 1; null before. */
+  /** The client sessions in the first list after super_read_only read 1; null before that. */
   readonly olderIds: ReadonlySet<number> | null;
-  /** Whether the request was seen waiting for the locks that keep new commits out. */
+  /** The request was seen waiting for the locks that block new commits. */
   readonly requestWaits?: boolean;
 }
 
-/** One thing a fence does next, in order. */
 export type FenceAction =
-  /** SHOW PROCESSLIST must come from the server itself; then look again. */
+  /** Switch SHOW PROCESSLIST to the thread manager's complete list, then poll again. */
   | { readonly kind: "listFully" }
-  /** On a connection of its own, as it may hang. */
+  /** On a separate connection, because it may block. */
   | { readonly kind: "requestSuperReadOnly" }
   | { readonly kind: "kill"; readonly ids: readonly number[] }
   | { readonly kind: "semiSyncOff" }
-  /** Nothing to do but look again. */
+  /** Poll again. */
   | { readonly kind: "wait"; readonly because: string }
   /**
-   * Closed, nobody waits: the server's position is true from here on. Where `admitClients` is false, prepared
-   * XA transactions wait for somebody: offline_mode must keep clients out until they are resolved.
+   * The server is read-only with no waiting commit, so its GTID set is final. If `admitClients` is
+   * false, prepared XA transactions exist, and offline_mode must keep clients out until they are
+   * resolved.
    */
   | { readonly kind: "done"; readonly admitClients: boolean }
-  /** SQL cannot close this server: SIGKILL, and no clients until an operator resolved it. */
+  /** SQL cannot fence this server safely; it needs SIGKILL. */
   | { readonly kind: "mustKillServer"; readonly because: string };
 
-/** What the fence does next, and what it must remember. */
+/** The next actions, in order, and the new memory. */
 export interface FenceStep {
   readonly memory: FenceMemory;
   readonly actions: readonly FenceAction[];
 }
 
-/** The memory of a fence that has seen nothing. */
+/** The initial memory. */
 export const fenceStart: FenceMemory = { olderIds: null };
 
 /** The next actions of a hard fence. */
@@ -98,12 +103,13 @@ export function fence(
   if (seen.listLacks === true) return { memory: fenceStart, actions: [{ kind: "listFully" }] };
   const clients = clientSessions(seen);
   const requestWaits = waitsForLocks(seen);
-  // The request must be ours: another's may be cut off, and its super_read_only would read 0 again.
-  const reading = seen.request !== "none" &&
+  // The request must be this fence's own: another session's could be killed, resetting
+  // super_read_only.
+  const writesBlocked = seen.request !== "none" &&
     (seen.superReadOnly || (requestWaits && memory.requestWaits === true));
   const seenIds = memory.olderIds ?? new Set(clients.map(({ id }) => id));
-  // Where the reading falls back to 0 new commits may have begun, so the count starts again.
-  const olderIds = reading ? seenIds : null;
+  // If the variable falls back to 0, new commits may have started, so the list is taken again.
+  const olderIds = writesBlocked ? seenIds : null;
   const actions: FenceAction[] = [];
   if (seen.request === "none") actions.push({ kind: "requestSuperReadOnly" });
   const living = clients.filter((session) => !isKilled(session, seen));
@@ -112,16 +118,17 @@ export function fence(
   if (olderIds !== null && older.length === 0) {
     const staying = clients.filter(({ id }) => olderIds.has(id));
     actions.push(
-      stillHearing(staying, seen) ?? leavesCommits(seen, { clients, staying, waiting }) ??
-        ending(seen),
+      xProtocolAction(staying, seen) ?? rewindAction(seen, { clients, staying, waiting }) ??
+        finalAction(seen),
     );
-  } else if (actions.length === 0) actions.push(waitForReading);
+  } else if (actions.length === 0) actions.push(waitForReadOnly);
   return { memory: { olderIds, requestWaits }, actions };
 }
 
 /**
- * Where read_only was ON before, super_read_only reads OFF until its request is through. The lock that this
- * waits for keeps new writes out as well, but only a list that is read later has everybody who came before.
+ * If read_only was already ON, super_read_only reads OFF until the request completes. The lock that
+ * the request waits for also blocks new writes, but only a later list is sure to contain all
+ * earlier sessions.
  */
 function waitsForLocks({ request, requestId, sessions }: FenceFacts): boolean {
   return request === "pending" &&
@@ -130,23 +137,24 @@ function waitsForLocks({ request, requestId, sessions }: FenceFacts): boolean {
 
 const lockState = /^Waiting for (global read|commit) lock/;
 
-/** One thing a planned close does next. */
+/** The next action of a switchover's demotion. */
 export type DemoteAction =
   | { readonly kind: "requestSuperReadOnly" }
   | { readonly kind: "wait"; readonly because: string }
   | { readonly kind: "done" }
-  /** Run `reopen`: the old leader stays the leader. */
+  /** Run `planUndoDemote`; the primary stays the primary. */
   | { readonly kind: "giveUp"; readonly because: string };
 
-/** What a planned close looks at: it decides about no session. */
+/** A demotion kills no session, so it needs no session list. */
 export type DemoteFacts = Pick<
   FenceFacts,
   "superReadOnly" | "readOnly" | "request" | "owned" | "xaPending"
 >;
 
 /**
- * The next action of a planned close: no write is killed, commits that wait get their acknowledgements, new
- * writes wait behind the request. When it is done, `fence` has nothing left but to throw the clients out.
+ * The next action of a demotion. No write is killed: waiting commits get their acknowledgements,
+ * and new writes block behind the request. A following `fence` then only has to disconnect the
+ * clients.
  */
 export function planDemote(seen: DemoteFacts, outOfTime: boolean): DemoteAction {
   if (seen.xaPending > 0) {
@@ -157,21 +165,23 @@ export function planDemote(seen: DemoteFacts, outOfTime: boolean): DemoteAction 
     );
     return { kind: "giveUp", because: `${pending} pending` };
   }
-  if (isClosed(seen) && seen.owned === "") return { kind: "done" };
-  const because = "commits that wait for their acknowledgement hold the close up";
+  if (isReadOnly(seen) && seen.owned === "") return { kind: "done" };
+  const because = "commits are still waiting for a replica's acknowledgement";
   if (outOfTime) return { kind: "giveUp", because };
   if (seen.request === "none") return { kind: "requestSuperReadOnly" };
   return { kind: "wait", because };
 }
 
-/** What a given-up planned close does next. Only before the point of no return. */
+/** The next action for undoing a demotion. Allowed only before leadership is transferred. */
 export type UndoDemoteAction =
-  /** KILL of the connection that holds the request; then look again. */
+  /** Kill the session that runs the request, then poll again. */
   | { readonly kind: "killRequest" }
   | { readonly kind: "run"; readonly sql: string }
   | { readonly kind: "done" };
 
-/** Takes a planned close back: first the request that hangs, else it would land after the opening. */
+/**
+ * Kills a pending request first; otherwise it could take effect after the server is writable again.
+ */
 export function planUndoDemote(
   seen: Pick<FenceFacts, "superReadOnly" | "readOnly" | "request">,
 ): UndoDemoteAction {
@@ -181,11 +191,11 @@ export function planUndoDemote(
   return { kind: "done" };
 }
 
-/** The statements of a fence; they have the same words in every version. */
+/** The statements of a fence, identical in every version. */
 export const fenceSql = {
   requestSuperReadOnly: "SET GLOBAL super_read_only = ON",
   kill: (id: number) => `KILL CONNECTION ${id}`,
-  /** Run these two in this order: the reading must be older than the list. */
+  /** Must run before `sessions`. */
   look: "SELECT @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.read_only AS read_only, " +
     "@@GLOBAL.gtid_owned AS gtid_owned, @@GLOBAL.server_uuid AS server_uuid",
   sessions: "SHOW PROCESSLIST",
@@ -193,7 +203,7 @@ export const fenceSql = {
   xaRecover: "XA RECOVER",
 } as const;
 
-/** Sessions that a client might hear an acknowledgement on. */
+/** The sessions on which a client could receive a commit confirmation. */
 export function clientSessions<One extends Session>(
   seen: { readonly sessions: readonly One[]; readonly agentConnectionIds: ReadonlySet<number> },
 ): readonly One[] {
@@ -203,15 +213,15 @@ export function clientSessions<One extends Session>(
   );
 }
 
-/** Threads of replication and the event scheduler. A client might be called so, but would have a host. */
+/** Replication threads and the event scheduler. A client named "system user" would have a host. */
 export function isSystem({ user, host, command }: Session): boolean {
   if (command === "Daemon") return true;
   return user === "system user" && (host === "" || host === "connecting host");
 }
 
 /**
- * `@@gtid_owned` without what only the applier holds, which goes on in a closed server. Behind each GTID stands
- * "#" with the session.
+ * `@@gtid_owned`, or "" if only appliers own GTIDs, since they keep running on a read-only server.
+ * Each GTID is followed by "#" and the session ID.
  */
 export function ownedByClients(owned: string, sessions: readonly Session[]): string {
   const appliers = new Set(sessions.filter(isSystem).map(({ id }) => id));
@@ -224,46 +234,46 @@ function isKilled(session: Session, seen: FenceFacts): boolean {
 }
 
 /**
- * A KILL closes the socket of a session, but not that of a plugin: a client over the X Protocol goes on to
- * hear how its statement ended. One that commits waits for its acknowledgement in spite of the KILL, and
- * without semi-sync would hear "committed". Any other statement ends by the KILL.
+ * KILL closes a normal session's socket, but an X Protocol client still receives its statement's
+ * result. A commit keeps waiting for its acknowledgement despite the KILL, and would be confirmed
+ * once semi-sync is off. Any other statement is aborted by the KILL.
  */
-function stillHearing(older: readonly FenceSession[], seen: FenceFacts): FenceAction | null {
+function xProtocolAction(older: readonly FenceSession[], seen: FenceFacts): FenceAction | null {
   if (!seen.semiSyncSourceEnabled) return null;
-  const working = older.filter(pluginWorks);
+  const working = older.filter(isBusyPlugin);
   if (working.some(({ state }) => commitState.test(state))) {
     return {
       kind: "mustKillServer",
-      because: "a client over the X Protocol waits in a commit, and its KILL does not close its " +
-        "connection",
+      because:
+        "an X Protocol client is waiting in a commit, and KILL does not close its connection",
     };
   }
   if (working.length === 0) return null;
-  return { kind: "wait", because: "a statement over the X Protocol ends by its KILL" };
+  return { kind: "wait", because: "a killed X Protocol statement is still running" };
 }
 
 /** Waiting for its own acknowledgement, or behind a commit that does. */
 const commitState = /semi-?sync|commit/i;
 
-function pluginWorks(session: FenceSession): boolean {
-  return session.info.startsWith("PLUGIN") && !pluginIdles(session);
+function isBusyPlugin(session: FenceSession): boolean {
+  return session.info.startsWith("PLUGIN") && !isIdlePlugin(session);
 }
 
-/** After its KILL it stays in the list for half a second, which is longer than a fence has. */
-function pluginIdles({ command, state, info }: FenceSession): boolean {
+/** An idle plugin session stays listed for 0.5 s after its KILL, longer than a fence can wait. */
+function isIdlePlugin({ command, state, info }: FenceSession): boolean {
   return info === "PLUGIN" && (command === "Sleep" || command === "Killed") && state === "";
 }
 
-const waitForReading: FenceAction = {
+const waitForReadOnly: FenceAction = {
   kind: "wait",
-  because: "super_read_only does not read ON yet",
+  because: "super_read_only is not ON yet",
 };
 
 /**
- * Without semi-sync what waits is committed here, and this server alone has it: it would never follow again.
- * A killed statement may still get as far as its commit.
+ * With semi-sync off, waiting commits would become errant transactions and the server could not
+ * rejoin without a rebuild. A killed statement may still reach its commit.
  */
-function leavesCommits(
+function rewindAction(
   { semiSyncSourceEnabled, ownsOwn = false }: FenceFacts,
   by: {
     readonly clients: readonly FenceSession[];
@@ -275,31 +285,32 @@ function leavesCommits(
   if (ownsOwn || by.clients.some(({ state }) => commitState.test(state))) {
     return {
       kind: "mustKillServer",
-      because: "commits wait that nobody acknowledged, and only its end lets them be taken back",
+      because:
+        "unacknowledged commits are waiting, and they can be rewound only if mysqld is killed",
     };
   }
-  return by.staying.every(pluginIdles)
+  return by.staying.every(isIdlePlugin)
     ? null
-    : { kind: "wait", because: "killed statements end, or wait in their commits" };
+    : { kind: "wait", because: "killed statements are still running" };
 }
 
-/** No session that is older than the closed reading can hear an acknowledgement any more. */
-function ending(seen: FenceFacts): FenceAction {
+/** The last steps, once no session from before super_read_only can receive a confirmation. */
+function finalAction(seen: FenceFacts): FenceAction {
   if (seen.semiSyncSourceEnabled && seen.xaPending > 0) {
     return {
       kind: "mustKillServer",
       because: `${plural(seen.xaPending, "prepared XA transaction")} could still be committed, ` +
-        "as XA COMMIT ignores super_read_only",
+        "because XA COMMIT ignores super_read_only",
     };
   }
   if (seen.semiSyncSourceEnabled) return { kind: "semiSyncOff" };
-  if (isClosed(seen) && seen.owned === "") {
+  if (isReadOnly(seen) && seen.owned === "") {
     return { kind: "done", admitClients: seen.xaPending === 0 };
   }
-  return { kind: "wait", because: "the last commits end before super_read_only completes" };
+  return { kind: "wait", because: "super_read_only is waiting for the last commits" };
 }
 
-/** While the request hangs only super_read_only reads ON; read_only follows when it completes. */
-function isClosed(seen: Pick<FenceFacts, "request" | "superReadOnly" | "readOnly">): boolean {
+/** While the request is pending only super_read_only reads ON; read_only follows on completion. */
+function isReadOnly(seen: Pick<FenceFacts, "request" | "superReadOnly" | "readOnly">): boolean {
   return seen.request === "completed" && seen.superReadOnly && seen.readOnly;
 }

@@ -46,12 +46,12 @@ function memory(...ids: readonly number[]): FenceMemory {
 
 const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
   [
-    "an open server: request first, then kill",
+    "a writable server: request first, then kill",
     fenceStart,
     { ...open, sessions: [client] },
     "requestSuperReadOnly, kill 11",
   ],
-  ["an open server without clients", fenceStart, open, "requestSuperReadOnly"],
+  ["a writable server without clients", fenceStart, open, "requestSuperReadOnly"],
   [
     "a request that does not read ON yet",
     fenceStart,
@@ -59,7 +59,7 @@ const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
     "wait",
   ],
   [
-    "semi-sync stays on while a client lives",
+    "semi-sync stays on while a client is connected",
     fenceStart,
     { ...pending, sessions: [client] },
     "kill 11",
@@ -77,19 +77,19 @@ const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
     "semiSyncOff",
   ],
   [
-    "a reconnecting pool is thrown out but does not hold the fence up",
+    "a reconnecting pool is killed but does not delay the fence",
     memory(11),
     { ...pending, sessions: [newcomer] },
     "kill 99, semiSyncOff",
   ],
   [
-    "everybody in the first closed list counts as older",
+    "every session in the first list after super_read_only counts as older",
     fenceStart,
     { ...pending, sessions: [newcomer] },
     "kill 99",
   ],
   [
-    "a reading that fell back to 0 starts the count again",
+    "the list is taken again if super_read_only falls back to 0",
     memory(11),
     { ...open, request: "pending", sessions: [newcomer] },
     "kill 99",
@@ -107,20 +107,20 @@ const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
     "wait",
   ],
   [
-    "super_read_only without read_only is a request that still hangs",
+    "super_read_only without read_only means the request is pending",
     memory(11),
     { ...completed, readOnly: false, semiSyncSourceEnabled: false },
     "wait",
   ],
   ["completed, semi-sync on", memory(11), completed, "semiSyncOff"],
   [
-    "closed: done, newcomers are thrown out all the same",
+    "read-only: done, and new sessions are still killed",
     memory(11),
     { ...completed, semiSyncSourceEnabled: false, sessions: [newcomer] },
     "kill 99, done",
   ],
   [
-    "closed long ago by somebody else: the request is sent to be sure",
+    "already read-only: the request is sent anyway",
     fenceStart,
     { ...completed, request: "none", semiSyncSourceEnabled: false },
     "requestSuperReadOnly",
@@ -132,7 +132,7 @@ const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
     "mustKillServer",
   ],
   [
-    "a KILL leaves the client of a commit over the X Protocol listening: SIGKILL",
+    "an X Protocol commit survives KILL: SIGKILL",
     memory(11),
     { ...pending, sessions: [{ ...plugin, state: waiting }] },
     "mustKillServer",
@@ -144,25 +144,25 @@ const cases: readonly (readonly [string, FenceMemory, FenceFacts, string])[] = [
     "mustKillServer",
   ],
   [
-    "another statement over the X Protocol ends by its KILL",
+    "another X Protocol statement is aborted by its KILL",
     memory(11),
     { ...pending, sessions: [{ ...plugin, state: "User sleep" }] },
     "wait",
   ],
   [
-    "an idle session over the X Protocol hears nothing",
+    "an idle X Protocol session does not delay the fence",
     memory(11),
     { ...pending, sessions: [{ ...plugin, info: "PLUGIN" }] },
     "semiSyncOff",
   ],
   [
-    "a list that hides sessions over the X Protocol is not believed",
+    "a list that omits X Protocol sessions is not trusted",
     memory(11),
     { ...pending, sessions: [{ ...client, state: waiting }], listLacks: true },
     "listFully",
   ],
   [
-    "one over the X Protocol that is younger than the reading cannot write",
+    "an X Protocol session newer than super_read_only cannot write",
     memory(),
     { ...pending, sessions: [{ ...plugin, state: "User sleep" }] },
     "semiSyncOff",
@@ -175,21 +175,21 @@ for (const [name, remembered, seen, wanted] of cases) {
   });
 }
 
-Deno.test("fence() lets no clients in while XA transactions are left on a server that was closed", () => {
+Deno.test("fence() keeps clients out while prepared XA transactions remain on a read-only server", () => {
   const seen = { ...completed, semiSyncSourceEnabled: false, xaPending: 1 };
   assert.deepEqual(fence(memory(), seen).actions, [{ kind: "done", admitClients: false }]);
   const clean = { ...seen, xaPending: 0 };
   assert.deepEqual(fence(memory(), clean).actions, [{ kind: "done", admitClients: true }]);
 });
 
-Deno.test("fence() keeps the first list from one look to the next", () => {
+Deno.test("fence() keeps the first list between polls", () => {
   const first = fence(fenceStart, { ...pending, sessions: [client] });
   const second = fence(first.memory, { ...pending, sessions: [killed, newcomer] });
   assert.deepEqual(second.memory.olderIds, new Set([11]));
   assert.equal(kinds(second.actions), "kill 99, semiSyncOff");
 });
 
-Deno.test("fence() goes on where read_only was ON, though super_read_only reads OFF meanwhile", () => {
+Deno.test("fence() proceeds if read_only was ON, although super_read_only still reads OFF", () => {
   const request: FenceSession = { ...plain, id: 2, state: "Waiting for commit lock" };
   const seen: FenceFacts = { ...open, readOnly: true, request: "pending", requestId: 2 };
   const first = fence(fenceStart, { ...seen, sessions: [request, client] });
@@ -217,7 +217,7 @@ Deno.test("fence() never switches semi-sync off while super_read_only does not r
   }
 });
 
-Deno.test("clientSessions() spares system threads, dump threads and the agent, and nobody else", () => {
+Deno.test("clientSessions() excludes only system threads, dump threads and the agent", () => {
   const sessions: readonly Session[] = [
     { id: 5, user: "event_scheduler", host: "localhost", command: "Daemon" },
     { id: 6, user: "system user", host: "", command: "Query" },
@@ -231,7 +231,7 @@ Deno.test("clientSessions() spares system threads, dump threads and the agent, a
   assert.deepEqual(clientSessions({ ...open, sessions }).map(({ id }) => id), [3, 9, 10]);
 });
 
-Deno.test("plannedClose() requests, waits for acknowledgements, and is done when nobody waits", () => {
+Deno.test("planDemote() requests super_read_only and waits for pending commits", () => {
   const answer = (seen: FenceFacts, outOfTime = false) => planDemote(seen, outOfTime).kind;
   assert.equal(answer(open), "requestSuperReadOnly");
   assert.equal(answer({ ...pending, owned: "x:1" }), "wait");
@@ -242,7 +242,7 @@ Deno.test("plannedClose() requests, waits for acknowledgements, and is done when
   assert.equal(answer({ ...open, xaPending: 1 }), "giveUp");
 });
 
-Deno.test("reopen() ends the request that hangs before it opens", () => {
+Deno.test("planUndoDemote() kills the pending request first", () => {
   assert.deepEqual(planUndoDemote(pending), { kind: "killRequest" });
   const over = { ...completed, request: "completed" } as const;
   assert.deepEqual(planUndoDemote(over), { kind: "run", sql: "SET GLOBAL super_read_only = OFF" });
@@ -253,7 +253,7 @@ Deno.test("reopen() ends the request that hangs before it opens", () => {
   assert.deepEqual(planUndoDemote(open), { kind: "done" });
 });
 
-Deno.test("fence() kills a server in which clients wait, where their commits are to be taken back", () => {
+Deno.test("fence() kills a server with waiting commits if they are to be rewound", () => {
   const memory = { olderIds: new Set([7]) };
   const client = { id: 7, user: "app", host: "h:1", command: "Killed", info: "COMMIT" };
   const seen = (state: string): FenceFacts => ({
@@ -280,7 +280,7 @@ Deno.test("fence() kills a server in which clients wait, where their commits are
   assert.equal(fence(memory, own, "killed").actions[0]?.kind, "mustKillServer");
 });
 
-Deno.test("ownedByClients() leaves out what the applier holds, and nothing else", () => {
+Deno.test("ownedByClients() excludes only GTIDs that the applier owns", () => {
   const applier = { id: 18, user: "system user", host: "", command: "Query" };
   const client = { id: 40, user: "system user", host: "10.0.0.9:50000", command: "Query" };
   const owned = (text: string) => ownedByClients(text, [applier, client]);

@@ -1,11 +1,13 @@
 /**
- * Following: the receiver reads from the leader, and acknowledges only where it may.
+ * Configures a replica: the receiver reads from the primary, and acknowledges only if the node is a
+ * voter.
  *
- * What was received but not applied is never thrown away. A change of the source would do that while the
- * applier stands still, so it happens only beside a running applier or when nothing is left to apply. A stop
- * of the receiver ends a list, so that the caller can record what was received before the source changes.
+ * Received but unapplied transactions are never discarded by accident. Changing the source deletes
+ * the relay log if the applier is stopped, so it is done only while the applier runs or when
+ * nothing is left to apply. Stopping the receiver ends a statement list, so that the caller can
+ * record the retrieved set before the source changes.
  *
- * A thread that an operator holds is never started, and the delay of a delayed replica is kept.
+ * A thread that an operator stopped is never started, and a delayed replica keeps its delay.
  */
 
 import { addressProblem, changeSource, type SourceAddress } from "../sql/dialect.ts";
@@ -27,42 +29,42 @@ import { relayLogLost } from "../binary_log/relay_log.ts";
 import { quoteString } from "../sql/quote.ts";
 import { formatAddress } from "../../lib/format_address.ts";
 
-/** An idle source says that it is alive so often; well below the receiver's patience (plan_prepare.ts). */
+/** The source's heartbeat period, well below replica_net_timeout (plan_prepare.ts). */
 const heartbeatSeconds = 1;
 
-/** Whom to follow and how. */
+/** The desired replication settings. */
 export interface FollowGoal {
   readonly source: SourceAddress;
   /** Whether this node's receiver may acknowledge: true for voters only. */
   readonly acknowledge: boolean;
-  /** True points the receiver anew although the address is the same, after a change of the password. */
+  /** Reconfigure the channel even if the address is unchanged, as after a password change. */
   readonly renew?: boolean;
   /**
-   * True while this node is uncertain: nobody counts on what it received, so a relay log that cannot be
-   * read is thrown away, and the source sends it again.
+   * True for an uncertain voter: no election relies on its relay log, so an unreadable one is
+   * deleted and fetched again.
    */
   readonly mayForget?: boolean;
-  /** True when an applier that stopped for want of space, memory or a lock is to try again. */
+  /** Retry an applier that stopped on a transient error: disk space, memory or a lock. */
   readonly mayResume?: boolean;
   /** Set when the source can send the unapplied relay log again; see `agent/node/held_replica.ts`. */
   readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 
-/** What following still needs. Asked at each tick, it keeps a healthy follower untouched. */
+/** The remaining steps. Called on every poll; a healthy replica needs none. */
 export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   if (!facts.superReadOnly || !facts.readOnly) {
     return refuse(
-      "super_read_only is OFF and must be ON before it follows: fence the server first",
+      "super_read_only must be ON before replication starts: fence the server first",
     );
   }
   if (facts.semiSyncSource.waitSessions > 0) {
     return refuse("commits still wait for acknowledgements: fence the server first");
   }
-  // Before the receiver that runs is stopped for it.
+  // Check this before a running receiver is stopped.
   const problem = addressProblem(facts.version, goal.source);
-  if (problem !== null) return refuse(`the leader's address does not fit: ${problem}`);
+  if (problem !== null) return refuse(`the primary's address is not usable: ${problem}`);
   const replication = facts.replication;
-  const settings = settle(facts, goal.acknowledge);
+  const settings = replicaSettings(facts, goal.acknowledge);
   if (isReceiverHeld(facts)) {
     // The channel stays as it is. An operator who starts the receiver finds the right settings.
     const resumes = replication !== null && !applierHasFailed(replication);
@@ -71,39 +73,43 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   if (replication === null) {
     return run(...settings, pointFirst(facts, goal.source), ...startAll(facts));
   }
-  if (goal.mayForget === true && relayLogLost(facts) !== null) return forgetReceived(facts);
+  if (goal.mayForget === true && relayLogLost(facts) !== null) return resetRelayLog(facts);
   const resumes = goal.mayResume === true && !isApplierHeld(facts) && applierMayResume(replication);
   if (applierHasFailed(replication) && !resumes) {
-    // It is reported and never pointed elsewhere, but it may go on receiving and acknowledging.
-    const receiving = replication.receiver !== "stopped" || !reads(replication, goal);
+    // A failed applier is reported and its source is never changed, but the receiver may keep
+    // running.
+    const receiving = replication.receiver !== "stopped" || !usesSource(replication, goal);
     if (receiving) return refuse(applierFailed(replication));
     return run(...settings, startReceiver(facts));
   }
-  if (!reads(replication, goal) && !keepsChannel(facts, replication, goal)) {
+  if (!usesSource(replication, goal) && !keepsChannel(facts, replication, goal)) {
     return point(facts, replication, { goal, settings });
   }
   if (acknowledgesWrongly(facts, goal.acknowledge)) {
-    // The running receiver keeps the switch it was started with, so it is started again.
+    // The receiver reads the semi-sync setting only when it starts, so it is restarted.
     return stopReceiver(facts) ?? run(...settings, ...startStopped(facts, replication));
   }
   return run(...settings, ...startStopped(facts, replication));
 }
 
-/** Ends the list, so that the next look decides how to go on with an empty relay log. */
-function forgetReceived(facts: ServerFacts): Plan {
+/**
+ * Ends the statement list, so that the next poll decides how to continue with an empty relay log.
+ */
+function resetRelayLog(facts: ServerFacts): Plan {
   const { stopReplica, resetReplica } = dialectOfFacts(facts);
   return run(
     statement(stopReplica, "stop receiver and applier", { deadline: "thread" }),
-    statement(resetReplica, "throw the unreadable relay log away", { deadline: "thread" }),
+    statement(resetReplica, "delete the unreadable relay log", { deadline: "thread" }),
     ...delaySecondsOf(facts) === 0 ? [] : [setDelay(facts)],
   );
 }
 
 const discarded = {
   diverged:
-    "Deleting the relay log, as it has unacknowledged transactions that the primary lacks; " +
+    "Deleting the relay log because it has unacknowledged transactions that the primary lacks; " +
     "the rest is fetched again",
-  needed: "Deleting the relay log and fetching it again from the new primary, as writes wait for " +
+  needed:
+    "Deleting the relay log and fetching it again from the new primary, because writes wait for " +
     "this replica; the applier stays stopped",
 } as const;
 
@@ -117,27 +123,27 @@ export function discardRelayLog(facts: ServerFacts, why: keyof typeof discarded)
   );
 }
 
-/** The settings of a follower that differ, before any receiver starts. */
-function settle(facts: ServerFacts, acknowledge: boolean): readonly Statement[] {
+/** The replica settings that differ. They are set before the receiver starts. */
+function replicaSettings(facts: ServerFacts, acknowledge: boolean): readonly Statement[] {
   const dialect = dialectOfFacts(facts);
   const statements: Statement[] = [...crashSafeSettings(facts)];
-  const half = dialect.semiSyncReplica;
+  const plugin = dialect.semiSyncReplica;
   const missing = acknowledge && !facts.semiSyncReplica.installed;
   if (missing) {
     const off = "SET GLOBAL super_read_only = OFF";
-    statements.push(statement(off, "admit the agent, clients stay read-only"));
-    const sql = `INSTALL PLUGIN ${half.plugin} SONAME ${quoteString(half.library)}`;
+    statements.push(statement(off, "turn super_read_only off, keeping read_only on"));
+    const sql = `INSTALL PLUGIN ${plugin.plugin} SONAME ${quoteString(plugin.library)}`;
     const options = { deadline: "thread", allowedErrors: [1125, 1968] } as const;
-    statements.push(statement(sql, "install the replica half of semi-sync", options));
-    statements.push(statement("SET GLOBAL super_read_only = ON", "close the server again"));
+    statements.push(statement(sql, "install the semi-sync replica plugin", options));
+    statements.push(statement("SET GLOBAL super_read_only = ON", "turn super_read_only back on"));
   }
   if (facts.semiSyncSource.enabled) statements.push(sourceOff(facts));
   if (
     missing || (facts.semiSyncReplica.installed && facts.semiSyncReplica.enabled !== acknowledge)
   ) {
-    const word = acknowledge ? "ON" : "OFF";
-    const what = acknowledge ? "let the receiver acknowledge" : "let the receiver not acknowledge";
-    statements.push(statement(`SET GLOBAL ${half.enabled} = ${word}`, what));
+    const value = acknowledge ? "ON" : "OFF";
+    const what = `${acknowledge ? "enable" : "disable"} semi-sync acknowledgements`;
+    statements.push(statement(`SET GLOBAL ${plugin.enabled} = ${value}`, what));
   }
   return statements;
 }
@@ -147,7 +153,7 @@ function acknowledgesWrongly(facts: ServerFacts, acknowledge: boolean): boolean 
   return facts.replication?.receiver === "running" && facts.semiSyncReplica.status !== acknowledge;
 }
 
-function reads(replication: ReplicationFacts, goal: FollowGoal): boolean {
+function usesSource(replication: ReplicationFacts, goal: FollowGoal): boolean {
   const { host, port, user } = goal.source;
   return replication.sourceHost === host && replication.sourcePort === port &&
     replication.sourceUser === user && replication.autoPosition && goal.renew !== true;
@@ -164,7 +170,8 @@ function keepsChannel(
     sourceHost === goal.source.host && sourcePort === goal.source.port && receiverErrorNumber === 0;
 }
 
-const keepsRelayLog = "the receiver stays stopped while the applier is held, as a change of the " +
+const keepsRelayLog =
+  "the receiver stays stopped while the applier is held, because changing the " +
   'source would delete the relay log: "xenon mysql release" resumes replication';
 
 /** Points an existing channel at another source, step by step. */
@@ -177,7 +184,8 @@ function point(
   if (stop !== undefined) return stop;
   const drained = isEmpty(unapplied(facts));
   if (isApplierHeld(facts) && !drained) {
-    // Also an applier that runs may reach its UNTIL at any moment, and the change would delete the relay log.
+    // Even a running applier may reach its UNTIL at any moment, and the change would then delete
+    // the relay log.
     if (by.goal.replaceRelayLog !== "needed") return refuse(keepsRelayLog);
     return discardRelayLog(facts, "needed");
   }
@@ -185,18 +193,19 @@ function point(
   if (replication.applier === "stopped" && !drained) return run(startApplier(facts));
   return run(
     ...by.settings,
-    changed(facts, withoutAutoPosition(by.goal.source)),
+    changeSourceStatement(facts, withoutAutoPosition(by.goal.source)),
     ...startAll(facts),
   );
 }
 
-/** Auto position cannot be switched on beside a running applier, so all is applied before. */
+/** Auto-position cannot be turned on while the applier runs, so the relay log is applied first. */
 function pointFromFilePosition(
   facts: ServerFacts,
   replication: ReplicationFacts,
   by: { readonly goal: FollowGoal; readonly settings: readonly Statement[] },
 ): Plan {
-  // The source sends a delayed replica its relay log again, where applying it would take as long as the delay.
+  // A delayed replica fetches its relay log again, since applying it would take as long as the
+  // delay.
   const waiting = replication.delaySeconds > 0 ? undefined : applyReceived(facts);
   if (waiting !== undefined) return waiting;
   if (replication.applier === "running") {
@@ -207,24 +216,28 @@ function pointFromFilePosition(
 }
 
 function pointFirst(facts: ServerFacts, source: SourceAddress): Statement {
-  return changed(facts, { ...source, autoPosition: true, delaySeconds: delaySecondsOf(facts) });
+  return changeSourceStatement(facts, {
+    ...source,
+    autoPosition: true,
+    delaySeconds: delaySecondsOf(facts),
+  });
 }
 
-/** Beside a running applier the server refuses the word; the channel keeps the setting. */
+/** The server rejects this clause while the applier runs. The channel keeps its setting. */
 function withoutAutoPosition(source: SourceAddress): SourceAddress {
   const { autoPosition: _, ...rest } = source;
   return rest;
 }
 
-/** Does a plan tell the receiver where and as whom to log in? */
+/** Whether a plan changes the replication source. */
 export function points(plan: Plan): boolean {
   return plan.kind === "run" && plan.statements.some(({ sql }) => sql.startsWith("CHANGE "));
 }
 
-function changed(facts: ServerFacts, source: SourceAddress): Statement {
+function changeSourceStatement(facts: ServerFacts, source: SourceAddress): Statement {
   const what = `point the receiver at ${formatAddress(source.host, source.port)}`;
-  const beating = { ...source, heartbeatPeriodSeconds: heartbeatSeconds };
-  return statement(changeSource(dialectOfFacts(facts), beating), what, {
+  const withHeartbeat = { ...source, heartbeatPeriodSeconds: heartbeatSeconds };
+  return statement(changeSource(dialectOfFacts(facts), withHeartbeat), what, {
     deadline: "thread",
     secret: true,
   });

@@ -57,7 +57,7 @@ const bare = {
 };
 const stopped = { receiver: "stopped", applier: "stopped" } as const;
 
-Deno.test("a follower flushes its redo log at each commit, whatever its option file says", () => {
+Deno.test("a replica flushes its redo log at each commit, regardless of its option file", () => {
   const durability = { ...followerFacts.durability, syncBinlog: 1000, flushLogAtTrxCommit: 2 };
   const { server, ran } = runFollow(modelServer({ ...followerFacts, durability }), same);
   assert.deepEqual(ran, ["flush the redo log at each commit"]);
@@ -65,35 +65,35 @@ Deno.test("a follower flushes its redo log at each commit, whatever its option f
 });
 
 const starts: Readonly<Record<string, readonly [ServerFacts, FollowGoal]>> = {
-  "a healthy follower": [followerFacts, same],
+  "a healthy replica": [followerFacts, same],
   "a fresh server": [followerWith({ replication: null }), same],
   "a fresh server without plugins": [followerWith({ ...bare, replication: null }), same],
   "a fresh server without plugins that may not acknowledge": [
     followerWith({ ...bare, replication: null }),
     { ...same, acknowledge: false },
   ],
-  "another leader": [followerFacts, elsewhere],
-  "another leader with work left": [followerWith({ received: pendingWork }), elsewhere],
-  "another leader, applier stopped, work left": [
+  "another primary": [followerFacts, elsewhere],
+  "another primary with work left": [followerWith({ received: pendingWork }), elsewhere],
+  "another primary, applier stopped, work left": [
     followerWith({ received: pendingWork, replication: stopped }),
     elsewhere,
   ],
-  "another leader, all stopped": [followerWith({ replication: stopped }), elsewhere],
+  "another primary, all stopped": [followerWith({ replication: stopped }), elsewhere],
   "another account": [followerFacts, { ...same, source: { ...source, user: "repl2" } }],
-  "a frozen follower of the same leader": [
+  "a replica of the same primary with a stopped receiver": [
     followerWith({ replication: { receiver: "stopped" } }),
     same,
   ],
-  "a follower that must no longer acknowledge": [followerFacts, { ...same, acknowledge: false }],
-  "a follower that acknowledges although its switch is off": [
+  "a replica that must no longer acknowledge": [followerFacts, { ...same, acknowledge: false }],
+  "a replica that acknowledges although its switch is off": [
     followerWith({ semiSyncReplica: { installed: true, enabled: false, status: true } }),
     { ...same, acknowledge: false },
   ],
-  "a follower that should begin to acknowledge": [
+  "a replica that should begin to acknowledge": [
     followerWith({ semiSyncReplica: { installed: true, enabled: false, status: false } }),
     same,
   ],
-  "an old leader": [
+  "a former primary": [
     followerWith({
       replication: null,
       semiSyncSource: { ...followerFacts.semiSyncSource, enabled: true, status: true },
@@ -115,14 +115,14 @@ for (const [name, [facts, goal]] of Object.entries(starts)) {
     const whole = runFollow(modelServer(facts), goal).ran.length;
     for (let statementsMax = 0; statementsMax < whole; statementsMax++) {
       const first = runFollow(modelServer(facts), goal, statementsMax);
-      // Whoever finds the server not quite closed fences it, which takes this one statement here.
+      // The agent fences a server that is not fully read-only, which takes this one statement here.
       const fenced = execute(first.server, "SET GLOBAL super_read_only = ON");
       assertFollows(runFollow(fenced, goal).server, goal);
     }
   });
 }
 
-Deno.test("follow() leaves a healthy follower untouched", () => {
+Deno.test("follow() leaves a healthy replica untouched", () => {
   assert.equal(follow(followerFacts, same).kind, "done");
   const connecting = followerWith({
     replication: { receiver: "connecting" },
@@ -131,7 +131,7 @@ Deno.test("follow() leaves a healthy follower untouched", () => {
   assert.equal(follow(connecting, same).kind, "done");
 });
 
-Deno.test("follow() stops only the receiver to change the leader, and a look comes in between", () => {
+Deno.test("follow() stops only the receiver to change the source, and polls in between", () => {
   const facts = followerWith({ received: pendingWork });
   assert.deepEqual(statementsOf(follow(facts, elsewhere)).map(({ what }) => what), [
     "stop the receiver",
@@ -145,10 +145,10 @@ Deno.test("follow() stops only the receiver to change the leader, and a look com
   assert.ok(server.facts.executed.includes("1-20"));
 });
 
-Deno.test("follow() sets the replica half before the receiver starts", () => {
+Deno.test("follow() sets replica semi-sync before the receiver starts", () => {
   const { ran } = runFollow(modelServer(followerFacts), { ...same, acknowledge: false });
   assert.deepEqual(ran.at(-1), "start the receiver");
-  assert.ok(ran.indexOf("let the receiver not acknowledge") < ran.length - 1);
+  assert.ok(ran.indexOf("disable semi-sync acknowledgements") < ran.length - 1);
 });
 
 Deno.test("follow() writes AUTO_POSITION for a first set-up only, and keeps the password secret", () => {
@@ -161,7 +161,7 @@ Deno.test("follow() writes AUTO_POSITION for a first set-up only, and keeps the 
   assert.doesNotMatch(again?.sql ?? "", /AUTO_POSITION/);
 });
 
-Deno.test("follow() points again at the same address only when the password is renewed", () => {
+Deno.test("follow() reconfigures an unchanged address only for a new password", () => {
   const plan = follow(followerFacts, { ...same, renew: true });
   assert.deepEqual(statementsOf(plan).map(({ what }) => what), ["stop the receiver"]);
 });
@@ -174,8 +174,8 @@ const failed = {
 
 const refusals: readonly (readonly [string, ServerFacts, FollowGoal, RegExp])[] = [
   ["a writable server", followerWith({ readOnly: false, superReadOnly: false }), same, /fence/],
-  ["a server whose close hangs", followerWith({ readOnly: false }), same, /fence/],
-  ["a half closed server", followerWith({ superReadOnly: false }), same, /fence/],
+  ["a server with a pending super_read_only", followerWith({ readOnly: false }), same, /fence/],
+  ["a server with only read_only", followerWith({ superReadOnly: false }), same, /fence/],
   [
     "commits that wait",
     followerWith({ semiSyncSource: { ...followerFacts.semiSyncSource, waitSessions: 1 } }),
@@ -188,7 +188,7 @@ const refusals: readonly (readonly [string, ServerFacts, FollowGoal, RegExp])[] 
     elsewhere,
     /error 1062: "Duplicate entry"/,
   ],
-  ["an applier that gave up", followerWith({ replication: failed }), same, /error 1062/],
+  ["a failed applier", followerWith({ replication: failed }), same, /error 1062/],
 ];
 
 for (const [name, facts, goal, wanted] of refusals) {
@@ -198,13 +198,13 @@ for (const [name, facts, goal, wanted] of refusals) {
   });
 }
 
-Deno.test("follow() lets a voter receive from its leader although its applier gave up", () => {
+Deno.test("follow() keeps a voter receiving although its applier failed", () => {
   const facts = followerWith({ replication: { ...failed, receiver: "stopped" } });
   const statements = statementsOf(follow(facts, same));
   assert.deepEqual(statements.map(({ what }) => what), ["start the receiver"]);
 });
 
-Deno.test("follow() starts an applier again that a full disk stopped, and no other, when it may", () => {
+Deno.test("follow() retries an applier only after a transient error, and only if allowed", () => {
   const full = { ...failed, applierErrorNumber: 1114, applierError: "The table is full" };
   const resumed = { ...same, mayResume: true };
   const [start, ...more] = statementsOf(follow(followerWith({ replication: full }), resumed));
@@ -222,7 +222,7 @@ Deno.test("freeze() stops the receiver, and is done only with facts read after i
   assert.equal(freeze(followerWith({ replication: null })).kind, "done");
 });
 
-Deno.test("freeze() refuses a server that is not closed or where commits wait", () => {
+Deno.test("freeze() refuses a server that is writable or has waiting commits", () => {
   assert.equal(freeze(followerWith({ superReadOnly: false })).kind, "refuse");
   assert.equal(freeze(followerWith({ readOnly: false })).kind, "refuse");
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions: 1 };
@@ -235,17 +235,17 @@ const torn = {
   applierError: "corrupted data in log event",
 } as const;
 
-Deno.test("follow() gives a server its source anew that did not find its relay log at its start", () => {
+Deno.test("follow() resets the channel of a server that lost its relay log at startup", () => {
   const lost = { receiver: "stopped", applier: "stopped", relayLogSpace: 0 } as const;
   const { ran } = runFollow(modelServer(followerWith({ replication: lost })), {
     ...same,
     mayForget: true,
   });
-  assert.equal(ran[1], "throw the unreadable relay log away");
+  assert.equal(ran[1], "delete the unreadable relay log");
   assert.equal(ran.at(-1), "start the applier");
 });
 
-Deno.test("follow() throws a torn relay log away only where nobody counts on what was received", () => {
+Deno.test("follow() deletes a corrupt relay log only on an uncertain voter", () => {
   const facts = followerWith({ received: pendingWork, replication: torn });
   const certain = follow(facts, elsewhere);
   assert.ok(certain.kind === "refuse" && /error 13117/.test(certain.because));
@@ -253,7 +253,7 @@ Deno.test("follow() throws a torn relay log away only where nobody counts on wha
     const { server, ran } = runFollow(modelServer(facts), { ...goal, mayForget: true });
     assert.deepEqual(ran.slice(0, 2), [
       "stop receiver and applier",
-      "throw the unreadable relay log away",
+      "delete the unreadable relay log",
     ]);
     assert.equal(server.facts.replication?.applier, "running");
     assert.equal(server.facts.replication?.receiver, "running");
@@ -267,7 +267,7 @@ Deno.test("follow() keeps the relay log of an uncertain node whose applier faile
   assert.equal(plan.kind, "refuse");
 });
 
-Deno.test("follow() leaves a server alone that would cut the leader's name", () => {
+Deno.test("follow() refuses a source host name that the server would truncate", () => {
   const host = `${"a".repeat(57)}.lan`;
   const far = { ...same, source: { ...source, host } };
   const older = followerWith({ version: { major: 8, minor: 0, patch: 16, text: "8.0.16" } });

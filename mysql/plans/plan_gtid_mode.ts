@@ -14,7 +14,10 @@ const consistencies = ["OFF", "WARN", "ON"] as const;
 export const gtidSteps = ["warn", "enforce", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"] as const;
 export type GtidStep = typeof gtidSteps[number];
 
-/** A server that is further already is left as it is, so an interrupted procedure can be repeated. */
+/**
+ * A server that is already past the step is left alone, so an interrupted procedure can be
+ * repeated.
+ */
 export function gtidStep(
   { state, startup }: { readonly state: ReplicationState; readonly startup: StartupFacts },
   step: GtidStep,

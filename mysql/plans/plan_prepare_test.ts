@@ -4,7 +4,7 @@ import { preparePlan } from "./plan_prepare.ts";
 
 const { semiSyncSource, semiSyncReplica } = followerFacts;
 
-Deno.test("preparePlan() keeps the next start closed and notices a silent source in seconds", () => {
+Deno.test("preparePlan() persists a read-only start and shortens replica_net_timeout", () => {
   const ran = statementsOf(preparePlan(followerFacts)).map(({ sql }) => sql);
   assert.deepEqual(ran, [
     "SET PERSIST_ONLY skip_replica_start = ON",
@@ -13,7 +13,7 @@ Deno.test("preparePlan() keeps the next start closed and notices a silent source
   ]);
 });
 
-Deno.test("preparePlan() installs both halves of semi-sync and closes the server again", () => {
+Deno.test("preparePlan() installs both semi-sync plugins and restores super_read_only", () => {
   const bare = followerWith({
     semiSyncSource: { ...semiSyncSource, installed: false },
     semiSyncReplica: { ...semiSyncReplica, installed: false },
@@ -30,7 +30,7 @@ Deno.test("preparePlan() installs both halves of semi-sync and closes the server
   ]);
 });
 
-Deno.test("preparePlan() forgets only the half that is missing, and never for all by the binary log", () => {
+Deno.test("preparePlan() removes only the missing plugin's entries, without binary logging", () => {
   const half = followerWith({
     version: { major: 8, minor: 0, patch: 40, text: "8.0.40" },
     semiSyncReplica: { ...semiSyncReplica, installed: false },
@@ -44,6 +44,6 @@ Deno.test("preparePlan() forgets only the half that is missing, and never for al
   assert.ok(statementsOf(preparePlan(old)).every(({ sql }) => !sql.startsWith("DELETE")));
 });
 
-Deno.test("preparePlan() leaves a server alone that is open", () => {
+Deno.test("preparePlan() refuses a writable server", () => {
   assert.equal(preparePlan(followerWith({ superReadOnly: false })).kind, "refuse");
 });

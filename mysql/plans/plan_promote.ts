@@ -1,10 +1,10 @@
 /**
- * Promotion: from a frozen follower to an open leader, and what the leader tidies up afterwards.
+ * Promotes a replica to primary, and cleans up afterwards.
  *
- * The order is what makes it safe. Everything received is applied first. Semi-sync is on and verified
- * before super_read_only goes off. The first transaction is the empty term marker: once k replicas have
- * acknowledged it, they hold everything before it too. Only then does read_only go off. The replica half
- * of semi-sync is left as it is: without a receiver it does nothing, and the next follow plan sets it.
+ * The order makes it safe. The relay log is applied first. Semi-sync is turned on and verified
+ * before any replicated write. The first transaction is the empty term marker: once k replicas have
+ * acknowledged it, they also have everything before it. Only then is read_only turned off. Replica
+ * semi-sync is left unchanged, since it has no effect without a receiver.
  */
 
 import { dialectOfFacts, type ServerFacts, unapplied } from "../facts/facts.ts";
@@ -25,56 +25,55 @@ import { createAccounts, givePassword } from "../accounts/replication_account.ts
 import { whyIneligible } from "../eligibility.ts";
 import { plural } from "../../lib/plural.ts";
 
-/** An account with which one replica reads from this server. All have one password. */
+/** One replica's replication account. All share one password. */
 export interface ReplicationAccount {
   readonly user: string;
   readonly password: string;
-  /** Whether it is on this server and can be used. */
+  /** It exists on this server and is usable. */
   readonly present: boolean;
-  /** Whether this agent has given it the password on this server. */
+  /** This agent has set its password on this server. */
   readonly given: boolean;
-  /** False while its password is empty: such a one cannot be kept beside the new one. */
+  /** False for an empty password, which RETAIN CURRENT PASSWORD cannot keep. */
   readonly hasPassword: boolean;
   /** See `AccountRow`. */
   readonly native: boolean;
 }
 
-/** What a promotion should reach. */
 export interface PromoteGoal {
-  /** The source of term markers. */
+  /** The UUID of the term markers. */
   readonly clusterUuid: string;
   readonly term: bigint;
   /** Acknowledgements a commit needs; 0 means that replication is asynchronous. */
   readonly k: number;
   readonly leaderSysvars: Sysvars;
-  /** True once the statements of leaderSysvars ran in this promotion: their effect cannot be seen. */
+  /** True once leaderSysvars ran in this promotion. The facts do not show their effect. */
   readonly leaderSysvarsApplied: boolean;
   readonly replicationAccounts: readonly ReplicationAccount[];
   /** Everything but the last step: read_only stays ON. */
   readonly staysClosed: boolean;
-  /** How many prepared XA transactions there are; only asked where offline_mode is ON. */
+  /** The number of prepared XA transactions; read only if offline_mode is ON. */
   readonly xaPending: number;
 }
 
-/** What the next step towards an open leader of this term is. Asked again after every run. */
+/** The next step of the promotion. */
 export function promote(facts: ServerFacts, goal: PromoteGoal): Plan {
   const marker = fromInterval(goal.clusterUuid, { first: goal.term, last: goal.term });
   const marked = contains(parse(facts.executed), marker);
   if (!facts.readOnly) {
-    return marked && opened(facts, goal) ? run() : refuse(
-      "the server is writable although this promotion has not opened it: fence it first",
+    return marked && isPromoted(facts, goal) ? run() : refuse(
+      "the server became writable outside this promotion: fence it first",
     );
   }
   const reasons = [...whyIneligible(facts, "stand"), ...keptOffline(facts, goal)];
   if (reasons.length > 0) return refuse(reasons.join("; "));
   return stopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
     verifySafe(facts, goal) ??
-    (!marked ? mark(facts, goal, marker) : goal.staysClosed ? run() : open(facts));
+    (!marked ? mark(facts, goal, marker) : goal.staysClosed ? run() : makeWritable(facts));
 }
 
 /**
- * A fence left offline_mode ON, because XA COMMIT ignores read_only: a client could commit what no marker
- * covers. Replicas cannot log in meanwhile, so only a leader that needs none gets to its opening.
+ * A fence left offline_mode ON because XA COMMIT ignores read_only, so a client could commit before
+ * the marker. Replicas cannot log in either, so the promotion can proceed only if k is 0.
  */
 function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal): string[] {
   if (!offlineMode || xaPending === 0 || k === 0) return [];
@@ -82,49 +81,49 @@ function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal
     `offline_mode is ON because of ${
       plural(xaPending, "prepared XA transaction")
     }, which clients ` +
-    "could commit before the marker, and it keeps replicas out too: XA COMMIT or XA ROLLBACK here " +
-    "what XA RECOVER lists",
+    "could commit before the term marker, and it also keeps replicas out: run XA COMMIT or " +
+    "XA ROLLBACK on this server for each transaction in XA RECOVER",
   ];
 }
 
-/** Does it write the marker, or open the server? All before that is taken back unseen. */
+/**
+ * Whether the plan writes the marker or makes the server writable. Earlier steps are invisible to
+ * others.
+ */
 export function isDecisive(plan: Plan): boolean {
   return makesWritable(plan) || plan.kind === "run" &&
       plan.statements.some(({ deadline }) => deadline === "acknowledged");
 }
 
-/** Can clients write behind it? */
+/** Whether clients can write after this plan. */
 export function makesWritable(plan: Plan): boolean {
-  return plan.kind === "run" && plan.statements.some(({ sql }) => sql === openSql);
+  return plan.kind === "run" && plan.statements.some(({ sql }) => sql === writableSql);
 }
 
-/**
- * The goal after statements ran to their end without an error that counts: once the leader settings are
- * among them they need not run again.
- */
+/** The goal after these statements succeeded. Records that leaderSysvars need not run again. */
 export function afterRun(goal: PromoteGoal, ran: readonly Statement[]): PromoteGoal {
   const last = goal.leaderSysvars.statements.at(-1);
   return last !== undefined && ran.includes(last) ? { ...goal, leaderSysvarsApplied: true } : goal;
 }
 
-/** The most lower markers that one call of `reconcilePlan` writes. */
+/** The most markers of earlier terms that one `reconcilePlan` writes. */
 const lowerMarkersMax = 32;
 
 /**
- * What an open leader tidies up, asked at each tick until it is done: markers of lower terms that it lacks,
- * so that no old marker can ever decide an election again, and the source it followed.
+ * Cleanup on the primary, repeated until done. Resets its old replication source, and writes
+ * missing markers of earlier terms, so that an old marker can never decide an election.
  */
 export function reconcilePlan(
   facts: ServerFacts,
   goal: Pick<PromoteGoal, "clusterUuid" | "term">,
 ): Plan {
-  if (facts.readOnly) return refuse("the server is not open: only an open leader settles");
+  if (facts.readOnly) return refuse("the server is read-only");
   const left = unapplied(facts);
   if (!isEmpty(left)) {
-    // Forgetting the source would throw them away, and no promotion leaves such a server behind.
+    // Resetting the channel would discard them. A promotion never leaves this state.
     return refuse(`${count(left)} received transactions are not applied, so the source is kept`);
   }
-  const statements = facts.replication === null ? [] : [...forgetSource(facts)];
+  const statements = facts.replication === null ? [] : [...resetSource(facts)];
   const busy = parse(facts.owned);
   for (const number of lowerMarkersMissing(facts, goal)) {
     const marker = fromInterval(goal.clusterUuid, { first: number, last: number });
@@ -135,14 +134,15 @@ export function reconcilePlan(
   return run(...statements);
 }
 
-/** Everything between a drained follower and a leader that is safe to open. */
+/** The settings and accounts, after the relay log is applied and before the marker. */
 function prepare(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
   const statements = [
     ...stopApplier(facts),
     ...whileSemiSyncIsOff(facts, goal),
     ...semiSync(facts, goal.k),
     ...(goal.xaPending === 0 ? admitLogins(facts) : []),
-    // The operator's follower settings may have loosened the first, and his leader settings go last.
+    // The operator's replica settings may have relaxed durability. The operator's primary settings
+    // go last.
     ...(goal.leaderSysvarsApplied ? [] : [...durable(facts), ...goal.leaderSysvars.statements]),
   ];
   return statements.length === 0 ? undefined : run(...statements);
@@ -150,7 +150,7 @@ function prepare(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
 
 function stopApplier(facts: ServerFacts): readonly Statement[] {
   if (facts.replication?.applier !== "running") return [];
-  // Semi-sync switched on under a running applier would make the applier wait for acknowledgements.
+  // A running applier would wait for acknowledgements once semi-sync is on.
   return [statement(dialectOfFacts(facts).stopReplica, "stop the applier", { deadline: "thread" })];
 }
 
@@ -158,17 +158,19 @@ function stopApplier(facts: ServerFacts): readonly Statement[] {
 function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Statement[] {
   const statements: Statement[] = [];
   if (goal.k > 0) statements.push(...installSource(facts, "thread"));
-  // Commits that wait are never released here. Who waits now does so since after the accounts were made.
+  // Waiting commits are never released here. If one is waiting, the accounts were already created.
   const accounts = facts.semiSyncSource.waitSessions > 0 || facts.owned !== ""
     ? []
     : goal.replicationAccounts;
   const missing = accounts.filter(({ present }) => !present);
   const old = accounts.filter(({ present, given }) => present && !given);
   if (missing.length > 0 && facts.semiSyncSource.enabled) {
-    // Left over from an interrupted run: an account must not wait for replicas that need it to connect.
+    // Left by an interrupted run. Creating an account must not wait for replicas that need it to
+    // connect.
     statements.push(sourceOff(facts));
   }
-  // Refused by a password policy, for instance: a member that cannot follow yet keeps nobody from leading.
+  // A rejected account (by a password policy, say) is not fatal if enough other replicas can
+  // connect.
   const mayFail = accounts.length - missing.length > goal.k;
   const [first] = missing;
   const users = missing.map(({ user }) => user);
@@ -180,10 +182,12 @@ function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Sta
 
 function allowSuper(facts: ServerFacts): readonly Statement[] {
   if (!facts.superReadOnly) return [];
-  return [statement("SET GLOBAL super_read_only = OFF", "admit the agent, clients stay read-only")];
+  return [
+    statement("SET GLOBAL super_read_only = OFF", "turn super_read_only off, keeping read_only on"),
+  ];
 }
 
-/** The settings were set; here the server's own words about them decide. */
+/** Verifies the settings as the server reports them. */
 function verifySafe(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
   const reasons = [...whyIneligible(facts, "lead"), ...semiSyncUnverified(facts, goal.k)];
   return reasons.length === 0 ? undefined : refuse(reasons.join("; "));
@@ -191,16 +195,22 @@ function verifySafe(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
 
 function semiSyncUnverified(facts: ServerFacts, k: number): readonly string[] {
   const seen = facts.semiSyncSource;
-  if (k === 0) return seen.enabled ? ["semi-sync source is ON and must be OFF, as k is 0"] : [];
+  if (k === 0) {
+    return seen.enabled
+      ? ["source semi-sync is ON, but must be OFF because no acknowledgement is required"]
+      : [];
+  }
   const reasons: string[] = [];
-  if (!seen.enabled || !seen.status) reasons.push("semi-sync source is OFF and must be ON");
+  if (!seen.enabled || !seen.status) reasons.push("source semi-sync is OFF and must be ON");
   if (seen.waitForCount !== k) {
     reasons.push(
-      `semi-sync asks for ${plural(seen.waitForCount, "acknowledgement")} and must ask for ${k}`,
+      `the semi-sync wait count is ${seen.waitForCount} and must be ${k}`,
     );
   }
   if (!seen.waitNoReplica || seen.timeoutMs !== semiSyncTimeoutMs) {
-    reasons.push("semi-sync would give up waiting and must wait without limit");
+    reasons.push(
+      "semi-sync could fall back to asynchronous replication and must wait indefinitely",
+    );
   }
   return reasons;
 }
@@ -219,20 +229,23 @@ function waitForMarker(goal: PromoteGoal): Plan {
   return run(statement(sql, what, { deadline: "wait" }));
 }
 
-const openSql = "SET GLOBAL read_only = OFF";
+const writableSql = "SET GLOBAL read_only = OFF";
 
-function open(facts: ServerFacts): Plan {
-  const opening = statement(openSql, "open for writes");
-  return run(...allowSuper(facts), ...admitLogins(facts), opening);
+function makeWritable(facts: ServerFacts): Plan {
+  const writable = statement(writableSql, "make the server writable");
+  return run(...allowSuper(facts), ...admitLogins(facts), writable);
 }
 
-/** Replicas that are kept out could not acknowledge the marker. Ordinary clients find read_only ON. */
+/**
+ * Replicas must be able to log in to acknowledge the marker. read_only still stops ordinary
+ * clients.
+ */
 function admitLogins({ offlineMode }: ServerFacts): readonly Statement[] {
   if (!offlineMode) return [];
-  return [statement("SET GLOBAL offline_mode = OFF", "let replicas and clients log in")];
+  return [statement("SET GLOBAL offline_mode = OFF", "turn offline_mode off")];
 }
 
-function opened(facts: ServerFacts, goal: PromoteGoal): boolean {
+function isPromoted(facts: ServerFacts, goal: PromoteGoal): boolean {
   return !facts.superReadOnly && semiSyncUnverified(facts, goal.k).length === 0 &&
     whyIneligible(facts, "lead").length === 0 && facts.replication?.receiver !== "running" &&
     facts.replication?.receiver !== "connecting";
@@ -256,10 +269,10 @@ function lowerMarkersMissing(
   return numbers;
 }
 
-function forgetSource(facts: ServerFacts): readonly Statement[] {
+function resetSource(facts: ServerFacts): readonly Statement[] {
   const dialect = dialectOfFacts(facts);
   return [
     statement(dialect.stopReplica, "stop replication", { deadline: "thread" }),
-    statement(dialect.resetReplicaAll, "forget the old source", { deadline: "thread" }),
+    statement(dialect.resetReplicaAll, "reset the old replication source", { deadline: "thread" }),
   ];
 }

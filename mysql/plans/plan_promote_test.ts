@@ -31,7 +31,7 @@ const goal: PromoteGoal = {
   staysClosed: false,
 };
 
-/** Made by an earlier leader, with another password: replicas are refused. */
+/** Created by an earlier primary with another password, so replicas are refused. */
 const formerAccounts = {
   accounts: goal.replicationAccounts.map(({ user }) => `'${user}'@'%'`),
   passwordsGiven: false,
@@ -63,7 +63,9 @@ interface Run {
 
 const asksMax = 20;
 
-/** Asks and runs until done, or until so many statements ran: then the agent is gone, its session too. */
+/**
+ * Runs the plan until done, or stops after `statementsMax` statements as if the agent had crashed.
+ */
 function runPromotion(start: ModelServer, wanted: PromoteGoal, statementsMax = Infinity): Run {
   let server = start;
   let present = wanted;
@@ -100,10 +102,10 @@ function settingsOf(facts: ServerFacts) {
 
 const loose = { ...followerFacts.durability, syncBinlog: 1000, flushLogAtTrxCommit: 2 };
 
-/** Starting points from which a promotion must always reach an open leader. */
+/** States from which a promotion must always reach a writable primary. */
 const starts: Readonly<Record<string, readonly [ServerFacts, PromoteGoal]>> = {
-  "a follower in step": [followerFacts, goal],
-  "a follower that has not applied all": [
+  "a replica in step": [followerFacts, goal],
+  "a replica that has not applied all": [
     followerWith({ received: `${sourceUuid}:5-20` }),
     goal,
   ],
@@ -126,7 +128,7 @@ const starts: Readonly<Record<string, readonly [ServerFacts, PromoteGoal]>> = {
 };
 
 for (const [name, [facts, wanted]] of Object.entries(starts)) {
-  Deno.test(`promote() opens ${name}`, () => {
+  Deno.test(`promote() promotes ${name}`, () => {
     assertLeads(runPromotion(modelServer(facts), wanted).server, wanted.k);
   });
 
@@ -142,31 +144,31 @@ for (const [name, [facts, wanted]] of Object.entries(starts)) {
   });
 }
 
-Deno.test("promote() orders its steps: drained, account, semi-sync, settings, marker, open", () => {
+Deno.test("promote() orders its steps: relay log, accounts, semi-sync, settings, marker, writable", () => {
   const facts = followerWith({ received: `${sourceUuid}:5-20` });
   const { ran } = runPromotion(modelServer(facts), goal);
   assert.deepEqual(ran.map(({ what }) => what), [
     "stop the receiver",
     "wait until 10 received transactions are applied",
     "stop the applier",
-    "admit the agent, clients stay read-only",
+    "turn super_read_only off, keeping read_only on",
     "create replication account repl_a, repl_b",
     "set up replication account repl_a, repl_b",
     "let replication account repl_a, repl_b read",
-    "let commits wait without limit",
-    "switch semi-sync source on",
+    "remove the semi-sync timeout",
+    "turn source semi-sync on",
     "set sync_binlog",
     "set event_scheduler",
     "choose the GTID: write the marker of term 5, acknowledged by 1",
     "begin: write the marker of term 5, acknowledged by 1",
     "write the marker of term 5, acknowledged by 1",
-    "open for writes",
+    "make the server writable",
   ]);
   const closed = runPromotion(modelServer(facts), { ...goal, staysClosed: true });
   assert.deepEqual(closed.ran, ran.slice(0, -1), "who never takes writes does all but the last");
 });
 
-Deno.test("promote() marks statements with passwords as secret and never says them", () => {
+Deno.test("promote() marks statements with passwords as secret", () => {
   const { ran } = runPromotion(modelServer(followerFacts), goal);
   const holding = ran.filter(({ sql }) => sql.includes("pass''word"));
   assert.equal(holding.length, 2);
@@ -174,13 +176,13 @@ Deno.test("promote() marks statements with passwords as secret and never says th
   assert.ok(ran.every(({ what }) => !what.includes("pass")));
 });
 
-Deno.test("promote() gives accounts that are there the configured password, once and unlogged", () => {
+Deno.test("promote() sets the password of existing accounts once, without binary logging", () => {
   const start = modelServer(followerFacts, formerAccounts);
   const { server, ran } = runPromotion(start, goal);
   assertLeads(server, 1);
   const words = ran.map(({ what }) => what);
   const at = words.indexOf("give replication account repl_a, repl_b the configured password");
-  assert.ok(at >= 0 && at < words.indexOf("switch semi-sync source on"), words.join("; "));
+  assert.ok(at >= 0 && at < words.indexOf("turn source semi-sync on"), words.join("; "));
   const keep = "IDENTIFIED BY 'pass''word' RETAIN CURRENT PASSWORD";
   assert.equal(ran[at]?.sql, `ALTER USER 'repl_a'@'%' ${keep}, 'repl_b'@'%' ${keep}`);
   assert.equal(ran[at]?.secret, true);
@@ -190,7 +192,7 @@ Deno.test("promote() gives accounts that are there the configured password, once
   assert.ok(again.ran.every(({ sql }) => !/USER|sql_log_bin/.test(sql)));
 });
 
-Deno.test("promote() gives passwords after an interruption, and new accounts theirs with the rest", () => {
+Deno.test("promote() sets all passwords after an interruption", () => {
   const start = modelServer(followerFacts, formerAccounts);
   const whole = runPromotion(start, goal).ran.length;
   for (let statementsMax = 0; statementsMax < whole; statementsMax++) {
@@ -221,8 +223,8 @@ Deno.test("promote() keeps clients of prepared XA transactions out until the mar
   assertLeads(server, 0);
   assert.equal(server.facts.offlineMode, false);
   assert.deepEqual(ran.slice(-2).map(({ what }) => what), [
-    "let replicas and clients log in",
-    "open for writes",
+    "turn offline_mode off",
+    "make the server writable",
   ]);
   const plan = promote(offline, { ...goal, xaPending: 1 });
   const because = plan.kind === "refuse" ? plan.because : "";
@@ -248,7 +250,7 @@ Deno.test("promote() never makes accounts or loosens semi-sync while a marker wa
   assert.ok(statements.every(({ sql }) => !/CREATE USER|= OFF/.test(sql)));
 });
 
-Deno.test("promote() drops nothing of the durability the operator's settings break, it refuses", () => {
+Deno.test("promote() refuses if the operator's settings break durability", () => {
   const careless = { ...goal, leaderSysvars: parseSysvars("sync_binlog=1000") };
   const start = modelServer(followerFacts, { accounts: ["'repl'@'%'"] });
   assert.throws(() => runPromotion(start, careless), /sync_binlog is 1000 and must be 1/);
@@ -266,7 +268,7 @@ const refusals: readonly (readonly [string, ServerFacts, RegExp])[] = [
     /fence it first/,
   ],
   [
-    "an applier that gave up",
+    "a failed applier",
     followerWith({
       received: `${sourceUuid}:1-20`,
       replication: { applier: "stopped", applierErrorNumber: 1062, applierError: "Duplicate" },
@@ -302,7 +304,7 @@ const present = goal.replicationAccounts.map((account) => {
   return { ...account, present: true, given: true };
 });
 
-Deno.test("promote() is done only while every promise of an open leader holds", () => {
+Deno.test("promote() is done only while every invariant of a primary holds", () => {
   const ready = { ...goal, leaderSysvarsApplied: true, replicationAccounts: present };
   assert.equal(promote(leader({}), ready).kind, "done");
   const source = leader({}).semiSyncSource;
@@ -324,7 +326,7 @@ function settle(facts: ServerFacts): Plan {
   return reconcilePlan(facts, goal);
 }
 
-Deno.test("settlePlan() forgets the source and writes the markers the leader lacks", () => {
+Deno.test("reconcilePlan() resets the source and writes missing markers", () => {
   const stopped = {
     ...followerFacts.replication!,
     receiver: "stopped",
@@ -339,14 +341,14 @@ Deno.test("settlePlan() forgets the source and writes the markers the leader lac
   assert.equal(settle(server.facts).kind, "done");
 });
 
-Deno.test("settlePlan() writes a bounded number of markers at a time and none that waits", () => {
+Deno.test("reconcilePlan() limits the markers per run and skips one that is waiting", () => {
   const many = reconcilePlan(leader({}), { clusterUuid, term: 1000n });
   assert.equal(statementsOf(many).filter(({ sql }) => sql === "COMMIT").length, 32);
   const waiting = settle(leader({ executed: `${clusterUuid}:2-5`, owned: `${clusterUuid}:1` }));
   assert.equal(waiting.kind, "done");
 });
 
-Deno.test("settlePlan() refuses a closed server and keeps what is not applied", () => {
+Deno.test("reconcilePlan() refuses a read-only server and keeps unapplied transactions", () => {
   assert.equal(settle(followerFacts).kind, "refuse");
   const plan = settle(leader({ received: `${sourceUuid}:1-3` }));
   assert.match(
@@ -355,13 +357,13 @@ Deno.test("settlePlan() refuses a closed server and keeps what is not applied", 
   );
 });
 
-Deno.test("nudge() takes the next free number of its own source", () => {
+Deno.test("noopCommit() uses the next free number of its own UUID", () => {
   const plan = noopCommit(leader({ executed: `${ownUuid}:1-3`, owned: `${ownUuid}:4` }), ownUuid);
   assert.equal(statementsOf(plan)[0]?.sql, `SET SESSION gtid_next = '${ownUuid}:5'`);
   assert.equal(noopCommit(followerFacts, ownUuid).kind, "refuse");
 });
 
-Deno.test("nudge() leaves it at two that nobody acknowledges", () => {
+Deno.test("noopCommit() stops at two unacknowledged commits", () => {
   let server = modelServer(leader({ executed: `${clusterUuid}:5` }));
   const owned: string[] = [];
   for (let asked = 0; asked < 10; asked++) {

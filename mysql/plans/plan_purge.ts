@@ -1,9 +1,9 @@
 /**
- * Which binary logs of a server nobody needs any more.
+ * Determines which binary logs can be purged.
  *
- * A file may go when every member has executed everything in it. That is known from the file after it,
- * which begins with the set of all transactions before it. The files that stay are whole: the one in use
- * and the one before it always do. Where anything is unknown, nothing goes.
+ * A file can go once every member has executed everything in it, which the Previous_gtids of the
+ * next file shows. The current file and the one before it always stay. If any position is unknown,
+ * nothing is purged.
  */
 
 import { contains, format, type GtidSet, isEmpty, parse, subtract } from "../gtid.ts";
@@ -12,16 +12,18 @@ import { contains, format, type GtidSet, isEmpty, parse, subtract } from "../gti
 export interface BinaryLog {
   readonly name: string;
   readonly bytes: number;
-  /** GTID set of everything before this file, as the file itself says; null where it was not read. */
+  /** The file's Previous_gtids; null if it was not read. */
   readonly previous: string | null;
-  /** Time of the last write in milliseconds since 1970; absent if the agent may not look at the file. */
+  /** The Unix time of the last write in milliseconds; absent if the agent cannot read the file. */
   readonly writtenAt?: number;
 }
 
-/** How far a member is. */
 export interface MemberPosition {
   readonly id: string;
-  /** What it has executed; received is not enough, as a restart may forget it. Null: nobody knows. */
+  /**
+   * Its executed set, or null if unknown. Retrieved transactions do not count, as a restart may
+   * lose them.
+   */
   readonly executed: string | null;
   /** Why its position is not known. */
   readonly because: string;
@@ -29,9 +31,9 @@ export interface MemberPosition {
 
 export interface PurgeFacts {
   readonly logs: readonly BinaryLog[];
-  /** Transactions that no binary log of this server has any more: keeping files brings none back. */
+  /** `gtid_purged`. Keeping files cannot bring these back. */
   readonly purged: string;
-  /** Transactions that only this server has: nobody else could get them from elsewhere. */
+  /** Transactions that only this server has. */
   readonly errant: string;
   readonly members: readonly MemberPosition[];
 }
@@ -44,23 +46,26 @@ export type PurgePlan =
     readonly files: number;
     readonly bytes: number;
   }
-  /** There is nothing to remove, and nothing is wrong with that. */
+  /** There is nothing to purge. */
   | { readonly kind: "nothing" }
-  /** Files could go if this were different. */
+  /** Old files exist, but a member may still need them. */
   | { readonly kind: "held"; readonly because: string };
 
-/** The newest files that always stay: the one in use and a margin of one. */
+/** The current file and one spare always stay. */
 const keptMin = 2;
 const shownSetMax = 120;
 
-/** The oldest file that somebody may still need, as the target of a purge. */
+/** Purges up to the oldest file that a member may still need. */
 export function planPurge(facts: PurgeFacts): PurgePlan {
   const { logs, members } = facts;
   const removable = logs.slice(0, Math.max(0, logs.length - keptMin + 1));
   if (removable.length <= 1) return { kind: "nothing" };
   const unknown = members.find(({ executed }) => executed === null);
   if (unknown !== undefined) {
-    return { kind: "held", because: `nobody knows what ${unknown.id} has: ${unknown.because}` };
+    return {
+      kind: "held",
+      because: `the position of ${unknown.id} is unknown: ${unknown.because}`,
+    };
   }
   let target = 0;
   for (let index = 1; index < removable.length; index++) {
@@ -73,13 +78,13 @@ export function planPurge(facts: PurgeFacts): PurgePlan {
   return { kind: "purge", to: logs[target]?.name ?? "", files: target, bytes };
 }
 
-/** What the files before this one hold; null where that was not read. */
+/** The transactions in the files before this one; null if unknown. */
 function neededBefore({ logs, purged }: PurgeFacts, index: number): GtidSet | null {
   const previous = logs[index]?.previous ?? null;
   return previous === null ? null : subtract(parse(previous), parse(purged));
 }
 
-/** Who lacks something of this set; null when nobody does. */
+/** The first member that lacks part of this set, or null. */
 function missing(
   { members, errant }: PurgeFacts,
   needed: GtidSet,
@@ -94,7 +99,7 @@ function missing(
   return null;
 }
 
-/** Even the oldest file is needed: by whom, and for what. */
+/** Explains which member needs the oldest file. */
 function heldAt(facts: PurgeFacts): PurgePlan {
   const needed = neededBefore(facts, 1);
   const lack = needed === null ? null : missing(facts, needed);

@@ -30,7 +30,7 @@ function members(...executed: readonly (number | null)[]) {
   }));
 }
 
-Deno.test("everything that all have executed goes, but for the file in use and the one before", () => {
+Deno.test("files that all members have executed are purged, except the last two", () => {
   const wanted = { kind: "purge", to: "binlog.000004", files: 3, bytes: 300 };
   assert.deepEqual(planPurge(facts()), wanted);
 });
@@ -42,22 +42,22 @@ Deno.test("the slowest member decides, to the transaction", () => {
   assert.deepEqual(at(9), { kind: "held", because: `node2 has not executed ${uuid}:10` });
 });
 
-Deno.test("a member whose position is unknown holds everything, also one that is idle or away", () => {
+Deno.test("a member with an unknown position blocks the purge", () => {
   const plan = planPurge(facts({ members: members(45, null, 45) }));
   assert.deepEqual(plan, {
     kind: "held",
-    because: "nobody knows what node2 has: it does not answer",
+    because: "the position of node2 is unknown: it does not answer",
   });
 });
 
-Deno.test("with one or two files there is nothing to remove, whoever is away", () => {
+Deno.test("with one or two files there is nothing to purge", () => {
   for (const count of [0, 1, 2]) {
     const few = facts({ logs: logs(count), members: members(45, null) });
     assert.deepEqual(planPurge(few), { kind: "nothing" });
   }
 });
 
-Deno.test("what was purged before is not waited for: no file could bring it back", () => {
+Deno.test("transactions that are already purged do not block a purge", () => {
   const fresh = [{ id: "node1", executed: `${uuid}:21-99`, because: "" }];
   const plan = planPurge(facts({ logs: logs(5, 20), purged: `${uuid}:1-20`, members: fresh }));
   assert.deepEqual(plan, { kind: "purge", to: "binlog.000004", files: 3, bytes: 300 });
@@ -73,7 +73,7 @@ Deno.test("transactions that only this server has are kept, whatever the others 
   });
 });
 
-Deno.test("a file whose beginning was not read stops the search", () => {
+Deno.test("a file with unknown Previous_gtids stops the search", () => {
   const unread = logs(5).map((log, index) => index >= 2 ? { ...log, previous: null } : log);
   const plan = planPurge(facts({ logs: unread }));
   assert.deepEqual(plan, { kind: "purge", to: "binlog.000002", files: 1, bytes: 100 });

@@ -194,9 +194,13 @@ function uninstallPlugins({ state, startup }: ReleaseFacts): readonly ServerChan
 }
 
 function dialectFor({ state, startup }: Omit<ReleaseFacts, "accounts">): Dialect {
-  const wordsOf = (half: SemiSyncReplicaState | null) =>
-    half === null ? undefined : /_(master|slave)$/.test(half.plugin) ? "master" : "source";
-  return dialectOf(startup.version, wordsOf(state.semiSyncSource), wordsOf(state.semiSyncReplica));
+  const namesOf = (pluginState: SemiSyncReplicaState | null) =>
+    pluginState === null
+      ? undefined
+      : /_(master|slave)$/.test(pluginState.plugin)
+      ? "master"
+      : "source";
+  return dialectOf(startup.version, namesOf(state.semiSyncSource), namesOf(state.semiSyncReplica));
 }
 
 /** Do the option files set super_read_only? */

@@ -1,18 +1,19 @@
 /**
- * A leader whose successor is behind slows its commits down, so that the backlog shrinks while clients still
- * write. Each group of commits waits a moment before its sync: nothing becomes less durable, and nobody is refused.
+ * Throttles commits on the primary so that a lagging switchover candidate can catch up while
+ * clients keep writing. Each commit group is delayed before its sync. Durability is unchanged, and
+ * no client is refused.
  */
 
 import type { ServerFacts } from "../facts/facts.ts";
 import { type Statement, statement } from "./plan.ts";
 
 /**
- * No round number: by it an agent knows a brake that its former run left behind from an operator's setting. But a
- * multiple of ten: with any other, early servers of 5.7 never finish a commit again.
+ * An unusual value, so that a restarted agent can tell its own throttle from an operator's setting.
+ * It must be a multiple of ten, or early 5.7 releases hang on every commit.
  */
 export const throttleMicros = 50_020;
 
-/** Puts the brake on or takes it off, where it differs. A delay of the operator's own stays as it is. */
+/** Turns the throttle on or off. A delay that an operator set is left alone. */
 export function throttleCommits(
   { commitDelayMicros }: Pick<ServerFacts, "commitDelayMicros">,
   wanted: boolean,
@@ -20,11 +21,11 @@ export function throttleCommits(
   const set = "SET GLOBAL binlog_group_commit_sync_delay";
   if (wanted && commitDelayMicros === 0) {
     return [
-      statement(`${set} = ${throttleMicros}`, "slow commits down while the successor catches up"),
+      statement(`${set} = ${throttleMicros}`, "throttle commits while the candidate catches up"),
     ];
   }
   if (!wanted && commitDelayMicros === throttleMicros) {
-    return [statement(`${set} = 0`, "let commits go at full speed again")];
+    return [statement(`${set} = 0`, "stop throttling commits")];
   }
   return [];
 }

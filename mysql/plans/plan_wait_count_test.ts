@@ -25,13 +25,13 @@ function sqlOf(facts: ServerFacts, k: number | null): readonly string[] {
 const loose = { ...followerFacts.durability, syncBinlog: 0, flushLogAtTrxCommit: 2 };
 const durably = ["SET GLOBAL sync_binlog = 1", "SET GLOBAL innodb_flush_log_at_trx_commit = 1"];
 
-Deno.test("arrangeLeader() leaves a leader alone whose settings hold", () => {
+Deno.test("reconcilePrimary() does nothing if the settings are correct", () => {
   assert.deepEqual(sqlOf(leader({}), 1), []);
   assert.deepEqual(sqlOf(leader({ enabled: false, status: false }), 0), []);
   assert.deepEqual(sqlOf(leader({ enabled: false, status: false }), null), []);
 });
 
-Deno.test("arrangeLeader() changes what differs, the switch last", () => {
+Deno.test("reconcilePrimary() changes only what differs, and enables semi-sync last", () => {
   assert.deepEqual(sqlOf(leader({}), 2), [
     "SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = 2",
   ]);
@@ -49,7 +49,7 @@ Deno.test("arrangeLeader() changes what differs, the switch last", () => {
   assert.deepEqual(sqlOf(leader({}), 0), ["SET GLOBAL rpl_semi_sync_source_enabled = OFF"]);
 });
 
-Deno.test("arrangeLeader() makes commits durable again, also where none is acknowledged", () => {
+Deno.test("reconcilePrimary() restores durability, even without semi-sync", () => {
   const seen = { ...leader({}), durability: loose };
   assert.deepEqual(sqlOf(seen, 1), durably);
   assert.deepEqual(sqlOf(seen, null), durably);
@@ -59,14 +59,14 @@ Deno.test("arrangeLeader() makes commits durable again, also where none is ackno
   );
 });
 
-Deno.test("arrangeLeader() has warnings written, as only one of them tells of a stop that released commits", () => {
+Deno.test("reconcilePrimary() enables warnings, which reveal a shutdown that released commits", () => {
   const seen = (logErrorVerbosity: number) => sqlOf({ ...leader({}), logErrorVerbosity }, 1);
   assert.deepEqual(seen(1), ["SET GLOBAL log_error_verbosity = 2"]);
   assert.deepEqual(seen(2), []);
   assert.deepEqual(seen(3), []);
 });
 
-Deno.test("arrangeLeader() installs a source half that is gone, and sets all of it", () => {
+Deno.test("reconcilePrimary() reinstalls and configures a missing source plugin", () => {
   for (const [words, other] of [["source", "replica"], ["master", "slave"]] as const) {
     const gone = leader({ words, installed: false, enabled: false, status: false });
     assert.deepEqual(sqlOf(gone, 1), [
@@ -81,7 +81,7 @@ Deno.test("arrangeLeader() installs a source half that is gone, and sets all of 
   }
 });
 
-Deno.test("arrangeLeader() wakes a semi-sync up that gave up waiting, and releases no commit for it", () => {
+Deno.test("reconcilePrimary() reactivates semi-sync after a fallback without releasing commits", () => {
   const [off, on] = ["OFF", "ON"].map((value) => {
     return `SET GLOBAL rpl_semi_sync_source_wait_no_replica = ${value}`;
   });
@@ -89,11 +89,11 @@ Deno.test("arrangeLeader() wakes a semi-sync up that gave up waiting, and releas
   assert.deepEqual(sqlOf(leader({ status: false, waitNoReplica: false }), 1), [on]);
 });
 
-Deno.test("arrangeLeader() refuses a server that is not an open leader", () => {
+Deno.test("reconcilePrimary() refuses a server with super_read_only", () => {
   assert.equal(reconcilePrimary(followerFacts, 1).kind, "refuse");
 });
 
-Deno.test("confirmsAlone() is true where a commit waits for nobody and should", () => {
+Deno.test("commitsWithoutAcks() is true if commits should wait but do not", () => {
   const broken = [{ installed: false }, { enabled: false }, { status: false }];
   assert.equal(commitsWithoutAcks(leader({}), 1), false);
   for (const change of broken) {

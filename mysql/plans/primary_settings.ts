@@ -1,6 +1,6 @@
 /**
- * The settings that an open leader must have, as the statements for those that differ: what a promotion
- * sets before it opens, and what is put back while the leader serves.
+ * The settings that a primary must have, as statements for those that differ. A promotion applies
+ * them before the server becomes writable, and reconciliation restores them afterwards.
  */
 
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
@@ -8,30 +8,31 @@ import { type Deadline, type Statement, statement } from "./plan.ts";
 import { quoteString } from "../sql/quote.ts";
 import { plural } from "../../lib/plural.ts";
 
-/** Practically for ever: 49 days. The greatest value that every version takes. */
+/** 49 days, effectively infinite. The largest value that every version accepts. */
 export const semiSyncTimeoutMs = 4_294_967_295;
 
-/** With less the error log has no warnings. */
+/** Below this level the error log omits warnings. */
 export const verbosityMin = 2;
 
-/** The plugin of the source half where it is missing. The server must not be super_read_only. */
+/** Installs the semi-sync source plugin if it is missing. super_read_only must be off. */
 export function installSource(facts: ServerFacts, deadline: Deadline): readonly Statement[] {
   if (facts.semiSyncSource.installed) return [];
   const { plugin, library } = dialectOfFacts(facts).semiSyncSource;
   const sql = `INSTALL PLUGIN ${plugin} SONAME ${quoteString(library)}`;
   const options = { deadline, allowedErrors: [1125, 1968] } as const;
-  return [statement(sql, "install the source half of semi-sync", options)];
+  return [statement(sql, "install the semi-sync source plugin", options)];
 }
 
-/** Releases all commits that wait, and keeps the server from answering for a moment: see `OwnStalls`. */
+/** Releases all waiting commits, and briefly stalls the server; see `OwnStalls`. */
 export function sourceOff(facts: ServerFacts): Statement {
   const sql = `SET GLOBAL ${dialectOfFacts(facts).semiSyncSource.enabled} = OFF`;
-  return statement(sql, "switch semi-sync source off", { deadline: "thread", stalls: true });
+  return statement(sql, "turn source semi-sync off", { deadline: "thread", stalls: true });
 }
 
 /**
- * The settings of semi-sync that differ, the switch last. k = 0 is no count: the server would take it as 1.
- * A plugin that is still to be installed may find others in my.cnf, so all are set.
+ * The semi-sync settings that differ, with `enabled` last. k = 0 turns semi-sync off, since the
+ * server would treat a count of 0 as 1. A newly installed plugin may take other values from my.cnf,
+ * so all are set.
  */
 export function semiSync(facts: ServerFacts, k: number): readonly Statement[] {
   const names = dialectOfFacts(facts).semiSyncSource;
@@ -43,51 +44,60 @@ export function semiSync(facts: ServerFacts, k: number): readonly Statement[] {
   }
   const statements: Statement[] = [];
   if (!seen.installed || seen.timeoutMs !== semiSyncTimeoutMs) {
-    statements.push(set(names.timeout, semiSyncTimeoutMs, "let commits wait without limit"));
+    statements.push(set(names.timeout, semiSyncTimeoutMs, "remove the semi-sync timeout"));
   }
-  // It gave up waiting, and "enabled" is ON already. This switch waits again at once; to take it off and on
-  // by "enabled" would release the commits that have begun to wait since the look.
-  const gaveUp = seen.enabled && !seen.status;
-  if (gaveUp && seen.waitNoReplica) {
-    statements.push(set(names.waitNoReplica, "OFF", "touch the switch that begins to wait again"));
+  // Semi-sync is enabled but has fallen back to asynchronous. Toggling wait_no_replica reactivates
+  // it at once. Toggling `enabled` would release commits that began to wait since the poll.
+  const fellBack = seen.enabled && !seen.status;
+  if (fellBack && seen.waitNoReplica) {
+    statements.push(set(names.waitNoReplica, "OFF", "reactivate semi-sync"));
   }
-  if (!seen.installed || !seen.waitNoReplica || gaveUp) {
-    statements.push(set(names.waitNoReplica, "ON", "let commits wait also without replicas"));
+  if (!seen.installed || !seen.waitNoReplica || fellBack) {
+    statements.push(
+      set(names.waitNoReplica, "ON", "make commits wait even if no replica is connected"),
+    );
   }
   if (!seen.installed || seen.waitPoint !== "AFTER_SYNC") {
-    statements.push(set(names.waitPoint, "'AFTER_SYNC'", "wait before the commit is visible"));
+    statements.push(
+      set(names.waitPoint, "'AFTER_SYNC'", "set the semi-sync wait point to AFTER_SYNC"),
+    );
   }
   if (!seen.installed || seen.waitForCount !== k) {
     statements.push(
-      set(names.waitCount, k, `ask for ${plural(k, "acknowledgement")} of each commit`),
+      set(names.waitCount, k, `require ${plural(k, "acknowledgement")} per commit`),
     );
   }
   if (!seen.enabled) {
-    statements.push(set(names.enabled, "ON", "switch semi-sync source on"));
+    statements.push(set(names.enabled, "ON", "turn source semi-sync on"));
   }
   return statements;
 }
 
-/** What keeps acknowledged commits through a loss of power, and the proof of others, where it differs. */
+/** The settings that keep confirmed commits through a power loss, and log a forced shutdown. */
 export function durable(facts: ServerFacts): readonly Statement[] {
   const sync = statement("SET GLOBAL sync_binlog = 1", "sync the binary log at each commit");
   return [
     ...facts.durability.syncBinlog === 1 ? [] : [sync],
     ...crashSafeSettings(facts),
-    ...witnessed(facts),
+    ...ensureLogVerbosity(facts),
   ];
 }
 
-/** Asked to stop, a leader tells waiting clients "committed", and only a warning in its error log tells of it. */
-function witnessed({ logErrorVerbosity }: ServerFacts): readonly Statement[] {
+/**
+ * A clean shutdown confirms waiting commits to clients, and only a warning in the error log shows
+ * that.
+ */
+function ensureLogVerbosity({ logErrorVerbosity }: ServerFacts): readonly Statement[] {
   const sql = `SET GLOBAL log_error_verbosity = ${verbosityMin}`;
-  return logErrorVerbosity >= verbosityMin ? [] : [statement(sql, "write warnings to the log")];
+  return logErrorVerbosity >= verbosityMin
+    ? []
+    : [statement(sql, "enable warnings in the error log")];
 }
 
 /**
- * What every member has, where it differs. Otherwise the binary log may outlive the rows after a crash of the
- * host: the server takes their transactions for done, nobody sends them again, and its copy has a gap that no
- * GTID shows.
+ * Required on every member. Otherwise, after a host crash, the binary log can contain transactions
+ * whose rows were lost. The server then counts them as executed and never fetches them again, which
+ * leaves a gap that no GTID set shows.
  */
 export function crashSafeSettings({ durability }: ServerFacts): readonly Statement[] {
   const sql = "SET GLOBAL innodb_flush_log_at_trx_commit = 1";

@@ -1,7 +1,7 @@
 /**
- * Whether a commit begun now would be acknowledged. While a change of an account waits for its
- * acknowledgement the server lets nobody log in, the replica that would give it neither: such a change is
- * begun only where the acknowledgement is sure to come.
+ * Which replicas acknowledge commits, and whether enough are connected. While an account change
+ * waits for its acknowledgement the server blocks all logins, including that of the replica it
+ * waits for. Such a change is therefore started only if enough replicas are connected.
  */
 import type { SemiSyncSourceFacts } from "../facts/facts.ts";
 import { plural } from "../../lib/plural.ts";
@@ -9,7 +9,7 @@ import { isReplicationAccount } from "../accounts/replication_account.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import { quoteString } from "../sql/quote.ts";
 
-/** Why a commit would wait now, with the remedy; null where enough replicas are connected. */
+/** Why a commit would wait now, with the remedy; null if enough replicas are connected. */
 export function missingAcknowledgers(
   { enabled, clients, waitForCount }: Pick<
     SemiSyncSourceFacts,
@@ -20,31 +20,31 @@ export function missingAcknowledgers(
   const missing = waitForCount - clients;
   return `writes wait for ${plural(waitForCount, "acknowledgement")} and ` +
     `${plural(clients, "replica is", "replicas are")} connected: ` +
-    `bring ${missing === 1 ? "a follower" : `${missing} followers`} back first`;
+    `bring ${missing === 1 ? "a replica" : `${missing} replicas`} back first`;
 }
 
 /** A session whose acknowledgements count. */
 export interface Acknowledger {
-  /** Of the session. */
+  /** The session ID. */
   readonly id: number;
   readonly user: string;
   readonly host: string;
-  /** Of the server that replicates by it; "" where that does not say it. */
+  /** The replica's server_uuid; "" if it did not announce one. */
   readonly serverUuid: string;
-  /** It logged in by an account of the cluster. */
+  /** It uses one of the cluster's replication accounts. */
   readonly ofCluster: boolean;
 }
 
-/** What a receiver says of itself it says by variables of its session, of which older ones have other names. */
-const said = (names: readonly string[]) =>
+/** A receiver announces itself in user variables, which have other names in older versions. */
+const announced = (names: readonly string[]) =>
   `MAX(IF(variable.VARIABLE_NAME IN (${names.map((name) => quoteString(name)).join(", ")}), ` +
   "CONVERT(variable.VARIABLE_VALUE USING utf8mb4), NULL))";
 
-/** Everybody who asked for semi-sync when he connected. */
+/** Every dump session that requested semi-sync when it connected. */
 export const acknowledgersQuery = "SELECT thread.PROCESSLIST_ID AS id, " +
   "thread.PROCESSLIST_USER AS user, thread.PROCESSLIST_HOST AS host, " +
-  `${said(["replica_uuid", "slave_uuid"])} AS uuid, ` +
-  `${said(["rpl_semi_sync_replica", "rpl_semi_sync_slave"])} AS semi ` +
+  `${announced(["replica_uuid", "slave_uuid"])} AS uuid, ` +
+  `${announced(["rpl_semi_sync_replica", "rpl_semi_sync_slave"])} AS semi ` +
   "FROM performance_schema.threads AS thread JOIN " +
   "performance_schema.user_variables_by_thread AS variable ON " +
   "variable.THREAD_ID = thread.THREAD_ID " +

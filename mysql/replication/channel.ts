@@ -1,4 +1,4 @@
-/** What this server's receiver is told of its source: where it is, as whom to log in, and whether by TLS. */
+/** Decides the settings of the default replication channel: source address, account and TLS. */
 
 import type { Following } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
@@ -26,38 +26,38 @@ interface SourceName {
 export class Channel {
   readonly #parts: ChannelParts;
   readonly #tls: SourceTls;
-  /** The receiver was told to wait longer for a login. */
-  #patient = false;
+  /** replica_net_timeout was raised for a slow source. */
+  #timeoutRaised = false;
 
   constructor(parts: ChannelParts) {
     this.#parts = parts;
     this.#tls = new SourceTls(parts.replication.transport ?? { mode: "PREFERRED", caFile: null });
   }
 
-  /** The next statements towards what is wished. */
-  plan(wish: Following, facts: ServerFacts, user: string): Plan {
-    if (wish.replaceRelayLog === "diverged") return discardRelayLog(facts, "diverged");
-    if (wish.source === null) return stopReceiver(facts) ?? { kind: "done" };
-    const longer = this.#patient ? null : waitLonger(facts);
+  /** The next statements toward the requested state. */
+  plan(request: Following, facts: ServerFacts, user: string): Plan {
+    if (request.replaceRelayLog === "diverged") return discardRelayLog(facts, "diverged");
+    if (request.source === null) return stopReceiver(facts) ?? { kind: "done" };
+    const longer = this.#timeoutRaised ? null : waitLonger(facts);
     if (longer !== null) return longer;
     const { replication: { password }, sessions, accounts } = this.#parts;
-    const known = { ...wish.source, user, password };
-    // First, as the receiver's error may tell what its source offers.
+    const known = { ...request.source, user, password };
+    // First, because the receiver's error may show whether the source supports TLS.
     const renewTls = this.#tls.renews(facts, known);
     const source = { ...known, ...this.#tls.options(known, sessions.offersTls) };
-    return follow(facts, { ...wish, source, renew: accounts.renews(facts, source) || renewTls });
+    return follow(facts, { ...request, source, renew: accounts.renews(facts, source) || renewTls });
   }
 
-  /** A plan was carried out: the receiver knows what it says. */
+  /** Records the settings that a completed plan gave the channel. */
   told(plan: Plan, source: SourceName): void {
-    if (isLonger(plan)) this.#patient = true;
+    if (isLonger(plan)) this.#timeoutRaised = true;
     if (!points(plan)) return;
     this.#parts.accounts.pointed(source);
     this.#tls.told({ ...source, ...this.#tls.options(source, this.#parts.sessions.offersTls) });
   }
 
-  /** The server has its usual settings again. */
+  /** Called after `prepare` has reset replica_net_timeout. */
   prepared(): void {
-    this.#patient = false;
+    this.#timeoutRaised = false;
   }
 }

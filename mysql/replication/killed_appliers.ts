@@ -1,10 +1,10 @@
-/** Appliers that this agent ended in the middle of a transaction that came only in part. */
+/** Tracks appliers that this agent killed in the middle of a partially received transaction. */
 import { isEmpty } from "../gtid.ts";
 import { type ServerFacts, unapplied } from "../facts/facts.ts";
 
 /**
- * What an applier says of its end then is as good as chance: that a worker failed, that its relay log cannot be
- * read, that a query was interrupted. Everything that came whole is applied, so none of that is a trouble.
+ * A killed applier reports an arbitrary error: a failed worker, an unreadable relay log or an
+ * interrupted query. Every complete transaction was applied, so these errors are ignored.
  */
 export class KilledAppliers {
   #state: "none" | "ending" | "ended" = "none";
@@ -14,14 +14,14 @@ export class KilledAppliers {
     this.#killed = killed;
   }
 
-  /** So many were told to end. */
+  /** Records that `count` appliers were killed. */
   note(count: number): void {
     if (count === 0) return;
     this.#state = "ending";
     this.#killed();
   }
 
-  /** The facts without such an error. One that runs again speaks for itself. */
+  /** The facts without that error. Errors count again once the applier has restarted. */
   told(facts: ServerFacts): ServerFacts {
     const { replication } = facts;
     if (this.#state === "none" || replication === null) return facts;

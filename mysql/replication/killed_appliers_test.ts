@@ -10,13 +10,13 @@ function gaveUp(facts: typeof torn): boolean {
   return facts.replication !== null && applierHasFailed(facts.replication);
 }
 
-Deno.test("an applier that the agent ended in half a transaction is no trouble until it runs again", () => {
+Deno.test("the error of an applier that the agent killed is ignored until it runs again", () => {
   const ended = new KilledAppliers();
   assert.equal(gaveUp(ended.told(torn)), true, "nobody ended it");
   ended.note(0);
   assert.equal(gaveUp(ended.told(torn)), true);
   ended.note(2);
-  // A look that began before the end.
+  // A poll that started before the kill.
   ended.told(running);
   assert.equal(gaveUp(ended.told(torn)), false);
   assert.equal(gaveUp(ended.told(torn)), false);
@@ -24,7 +24,7 @@ Deno.test("an applier that the agent ended in half a transaction is no trouble u
   assert.equal(gaveUp(ended.told(torn)), true, "another run of the applier");
 });
 
-Deno.test("an applier that left something received unapplied is one, whoever ended it", () => {
+Deno.test("the error is not ignored if received transactions remain unapplied", () => {
   const ended = new KilledAppliers();
   ended.note(1);
   const received = followerFacts.executed.replace("-10", "-11");

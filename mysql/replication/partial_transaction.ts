@@ -1,8 +1,8 @@
 /**
- * A transaction of which the receiver got only the beginning. Its applier waits for the rest, and
- * STOP REPLICA waits for the applier: up to a minute (seen on 9.7: more than 8 s, and 8 ms after a
- * kill). The rest never comes once the source is gone, so the applier is killed first. It rolls back,
- * and a later START REPLICA goes on as if nothing had been.
+ * Handles a partially received transaction. The applier waits for the rest, and STOP REPLICA waits
+ * up to a minute for the applier (on 9.7: over 8 s, against 8 ms after a kill). The rest never
+ * arrives once the source is gone, so the applier is killed first. It rolls back, and a later START
+ * REPLICA works normally.
  */
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -11,8 +11,8 @@ import { helpUntil } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
 
 const unknownThread = 1094;
-/** How often a stop that takes its time is helped. */
-const helpEveryMs = 200;
+/** The interval between kills while STOP REPLICA is pending. */
+const killEveryMs = 200;
 
 /** Appliers and coordinators that are in the middle of a transaction. */
 export const partialTransactionQuery =
@@ -23,23 +23,22 @@ export const partialTransactionQuery =
   "WHERE CHANNEL_NAME = '' AND APPLYING_TRANSACTION <> '') a ON a.THREAD_ID = t.THREAD_ID";
 
 /**
- * Ends appliers that wait for the rest of a transaction. Only for a drained server: there everything
- * that was received whole is applied, so whoever is in a transaction waits for what never comes.
- * Gives the number of sessions that were told to end.
+ * Kills appliers that wait for the rest of a transaction, and returns their number. Call it only
+ * after every complete transaction is applied.
  */
 export async function killPartialAppliers(
   connection: Connection,
   how: { readonly version: Version; readonly deadlineMs: number },
 ): Promise<number> {
   const { version, deadlineMs } = how;
-  // Older versions do not tell what an applier is doing; there the stop has to wait.
+  // Older versions do not show what an applier is doing, so STOP REPLICA has to wait.
   if (!has(version, "what an applier applies")) return 0;
   const rows = await connection.query(partialTransactionQuery, { deadlineMs });
   for (const { id } of rows) {
     try {
       await connection.query(`KILL CONNECTION ${BigInt(String(id))}`, { deadlineMs });
     } catch (error) {
-      // It ended by itself between the look and the kill.
+      // It exited before the KILL.
       if (!(error instanceof DatabaseError) || error.errno !== unknownThread) throw error;
     }
   }
@@ -47,12 +46,12 @@ export async function killPartialAppliers(
 }
 
 /**
- * Goes on ending such appliers while a stop of the applier runs: the beginning of a transaction may be
- * read from the relay log only after the look before the stop.
+ * Repeats the kill while STOP REPLICA is pending, because the applier may read the partial
+ * transaction only after the first check.
  */
 export function killPartialAppliersUntil(
   stopped: Promise<unknown>,
   end: () => Promise<unknown>,
 ): Promise<void> {
-  return helpUntil(stopped, end, helpEveryMs);
+  return helpUntil(stopped, end, killEveryMs);
 }

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { killPartialAppliersUntil } from "./partial_transaction.ts";
 
-Deno.test("a half-received transaction that is read late does not hold a stop up", async () => {
+Deno.test("a partial transaction that is read late does not block STOP REPLICA", async () => {
   const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
   let looks = 0;
   await killPartialAppliersUntil(stopped, () => {
     looks++;
-    // The first look was too early as well.
+    // The first check is also too early.
     if (looks === 2) stop();
     return Promise.reject(new Error("it was killed with its connection"));
   });
   assert.equal(looks, 2);
 });
 
-Deno.test("a stop that is quick, or fails, is not helped", async () => {
+Deno.test("nothing is killed if the stop is quick or fails", async () => {
   let looks = 0;
   const look = () => Promise.resolve(looks++);
   await killPartialAppliersUntil(Promise.resolve(), look);

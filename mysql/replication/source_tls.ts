@@ -1,7 +1,7 @@
 /**
- * Whether this server's receiver speaks TLS with its source. MySQL lets a channel only demand TLS or leave
- * it, so what a user prefers is found out here: by what this server itself offers, as members are mostly
- * alike, and by the error of a receiver that was told wrong.
+ * Decides whether the receiver uses TLS. A channel can only require or disable TLS, so PREFERRED is
+ * emulated: first by whether this server supports TLS, since members are usually alike, then by the
+ * receiver's error if that guess was wrong.
  */
 
 import type { SourceAddress } from "../sql/dialect.ts";
@@ -10,36 +10,36 @@ import type { SslMode } from "../client/transport.ts";
 
 export interface SourceTransport {
   readonly mode: SslMode;
-  /** File on this host with the certificates of the authorities, as mysqld reads it. */
+  /** The CA certificate file on this host, which mysqld reads. */
   readonly caFile: string | null;
 }
 
 type Source = Pick<SourceAddress, "host" | "port">;
 
-/** CR_SSL_CONNECTION_ERROR of a receiver: the source has no TLS that it could speak. */
+/** CR_SSL_CONNECTION_ERROR: the source has no compatible TLS. */
 const noTls = 2026;
 /** ER_SECURE_TRANSPORT_REQUIRED */
 const onlyTls = 3159;
 
-/** Knows it for each source. */
+/** Remembers the TLS support of each source. */
 export class SourceTls {
   readonly #transport: SourceTransport;
   readonly #offers = new Map<string, boolean>();
-  /** Told to the receiver by this agent. */
-  readonly #told = new Map<string, boolean>();
+  /** The setting that this agent last gave the channel. */
+  readonly #configured = new Map<string, boolean>();
 
   constructor(transport: SourceTransport) {
     this.#transport = transport;
   }
 
-  /** What a CHANGE REPLICATION SOURCE says of it. */
+  /** The TLS options for CHANGE REPLICATION SOURCE. */
   options(
     source: Source,
     ownOffersTls: boolean,
   ): Pick<SourceAddress, "ssl" | "sslCa" | "sslVerifyName"> {
     const { mode, caFile } = this.#transport;
     if (mode === "DISABLED") return { ssl: false };
-    if (mode === "PREFERRED") return { ssl: this.#offers.get(placeOf(source)) ?? ownOffersTls };
+    if (mode === "PREFERRED") return { ssl: this.#offers.get(keyOf(source)) ?? ownOffersTls };
     const verifies = mode !== "REQUIRED";
     return {
       ssl: true,
@@ -48,27 +48,27 @@ export class SourceTls {
     };
   }
 
-  /** Must a receiver that reads from there be told anew? */
+  /** Whether the channel to this source must be reconfigured. */
   renews({ replication }: Pick<ServerFacts, "replication">, source: Source): boolean {
-    const place = placeOf(source);
-    const told = this.#told.get(place);
-    // What the user demands may have been written since the receiver was told.
+    const key = keyOf(source);
+    const told = this.#configured.get(key);
+    // The configured mode may have changed since the channel was set up.
     if (this.#transport.mode !== "PREFERRED") return told === undefined;
     if (replication === null) return false;
     const { sourceHost: host, sourcePort: port, receiverErrorNumber: error } = replication;
-    if (placeOf({ host, port }) !== place || (error !== noTls && error !== onlyTls)) return false;
+    if (keyOf({ host, port }) !== key || (error !== noTls && error !== onlyTls)) return false;
     const offers = error === onlyTls;
-    this.#offers.set(place, offers);
+    this.#offers.set(key, offers);
     return told !== offers;
   }
 
-  /** The receiver was told this. */
+  /** Records the setting given to the channel. */
   told(source: Source & Pick<SourceAddress, "ssl">): void {
-    this.#told.clear();
-    this.#told.set(placeOf(source), source.ssl === true);
+    this.#configured.clear();
+    this.#configured.set(keyOf(source), source.ssl === true);
   }
 }
 
-function placeOf({ host, port }: Source): string {
+function keyOf({ host, port }: Source): string {
   return `${host}:${port}`;
 }

@@ -9,7 +9,7 @@ function refusedWith(receiverErrorNumber: number) {
   return followerWith({ replication: { receiverErrorNumber, receiver: "connecting" } });
 }
 
-Deno.test("a receiver is told what its own server offers, and corrected once by its error", () => {
+Deno.test("the channel uses TLS if the local server does, and is corrected once by its error", () => {
   const tls = new SourceTls({ mode: "PREFERRED", caFile: null });
   assert.deepEqual(tls.options(source, false), { ssl: false });
   assert.deepEqual(tls.options(source, true), { ssl: true });
@@ -26,12 +26,12 @@ Deno.test("a receiver is told what its own server offers, and corrected once by 
   assert.deepEqual(tls.options({ ...source, port: 1 }, false), { ssl: false }, "another source");
 });
 
-Deno.test("a channel that another agent made is corrected too", () => {
+Deno.test("a channel configured by an earlier agent is corrected too", () => {
   const tls = new SourceTls({ mode: "PREFERRED", caFile: null });
   assert.equal(tls.renews(refusedWith(3159), source), true);
 });
 
-Deno.test("what the user demands is told once after each start, whatever the receiver does", () => {
+Deno.test("an explicit TLS mode is applied once after each agent start", () => {
   const options = (mode: SslMode) => {
     const tls = new SourceTls({ mode, caFile: "/ca.pem" });
     assert.equal(tls.renews(refusedWith(0), source), true);

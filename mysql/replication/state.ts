@@ -1,6 +1,6 @@
 /**
- * The replication that a server takes part in, whoever set it up. The queries change nothing and need
- * neither GTIDs nor a plugin.
+ * Reads a server's replication state, whether or not xenon set it up. The queries are read-only and
+ * need neither GTIDs nor a plugin.
  */
 import { dialectOf } from "../sql/dialect.ts";
 import { ownedOf } from "../facts/facts.ts";
@@ -76,7 +76,7 @@ export interface BinlogReader {
   /** Without the client's port. */
   readonly host: string;
   readonly user: string;
-  /** "" for a reader that is no MySQL server. */
+  /** "" for a reader that is not a MySQL server. */
   readonly serverUuid: string;
   /** Null for a reader that did not register as a replica. */
   readonly serverId: number | null;
@@ -100,7 +100,7 @@ export interface SemiSyncSourceState extends SemiSyncReplicaState {
   readonly clients: number;
 }
 
-/** @throws {Error} if a query fails, or the server is no supported MySQL. */
+/** @throws {Error} if a query fails or the server is unsupported. */
 export async function readReplicationState(query: Query): Promise<ReplicationState> {
   const [first = {}] = await query("SELECT @@version AS version");
   const read = parseVersion(text(first, "version"));

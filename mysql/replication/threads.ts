@@ -46,7 +46,10 @@ const threadStatement = /^(START|STOP) (?:REPLICA|SLAVE)(?: (IO|SQL)_THREAD)?\b/
 const cannotConnect = 2003;
 /** The coordinator reports this after a KILL of one of its workers. */
 const workerKilled = 1756;
-/** A thread that fails at every start is restarted several times a second; one line stands for so many. */
+/**
+ * A thread that fails at every start is restarted several times a second, so only every nth is
+ * logged.
+ */
 const startsPerLine = 240;
 
 /** The replication threads of one server. */
@@ -195,7 +198,7 @@ function nextRecord(
 ): ThreadRecord {
   const { replication, serverUuid: server, startedAt = 0 } = facts;
   const idle = { server, startedAt, receiver: "stopped", applier: "stopped" } as const;
-  // A primary, or a server outside of a cluster, that has no source is no replica at all.
+  // A primary or a non-member without a source is not a replica.
   if (replication === null && (!isMember || !facts.readOnly)) return { ...idle, delaySeconds: 0 };
   const known = before?.server === server ? before : null;
   const rebuilt = before !== null && known === null && isMember;

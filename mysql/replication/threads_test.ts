@@ -1,4 +1,4 @@
-/** Who stopped a replication thread, and what following does about it. */
+/** Detecting who stopped a replication thread, and the effect on `follow`. */
 import assert from "node:assert/strict";
 import { DatabaseError } from "../client/client_error.ts";
 import type { ReplicationFacts } from "../facts/facts.ts";

@@ -1,17 +1,17 @@
-/** What a data folder holds, and how much more would fit. */
+/** Checks of the data directory: whether it contains data, and how much disk space is free. */
 import { statfs } from "node:fs/promises";
 import type { DiskSpace } from "../plans/plan_retention.ts";
 
-/** The data dictionary: a file since 8.0, a folder before. */
+/** The data dictionary: a file since 8.0, a directory before. */
 const dictionaries = ["mysql.ibd", "mysql"];
 
 /**
- * True when nothing of a server's dictionary is there: the files were deleted, or never made. Small
- * files do not count, as a start in an empty folder that fails leaves some.
+ * True if the data dictionary is missing. Other files are ignored, because a failed start in an
+ * empty directory leaves some behind.
  */
-export async function holdsNoData(folder: string): Promise<boolean> {
+export async function holdsNoData(directory: string): Promise<boolean> {
   for (const name of dictionaries) {
-    if (!await isAbsent(`${folder}/${name}`)) return false;
+    if (!await isAbsent(`${directory}/${name}`)) return false;
   }
   return true;
 }
@@ -21,49 +21,51 @@ async function isAbsent(path: string): Promise<boolean> {
     await Deno.stat(path);
     return false;
   } catch (error) {
-    // A file that may not be looked at may be there.
+    // A file that cannot be accessed may still exist.
     return error instanceof Deno.errors.NotFound;
   }
 }
 
-/** Bytes that a user without special rights can still write to the disk of a folder that exists. */
-export async function freeBytes(folder: string): Promise<number> {
-  return (await diskSpace(folder)).freeBytes;
+/** Bytes available to an unprivileged user on the file system of an existing directory. */
+export async function freeBytes(directory: string): Promise<number> {
+  return (await diskSpace(directory)).freeBytes;
 }
 
-export async function diskSpace(folder: string): Promise<DiskSpace> {
-  const { bavail, blocks, bsize } = await statfs(folder);
+export async function diskSpace(directory: string): Promise<DiskSpace> {
+  const { bavail, blocks, bsize } = await statfs(directory);
   return { freeBytes: Number(bavail) * Number(bsize), totalBytes: Number(blocks) * Number(bsize) };
 }
 
 /**
- * What a start writes: temporary tablespaces and new logs. One that finds no room stands still, and
- * looks for some once a minute only.
+ * Space that startup needs for temporary tablespaces and new logs. Without it mysqld stalls and
+ * retries only once a minute.
  */
 const startBytes = 16 * 2 ** 20;
 
-/** Of a disk that is nearly full, so much may be left: a server that grows needs it within minutes. */
+/** A disk counts as nearly full below both limits. A busy server can use this much in minutes. */
 const scarceBytes = 2 ** 30;
 const scarceShare = 0.05;
 
-/** True when the disk of this folder is nearly full. */
-export async function isScarce(folder: string): Promise<boolean> {
-  const { freeBytes, totalBytes } = await diskSpace(folder);
+/** True if the directory's disk is nearly full. */
+export async function isScarce(directory: string): Promise<boolean> {
+  const { freeBytes, totalBytes } = await diskSpace(directory);
   return isLittle(freeBytes, totalBytes);
 }
 
 /** The first of these directories whose disk is nearly full. One that cannot be read is skipped. */
-export async function firstScarce(folders: readonly string[]): Promise<string | null> {
-  for (const folder of folders) if (await isScarce(folder).catch(() => false)) return folder;
+export async function firstScarce(directories: readonly string[]): Promise<string | null> {
+  for (const directory of directories) {
+    if (await isScarce(directory).catch(() => false)) return directory;
+  }
   return null;
 }
 
-/** Is this too little of such a disk? */
+/** Whether this much free space counts as nearly full. */
 export function isLittle(leftBytes: number, wholeBytes: number): boolean {
   return leftBytes < Math.min(scarceBytes, scarceShare * wholeBytes);
 }
 
-/** True when a server that is started on this disk would only wait for space. */
-export async function isFull(folder: string): Promise<boolean> {
-  return await freeBytes(folder) < startBytes;
+/** True if a server started on this disk would stall for lack of space. */
+export async function isFull(directory: string): Promise<boolean> {
+  return await freeBytes(directory) < startBytes;
 }

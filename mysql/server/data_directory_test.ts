@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { holdsNoData, isFull, isLittle } from "./data_directory.ts";
 
-Deno.test("holdsNoData() sees deleted data behind the debris of a failed start", async () => {
+Deno.test("holdsNoData() ignores files left by a failed start", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-data-" });
   try {
     assert.equal(await holdsNoData(`${folder}/absent`), true);
@@ -16,7 +16,7 @@ Deno.test("holdsNoData() sees deleted data behind the debris of a failed start",
   }
 });
 
-Deno.test("holdsNoData() knows the folder that servers before 8.0 have", async () => {
+Deno.test("holdsNoData() recognizes the mysql directory of servers before 8.0", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-data-" });
   try {
     Deno.mkdirSync(`${folder}/mysql`);
@@ -26,7 +26,7 @@ Deno.test("holdsNoData() knows the folder that servers before 8.0 have", async (
   }
 });
 
-Deno.test("isFull() asks the disk of the folder", async () => {
+Deno.test("isFull() checks the directory's file system", async () => {
   assert.equal(await isFull("/proc"), true, "a file system without any space of its own");
   const folder = Deno.makeTempDirSync({ prefix: "xenon-data-" });
   try {
@@ -36,7 +36,7 @@ Deno.test("isFull() asks the disk of the folder", async () => {
   }
 });
 
-Deno.test("a disk is nearly full with 5 % left, and a large one with a gigabyte", () => {
+Deno.test("a disk is nearly full with 5% free, or 1 GB if it is large", () => {
   const giga = 2 ** 30;
   assert.deepEqual([0.4, 0.6].map((left) => isLittle(left * giga, 10 * giga)), [true, false]);
   assert.deepEqual([0.9, 1.1].map((left) => isLittle(left * giga, 4_000 * giga)), [true, false]);

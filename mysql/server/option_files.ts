@@ -1,53 +1,53 @@
 /**
- * The options of a server as its command line and its option files give them, read as the server itself
- * reads them. Pure: whoever asks brings the files. See "Using Option Files" in the MySQL manual.
+ * Parses a server's command line and option files the way mysqld does. The caller supplies file
+ * access. See "Using Option Files" in the MySQL manual.
  */
 
-/** By name, with dashes; null for an option without a value. Later ones have replaced earlier ones. */
+/** Final values by dashed name; null for an option without a value. */
 export type ServerOptions = ReadonlyMap<string, string | null>;
 
-/** The disk, as far as a server reads its options from there. */
+/** Access to option files. */
 export interface OptionFiles {
   /** Null for a file that is absent, or that a server ignores. */
   readonly text: (path: string) => string | null;
-  /** Names in a folder; empty where there is none. */
-  readonly names: (folder: string) => readonly string[];
+  /** The entries of a directory; empty if it does not exist. */
+  readonly names: (directory: string) => readonly string[];
 }
 
 export interface ServerStart {
-  /** What stands on the command line behind the program. */
+  /** The command-line arguments. */
   readonly words: readonly string[];
-  /** "8.4": the group [mysqld-8.4] is read too. Null where the version is not known. */
+  /** With "8.4" the group [mysqld-8.4] is read too. Null if the version is unknown. */
   readonly series: string | null;
 }
 
 /**
- * Read in this order unless the command line names another file. A server reads one in the home folder of
- * its account too; those of services have none.
+ * Read in this order unless the command line names another file. ~/.my.cnf is omitted, because
+ * service accounts have none.
  */
 export const usualFiles: readonly string[] = ["/etc/my.cnf", "/etc/mysql/my.cnf"];
 
-/** As deep as the server itself follows files that include files. */
+/** mysqld's own limit for nested includes. */
 const includesMax = 10;
-/** These take their value from the next word too. */
+/** These also accept their value as the next argument. */
 const needValue = /^(datadir|basedir|pid-file|socket|port|user)$/;
 
-/** All options of a server that is started like this. */
+/** The effective options of a server started this way. */
 export function readServerOptions(start: ServerStart, files: OptionFiles): ServerOptions {
   return readOptionFiles(start, files).options;
 }
 
 export interface ReadFiles {
   readonly options: ServerOptions;
-  /** Folders of which every option file is read, in this order, without a slash at their end. */
+  /** The !includedir directories, in order, without a trailing slash. */
   readonly folders: readonly string[];
 }
 
-/** The options, and where more of them could be written. */
+/** The options, and the directories in which further option files can be placed. */
 export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFiles {
   const found = new Map<string, string | null>();
   const folders: string[] = [];
-  const given = wordOptions(start.words);
+  const given = commandLineOptions(start.words);
   const suffix = given.get("defaults-group-suffix") ?? "";
   const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
   const groups = new Set(names.flatMap((name) => [name, name + suffix]));
@@ -66,10 +66,10 @@ function filesOf(given: ServerOptions): readonly string[] {
   return extra === undefined || extra === null ? usualFiles : [...usualFiles, extra];
 }
 
-function wordOptions(words: readonly string[]): ServerOptions {
+function commandLineOptions(words: readonly string[]): ServerOptions {
   const options = new Map<string, string | null>();
-  for (const [index, word] of words.entries()) {
-    const match = /^--([\w.-]+)(?:=([^]*))?$/.exec(word);
+  for (const [index, token] of words.entries()) {
+    const match = /^--([\w.-]+)(?:=([^]*))?$/.exec(token);
     if (match === null) continue;
     const name = nameOf(match[1] ?? "");
     const next = words[index + 1];
@@ -95,10 +95,10 @@ function readFile(path: string, reading: Reading): void {
     const line = raw.trim();
     const include = /^!(include|includedir)\s+(.+)$/.exec(line);
     if (include !== null) {
-      const [, word, place = ""] = include;
-      const folder = place.replace(/\/+$/, "");
-      if (word === "includedir") reading.folders.push(folder);
-      const paths = word === "include" ? [place] : filesIn(folder, files);
+      const [, token, place = ""] = include;
+      const directory = place.replace(/\/+$/, "");
+      if (token === "includedir") reading.folders.push(directory);
+      const paths = token === "include" ? [place] : filesIn(directory, files);
       for (const one of paths) readFile(one, { ...reading, depth: depth + 1 });
       continue;
     }
@@ -108,9 +108,9 @@ function readFile(path: string, reading: Reading): void {
   }
 }
 
-function filesIn(folder: string, files: OptionFiles): readonly string[] {
-  const names = files.names(folder).filter((name) => name.endsWith(".cnf"));
-  return names.toSorted().map((name) => `${folder}/${name}`);
+function filesIn(directory: string, files: OptionFiles): readonly string[] {
+  const names = files.names(directory).filter((name) => name.endsWith(".cnf"));
+  return names.toSorted().map((name) => `${directory}/${name}`);
 }
 
 function keepLine(line: string, found: Map<string, string | null>): void {
@@ -120,19 +120,21 @@ function keepLine(line: string, found: Map<string, string | null>): void {
   }
 }
 
-/** A later option replaces an earlier one, but libraries are added until a whole list begins anew. */
+/**
+ * A later option replaces an earlier one. plugin-load-add accumulates until plugin-load resets it.
+ */
 function keep(found: Map<string, string | null>, name: string, value: string | null): void {
   if (name === "plugin-load") found.delete("plugin-load-add");
   const earlier = name === "plugin-load-add" ? found.get(name) : undefined;
   found.set(name, typeof earlier === "string" ? `${earlier};${value ?? ""}` : value);
 }
 
-/** Dashes and underscores mean the same, and any option may be spelled with "loose" before it. */
-function nameOf(word: string): string {
-  return word.toLowerCase().replaceAll("_", "-").replace(/^loose-/, "");
+/** Dashes and underscores are equivalent, and any option may have the prefix "loose". */
+function nameOf(token: string): string {
+  return token.toLowerCase().replaceAll("_", "-").replace(/^loose-/, "");
 }
 
-/** A comment begins at its sign wherever that stands, but for quotes. */
+/** "#" starts a comment anywhere outside quotes. */
 function withoutComment(line: string): string {
   if (/^[#;]/.test(line)) return "";
   return (/^(?:[^#"']|"[^"]*"|'[^']*'|["'])*/.exec(line)?.[0] ?? "").trimEnd();
@@ -142,5 +144,8 @@ const escapes: Readonly<Record<string, string>> = { b: "\b", t: "\t", n: "\n", r
 
 function plain(value: string): string {
   const bare = value.trim().replace(/^(["'])([^]*)\1$/, "$2");
-  return bare.replace(/\\([btnrs\\"'])/g, (_all, sign: string) => escapes[sign] ?? sign);
+  return bare.replace(
+    /\\([btnrs\\"'])/g,
+    (_all, character: string) => escapes[character] ?? character,
+  );
 }

@@ -45,7 +45,7 @@ Deno.test("readServerOptions() reads the server's groups only, in either spellin
   });
 });
 
-Deno.test("readServerOptions() follows includes where they stand, folders by name, only *.cnf", () => {
+Deno.test("readServerOptions() follows includes in place, and reads a directory's *.cnf by name", () => {
   const files = {
     "/etc/my.cnf": "[mysqld]\nport=1\nsocket=/first\n",
     "/etc/mysql/my.cnf":
@@ -58,7 +58,7 @@ Deno.test("readServerOptions() follows includes where they stand, folders by nam
   deepEqual(read(files), { port: "4", socket: "/first", user: "b", datadir: "/d" });
 });
 
-Deno.test("readServerOptions() lets the command line name the files and win over them", () => {
+Deno.test("readServerOptions() lets the command line select and override option files", () => {
   const files = {
     "/etc/my.cnf": "[mysqld]\nport=1\n",
     "/my.cnf": "[mysqld]\nport=2\ndatadir=/b\n[mysqld@2]\nport=3\n",
@@ -74,7 +74,7 @@ Deno.test("readServerOptions() lets the command line name the files and win over
   deepEqual(read(files, ["--defaults-extra-file=/my.cnf"])["port"], "2");
 });
 
-Deno.test("readServerOptions() adds libraries up until a whole list begins anew", () => {
+Deno.test("readServerOptions() accumulates plugin-load-add until plugin-load resets it", () => {
   const text = "[mysqld]\nplugin-load=a.so\nplugin_load_add='b.so;c.so'\nplugin-load-add=d.so\n";
   const files = { "/etc/my.cnf": text };
   deepEqual(read(files), { "plugin-load": "a.so", "plugin-load-add": "b.so;c.so;d.so" });

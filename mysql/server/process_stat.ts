@@ -1,36 +1,35 @@
 /**
- * What Linux says about a process in /proc/PID/stat, and what that means for a server.
+ * Parses /proc/PID/stat to determine whether mysqld is alive.
  *
- * The death of a process shows there about a hundred milliseconds before its sockets are closed,
- * because the kernel gives its memory back in between.
+ * A crash shows there about 100 ms before the sockets close, because the kernel releases the
+ * process's memory first.
  */
 
 /** The fields of /proc/PID/stat that are needed here. See proc_pid_stat(5). */
 export interface ProcessStat {
   readonly pid: number;
-  /** The process that started it, or took it over. */
   readonly parent: number;
-  /** The process that leads its session. */
+  /** The pid of the session leader. */
   readonly session: number;
   /** One letter: R, S, D, T, t, Z, X, I and a few more. */
   readonly state: string;
   readonly flags: number;
-  /** Threads that are not yet gone, the main one included. */
+  /** Remaining threads, including the main one. */
   readonly threads: number;
-  /** Start time in clock ticks after boot, as written: it tells two processes with one id apart. */
+  /** Clock ticks after boot. Distinguishes processes that reuse a pid. */
   readonly startTime: string;
-  /** True when SIGKILL was sent to it: it runs nothing of its own any more, and has yet to leave. */
+  /** SIGKILL is pending: the process runs no more code but has not exited yet. */
   readonly killed: boolean;
 }
 
 export type Liveness =
-  /** It runs, or sleeps and could run. */
+  /** Running or sleeping. */
   | "running"
-  /** Somebody stopped it with SIGSTOP or a debugger. */
+  /** Stopped by SIGSTOP or a debugger. */
   | "stopped"
   /** Its main thread is in an uninterruptible wait, mostly for a disk; short ones are normal. */
   | "uninterruptible"
-  /** It is gone, going, or the process id belongs to another process now. */
+  /** Exited or exiting, or the pid was reused. */
   | "dead";
 
 /** The kernel sets this flag when a process has begun to exit. */
@@ -39,7 +38,7 @@ const kernelThreadFlag = 0x200000;
 /** SIGKILL in a set of signals. */
 const killBit = 1 << 8;
 
-/** Reads one line of /proc/PID/stat; undefined for text that is not one. */
+/** Parses the content of /proc/PID/stat; undefined if it is malformed. */
 export function parseProcessStat(text: string): ProcessStat | undefined {
   // The second field is a name in parentheses that may itself hold spaces and parentheses.
   const nameEnd = text.lastIndexOf(")");
@@ -58,7 +57,7 @@ export function parseProcessStat(text: string): ProcessStat | undefined {
   return { pid, parent, session, state, flags, threads, startTime: startTime.trim(), killed };
 }
 
-/** How alive is the process that started at `startTime`, as seen in `stat`? */
+/** The state of the process that started at `startTime`. */
 export function livenessOf(stat: ProcessStat | undefined, startTime: string): Liveness {
   if (stat === undefined || stat.startTime !== startTime) return "dead";
   if ((stat.flags & exitingFlag) !== 0) return "dead";
@@ -78,8 +77,8 @@ export function livenessOf(stat: ProcessStat | undefined, startTime: string): Li
 }
 
 /**
- * Has this life given back its memory, files and locks, so that the next one can begin? True also
- * for a zombie that its parent has not collected yet, once no other thread of it is left.
+ * Whether the process has released its memory, files and locks, so that a new server can start.
+ * Also true for a zombie without remaining threads.
  */
 export function isReleased(stat: ProcessStat | undefined, startTime: string): boolean {
   if (stat === undefined || stat.startTime !== startTime) return true;
@@ -87,16 +86,16 @@ export function isReleased(stat: ProcessStat | undefined, startTime: string): bo
 }
 
 /**
- * True when this life of a server is over or was ended, though its process may still be there. A
- * killed process shows it in its pending signals before a processor is free for its exit.
+ * True if the process is exiting or was killed. The pending SIGKILL is visible before the process
+ * is scheduled to exit.
  */
 export function isEnding(stat: ProcessStat): boolean {
   return stat.killed || livenessOf(stat, stat.startTime) === "dead";
 }
 
 /**
- * True for a process whose empty argument list says nothing: between the moments when it takes up
- * another program and when that one has its arguments, which a busy machine makes 20 ms long.
+ * Whether a process with an empty argument list may be in the middle of exec. On a busy machine
+ * that window lasts up to 20 ms.
  */
 export function mayBecomeServer(stat: ProcessStat): boolean {
   return (stat.flags & kernelThreadFlag) === 0 && !isEnding(stat);

@@ -49,7 +49,7 @@ Deno.test("parseProcessStat() is not fooled by a name with spaces and parenthese
   assert.equal(stat?.startTime, "81227");
 });
 
-Deno.test("parseProcessStat() gives undefined for anything else", () => {
+Deno.test("parseProcessStat() returns undefined for malformed text", () => {
   for (const text of ["", "4512", "4512 (mysqld", "4512 (mysqld) S 1 2", "x (y) S 1 2 3 4 5 z"]) {
     assert.equal(parseProcessStat(text), undefined, text);
   }
@@ -72,16 +72,16 @@ Deno.test("livenessOf() names each state of a process", () => {
   );
 });
 
-Deno.test("livenessOf() calls an exiting process dead while its state still says running", () => {
+Deno.test("livenessOf() reports an exiting process as dead while its state is still R", () => {
   assert.equal(livenessOf(parseProcessStat(statLine({ flags: 4194304 | 0x4 })), "81227"), "dead");
 });
 
-Deno.test("livenessOf() calls a process with another start time dead", () => {
+Deno.test("livenessOf() reports a reused pid as dead", () => {
   assert.equal(livenessOf(parseProcessStat(line), "81228"), "dead");
   assert.equal(livenessOf(undefined, "81227"), "dead");
 });
 
-Deno.test("isEnding() sees a SIGKILL that has yet to take effect, and no other signal", () => {
+Deno.test("isEnding() detects a pending SIGKILL, and no other signal", () => {
   const of = (change: StatChange) => isEnding(statOf(change));
   assert.equal(of({}), false);
   assert.equal(of({ signals: 256 }), true);
@@ -90,7 +90,7 @@ Deno.test("isEnding() sees a SIGKILL that has yet to take effect, and no other s
   assert.equal(of({ state: "Z" }), true);
 });
 
-Deno.test("mayBecomeServer() is false for kernel threads and for what ends", () => {
+Deno.test("mayBecomeServer() is false for kernel threads and exiting processes", () => {
   const of = (change: StatChange) => mayBecomeServer(statOf(change));
   assert.equal(of({}), true);
   assert.equal(of({ flags: 0x208040 }), false);

@@ -1,9 +1,8 @@
-/** Whether a server takes connections at all, from here. */
+/** Checks whether a server accepts connections, without logging in. */
 
 /**
- * Opens a connection to a server and closes it at once. False when it is refused, unreachable or silent
- * for `deadlineMs`. The server counts it among the aborted connections of this host (max_connect_errors),
- * so it is nothing to be done all the time.
+ * Connects and disconnects. False if refused, unreachable or timed out. The server counts this
+ * toward max_connect_errors, so it must not be called often.
  */
 export async function takesConnections(
   server: { readonly host: string; readonly port: number } | { readonly path: string },
@@ -17,14 +16,14 @@ export async function takesConnections(
     void connection;
     return true;
   } catch {
-    // Refused, unreachable or silent: all the same here.
+    // The cause makes no difference here.
     return false;
   }
 }
 
 /**
- * Deno.connect leaks its socket if the abort comes in the same turn of the event loop as the connection,
- * which a stalled process meets often. So it gets the abort after that turn.
+ * Deno.connect leaks its socket if the abort arrives in the same event loop turn as the connection,
+ * which is common after a stall. The abort is therefore relayed one turn later.
  */
 export async function connectTcp(
   address: Deno.ConnectOptions,

@@ -13,7 +13,7 @@ function startedTimes(count: number, at: number): RestartHistory {
   return history;
 }
 
-Deno.test("restartWaitMs() starts a server at once that was never tried", () => {
+Deno.test("restartWaitMs() does not delay the first start", () => {
   assert.equal(restartWaitMs(noRestarts, 12345), 0);
 });
 
@@ -29,17 +29,17 @@ Deno.test("restartWaitMs() counts the time that has passed since the start", () 
   assert.equal(restartWaitMs(startedTimes(3, 10_000), 14_000), 0);
 });
 
-Deno.test("a server that answered for five seconds is started at once when it dies", () => {
+Deno.test("a server that responded for five seconds is restarted immediately", () => {
   const answering = noteAnswer(startedTimes(9, 0), 3_000);
   assert.equal(restartWaitMs(noteAnswer(answering, 8_000), 8_000), 0);
   assert.equal(restartWaitMs(noteAnswer(answering, 7_999), 8_000), 52_000);
 });
 
-Deno.test("answers of an earlier run do not count for the next one", () => {
+Deno.test("responses of an earlier process do not reset the backoff", () => {
   const again = noteStart(noteAnswer(startedTimes(9, 0), 3_000), 60_000);
   assert.equal(restartWaitMs(noteAnswer(again, 63_000), 63_000), 57_000);
 });
 
-Deno.test("a server that never comes up is tried once a minute, and no more often again", () => {
+Deno.test("a server that never comes up is retried once a minute", () => {
   assert.equal(restartWaitMs(noteStart(startedTimes(9, 0), 60_000), 60_000), 60_000);
 });

@@ -1,4 +1,4 @@
-/** The servers that run on this host, with what their processes tell of how they were started. */
+/** Lists the mysqld processes on this host, with their options and systemd units. */
 
 import { isEnding } from "./process_stat.ts";
 import { findStart, type ServerStart } from "./server_location.ts";
@@ -8,17 +8,17 @@ import { serverArguments } from "./which_process.ts";
 
 export interface RunningServer extends ServerStart {
   readonly pid: number;
-  /** The option file of its command line; null where it reads the usual ones. */
+  /** The value of --defaults-file; null if it reads the default files. */
   readonly defaultsFile: string | null;
-  /** Its program; null where something else runs that. */
+  /** Path of the executable; null if a wrapper runs it. */
   readonly mysqld: string | null;
 }
 
-/** Units that packages bring. */
+/** The unit names that packages install. */
 const usualUnits = ["mysql", "mysqld"];
 const defaultsOption = "--defaults-file=";
 
-/** All but those of containers, by the folder that each works in. */
+/** Excludes servers in containers. */
 export function runningServers(): readonly RunningServer[] {
   const found: RunningServer[] = [];
   for (const { name } of Deno.readDirSync("/proc")) {
@@ -29,7 +29,7 @@ export function runningServers(): readonly RunningServer[] {
     if (words === null || stat === undefined || isEnding(stat)) continue;
     if (homeOf(pid) === "container") continue;
     const [program = ""] = argumentList;
-    const file = words.find((word) => word.startsWith(defaultsOption));
+    const file = words.find((arg) => arg.startsWith(defaultsOption));
     found.push({
       ...findStart(words),
       pid,
@@ -41,8 +41,8 @@ export function runningServers(): readonly RunningServer[] {
 }
 
 /**
- * The systemd unit that runs a server, or starts one in this data folder at every boot. Null where there is
- * none, as on a host without systemd.
+ * The systemd unit that runs a server, or that starts one on this data directory at boot. Null if
+ * there is none.
  */
 export async function findUnit(
   server: { readonly pid: number | null; readonly dataFolder: string },
@@ -67,6 +67,6 @@ function unitsAbove(pid: number): readonly string[] {
     const text = Deno.readTextFileSync(`/proc/${pid}/cgroup`);
     return Array.from(text.matchAll(/\/([^/\n]+)\.service$/gm), ([, name = ""]) => name);
   } catch {
-    return []; // It ended meanwhile.
+    return []; // The process has exited.
   }
 }

@@ -1,10 +1,10 @@
 /**
- * The mysqld of this node as a process: find it, start it, see it die, stop it.
+ * Manages this node's mysqld process: find, start, stop and kill.
  *
- * It is the process that works in our data folder (which_process.ts), and the server that answers at our
- * address says which folder that is. A server is started in a session of its own, so that it outlives
- * its agent. Its process id is trusted only together with its start time. Where the machine runs it as
- * a service, systemctl starts and stops it instead.
+ * The server is the process that works in the data directory (which_process.ts), and the server at
+ * the configured address reports which directory that is. mysqld is started in its own session, so
+ * that it outlives the agent. A pid is trusted only together with its start time. If mysqld runs as
+ * a service, systemctl starts and stops it.
  */
 
 import { isEnding, isReleased, type Liveness, livenessOf } from "./process_stat.ts";
@@ -38,17 +38,17 @@ import { pause } from "../../lib/real_clock.ts";
 export type ShutdownResult =
   | { readonly kind: "notRunning" }
   | { readonly kind: "stopped"; readonly afterMs: number }
-  /** It did not stop in time and was ended by SIGKILL. */
+  /** It did not stop in time and received SIGKILL. */
   | { readonly kind: "killed"; readonly afterMs: number };
 
 const versionMs = 20_000;
 const serviceStartMs = 20_000;
-const lookEveryMs = 20;
+const pollMs = 20;
 const killedMs = 30_000;
-/** A new server refuses to start while the process id in an old socket lock still exists. */
-const uncollectedMs = 2_000;
+/** mysqld refuses to start while the pid in an old socket lock file still exists. */
+const zombieMs = 2_000;
 
-/** Looks once whether this life of the server goes on. Reads one small file; takes about 20 µs. */
+/** Checks whether this process is still alive; takes about 20 µs. */
 export function look(process: ServerProcess): Liveness {
   return livenessOf(readStat(process.pid), process.startTime);
 }
@@ -57,10 +57,10 @@ export function look(process: ServerProcess): Liveness {
 export class MysqlServer {
   readonly #settings: ServerSettings;
   readonly #finder: ServerFinder;
-  /** Two starts at once would both find no server and make one each: the second joins the first. */
+  /** Concurrent starts share one attempt; otherwise each would launch a server. */
   #starting: Promise<ServerProcess> | null = null;
   #started: ServerProcess | null = null;
-  /** Where the error log ended at the last start: what stands before tells of others. */
+  /** The size of the error log at the last start. Earlier lines belong to previous runs. */
   #logBegin = 0;
 
   constructor(settings: ServerSettings) {
@@ -72,19 +72,22 @@ export class MysqlServer {
     });
   }
 
-  /** The server that runs now, also one that an earlier agent or a person started; or null. */
+  /** The running server, regardless of who started it, or null. */
   async identify(): Promise<ServerProcess | null> {
-    // Our own start needs no proof, and has none until it has entered its folder.
+    // A server that this agent started is known, even before it has entered its data directory.
     if (this.#started !== null && look(this.#started) !== "dead") return this.#started;
     return await this.#finder.find();
   }
 
-  /** Why what runs in its folder or answers at its address is another server, which nobody may touch; or null. */
+  /**
+   * Describes a foreign server at this data directory or address, which must not be touched; or
+   * null.
+   */
   get stranger(): string | null {
     return this.#finder.stranger;
   }
 
-  /** Where it keeps its files: as it said itself, else as its option files say. */
+  /** The server's paths as it reported them, or else from its option files. */
   paths(): Promise<ServerPaths> {
     return this.#finder.paths();
   }
@@ -103,25 +106,25 @@ export class MysqlServer {
     return writtenDirectories(new Map([...values, ["datadir", (await this.paths()).dataFolder]]));
   }
 
-  /** Is every start one of ours, with options that close the server? */
+  /** Whether the agent performs every start, and so always passes the read-only options. */
   get closesItself(): boolean {
     return this.#settings.kind === "direct";
   }
 
-  /** Where its errors are written. */
+  /** The file that receives the server's errors. */
   get errorLog(): string {
     return this.#finder.errorLog ?? this.#settings.errorLog;
   }
 
-  /** The log that the server or its options name; null where it writes to standard error. */
+  /** The configured log_error; null if the server writes to standard error. */
   namedErrorLog(): Promise<string | null> {
     return this.#finder.namedErrorLog();
   }
 
   /**
-   * Starts the server unless it runs already, and returns as soon as its process exists. It is not
-   * ready to answer then: crash recovery comes first. `whyItDied` explains a start that failed.
-   * Without `closed` the server gets only its own settings.
+   * Starts the server unless it is running, and returns as soon as the process exists, which is
+   * before it accepts connections. `whyItDied` explains a failed start. With `closed: false` the
+   * read-only options are omitted.
    */
   start({ closed = true } = {}): Promise<ServerProcess> {
     this.#starting ??= this.#startUnlessRunning(closed).finally(() => this.#starting = null);
@@ -132,7 +135,7 @@ export class MysqlServer {
     const running = await this.identify();
     if (running !== null) return running;
     const settings = this.#settings;
-    await formerGone(await this.paths());
+    await waitForKilledServer(await this.paths());
     await this.#finder.checkStart();
     this.#logBegin = logSize(this.errorLog);
     return settings.kind === "service"
@@ -140,10 +143,13 @@ export class MysqlServer {
       : await this.#startDirectly(settings, closed);
   }
 
-  /** Asks the server to stop. Only for one that acknowledges nothing any more: see `kill`. */
+  /**
+   * Requests a clean shutdown. Safe only if no commit is waiting for an acknowledgement; see
+   * `kill`.
+   */
   async terminate(process: ServerProcess): Promise<void> {
     const settings = this.#settings;
-    // A server that was started by hand is none of the unit's.
+    // A manually started server does not belong to the unit.
     if (settings.kind === "service" && isBelow(process.pid, (await readUnit(settings)).pid)) {
       await stopUnit(settings);
     } else {
@@ -152,45 +158,47 @@ export class MysqlServer {
   }
 
   /**
-   * Ends the server at once. This is the only way to end a server that may be an unfenced leader:
-   * asked to stop, it would acknowledge the commits that still wait for a replica.
+   * Sends SIGKILL. This is the only safe way to stop a possibly unfenced primary: a clean shutdown
+   * would confirm commits that are still waiting for a replica.
    */
   kill(process: ServerProcess): void {
     this.#signal(process, "SIGKILL");
   }
 
   /**
-   * Waits until this life of the server is over and its files are free for the next one, which is
-   * later than its death as `look` sees it. False when that is not within `deadlineMs`.
+   * Waits until the process has released its files, which is later than `look` reports it dead.
+   * False on timeout.
    */
   waitGone(process: ServerProcess, deadlineMs: number): Promise<boolean> {
     return goneWithin(process, deadlineMs, () => false);
   }
 
-  /** Stops the server by a ladder: ask, wait for `termMs`, force. It is gone afterwards. */
+  /** Requests a clean shutdown, and sends SIGKILL after `termMs`. */
   async shutdown(limits: { readonly termMs: number }): Promise<ShutdownResult> {
     const startedAt = performance.now();
     const process = await this.identify();
     if (process === null) {
-      await formerGone(await this.paths());
+      await waitForKilledServer(await this.paths());
       return { kind: "notRunning" };
     }
     await this.terminate(process);
-    // A frozen process will not act on that signal, so nobody waits for it.
+    // A process stopped by SIGSTOP will not handle SIGTERM, so it is not waited for.
     if (await goneWithin(process, limits.termMs, () => look(process) === "stopped")) {
       return { kind: "stopped", afterMs: Math.round(performance.now() - startedAt) };
     }
     this.kill(process);
     if (!await this.waitGone(process, killedMs)) {
       throw new Error(
-        `Cannot stop mysqld ${process.pid} as it does not end within ${killedMs} ms of SIGKILL:` +
-          ` it waits for a device, check its disk; state is "${look(process)}"`,
+        `Cannot stop mysqld ${process.pid}: it did not exit within ${killedMs} ms of SIGKILL` +
+          ` and is probably blocked on I/O; check its disk (state: "${look(process)}")`,
       );
     }
     return { kind: "killed", afterMs: Math.round(performance.now() - startedAt) };
   }
 
-  /** The last lines of the error log since the last start, errors first: a sentence for an operator. */
+  /**
+   * A message with the last errors, or else the last lines, that were logged since the last start.
+   */
   whyItDied(): string {
     return explainEnd(this.errorLog, this.#logBegin);
   }
@@ -208,7 +216,7 @@ export class MysqlServer {
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {
-      throw new Error(`Cannot start "${settings.mysqld}" as it ended at once: ${this.whyItDied()}`);
+      throw new Error(`"${settings.mysqld}" exited immediately: ${this.whyItDied()}`);
     }
     this.#started = process;
     return process;
@@ -221,16 +229,16 @@ export class MysqlServer {
     while (performance.now() < endsAt && unit.active !== "failed") {
       const process = await this.identify();
       if (process !== null) return process;
-      await pause(10 * lookEveryMs);
+      await pause(10 * pollMs);
       unit = await readUnit(settings);
     }
     throw new Error(
-      `Cannot start service "${settings.service}" as it is "${unit.active}" after its start:` +
+      `Cannot start service "${settings.service}": it is "${unit.active}" after the start;` +
         ` see "systemctl status ${settings.service}"; ${this.whyItDied()}`,
     );
   }
 
-  /** Between the check and the signal no other code of ours runs, so the id is still the same. */
+  /** The check and the signal are synchronous, so the pid cannot be reused in between. */
   #signal(process: ServerProcess, signal: Deno.Signal): void {
     if (look(process) === "dead") return;
     try {
@@ -247,10 +255,10 @@ export class MysqlServer {
 }
 
 /**
- * A killed server is dead at once and may take seconds to leave, as long as its disk is busy: so long the
- * next one would find its process id in the lock of the socket and refuse to start.
+ * A killed server can take seconds to exit while its disk is busy. Until then a new server would
+ * find its pid in the socket lock file and refuse to start.
  */
-async function formerGone({ pidFile }: ServerPaths): Promise<void> {
+async function waitForKilledServer({ pidFile }: ServerPaths): Promise<void> {
   const stat = readStat(readPidFile(pidFile));
   if (stat === undefined || !isEnding(stat)) return;
   await goneWithin(stat, killedMs, () => false);
@@ -259,22 +267,22 @@ async function formerGone({ pidFile }: ServerPaths): Promise<void> {
 async function goneWithin(
   process: Pick<ServerProcess, "pid" | "startTime">,
   deadlineMs: number,
-  isHopeless: () => boolean,
+  shouldStop: () => boolean,
 ): Promise<boolean> {
   const endsAt = performance.now() + deadlineMs;
   let releasedAt: number | undefined;
   while (readStat(process.pid)?.startTime === process.startTime) {
     const now = performance.now();
     if (isReleased(readStat(process.pid), process.startTime)) releasedAt ??= now;
-    // Normally its parent collects it at once. A container may have nobody who does.
-    if (releasedAt !== undefined && now - releasedAt >= uncollectedMs) return true;
-    if (now >= endsAt || isHopeless()) return releasedAt !== undefined;
-    await pause(lookEveryMs);
+    // The parent normally reaps it at once, but a container may have no reaper.
+    if (releasedAt !== undefined && now - releasedAt >= zombieMs) return true;
+    if (now >= endsAt || shouldStop()) return releasedAt !== undefined;
+    await pause(pollMs);
   }
   return true;
 }
 
-/** Asks a server program for its version. */
+/** Runs `mysqld --version`. */
 export async function versionOf(mysqld: string): Promise<Version> {
   const result = await run([mysqld, "--version"], { deadlineMs: versionMs });
   if (!succeeded(result)) throw new Error(`Cannot use mysqld: ${describeResult(result)}`);

@@ -1,15 +1,16 @@
-/** Makes what a server needs before it can start, with the owner that it needs. */
+/** Creates the directories and the error log that mysqld needs before it starts. */
 import type { ServerPaths } from "./server_paths.ts";
 
 /**
- * The folders of its pid file, socket and log: /run is empty after a boot, and only a service fills it.
- * They and the log belong to whom the data belongs, as the server changes its user.
+ * Creates the directories of the pid file, socket and log: /run is empty after a boot, and normally
+ * the service creates them. They and the log get the data directory's owner, since mysqld drops
+ * root.
  */
 export function makeDirectories(paths: ServerPaths & { readonly errorLog: string }): void {
   const { dataFolder, pidFile, socket, errorLog } = paths;
   const owner = ownerOf(dataFolder) ?? ownerOf(parentOf(errorLog));
   for (const path of [pidFile, socket, errorLog]) {
-    if (path !== null && parentOf(path) !== dataFolder) makeFolder(parentOf(path), owner);
+    if (path !== null && parentOf(path) !== dataFolder) makeDirectory(parentOf(path), owner);
   }
   makeLog(errorLog, owner);
 }
@@ -19,14 +20,14 @@ interface Owner {
   readonly gid: number;
 }
 
-function makeFolder(path: string, owner: Owner | null): void {
+function makeDirectory(path: string, owner: Owner | null): void {
   if (ownerOf(path) !== null) return;
   try {
     Deno.mkdirSync(path, { recursive: true, mode: 0o755 });
   } catch (error) {
-    throw new Error(`Cannot make the folder "${path}", which mysqld needs`, { cause: error });
+    throw new Error(`Cannot create the directory "${path}", which mysqld needs`, { cause: error });
   }
-  give(path, owner);
+  chown(path, owner);
 }
 
 function makeLog(path: string, owner: Owner | null): void {
@@ -36,10 +37,10 @@ function makeLog(path: string, owner: Owner | null): void {
     if (!(error instanceof Deno.errors.AlreadyExists)) {
       throw new Error(`Cannot create the error log "${path}" of mysqld`, { cause: error });
     }
-    // A rotation that made it anew for root keeps mysqld from starting.
+    // If log rotation recreated it for root, mysqld cannot start.
     if (owner === null || mayWrite(owner, path)) return;
   }
-  give(path, owner);
+  chown(path, owner);
 }
 
 const groupWrites = 0o020;
@@ -52,14 +53,14 @@ function mayWrite({ uid, gid }: Owner, path: string): boolean {
     (gid === file.gid && (mode & groupWrites) !== 0);
 }
 
-function give(path: string, owner: Owner | null): void {
+function chown(path: string, owner: Owner | null): void {
   if (Deno.uid() === 0 && owner !== null) Deno.chownSync(path, owner.uid, owner.gid);
 }
 
-/** Null where there is no such folder. */
-export function ownerOf(folder: string): Owner | null {
+/** Null if the directory does not exist. */
+export function ownerOf(directory: string): Owner | null {
   try {
-    const { uid, gid } = Deno.statSync(folder);
+    const { uid, gid } = Deno.statSync(directory);
     return uid === null || gid === null ? null : { uid, gid };
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return null;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { makeDirectories } from "./server_directories.ts";
 
-Deno.test("what a boot has emptied is made again for whom the data belongs to", () => {
+Deno.test("directories missing after a boot are created for the data directory's owner", () => {
   const host = Deno.makeTempDirSync();
   const owner = Deno.uid() === 0 ? 12_345 : Deno.uid();
   const dataFolder = `${host}/data`;
@@ -15,7 +15,7 @@ Deno.test("what a boot has emptied is made again for whom the data belongs to", 
   };
   makeDirectories(paths);
   Deno.writeTextFileSync(paths.errorLog, "kept");
-  // As a rotation does it that makes the new log for root.
+  // Like a log rotation that recreates the log for root.
   if (Deno.uid() === 0) Deno.chownSync(paths.errorLog, 0, 0);
   makeDirectories(paths);
   assert.equal(Deno.readTextFileSync(paths.errorLog), "kept");
@@ -24,7 +24,7 @@ Deno.test("what a boot has emptied is made again for whom the data belongs to", 
   }
   assert.throws(
     () => makeDirectories({ ...paths, pidFile: "/proc/mysqld/pid" }),
-    /^Error: Cannot make the folder "\/proc\/mysqld", which mysqld needs$/,
+    /^Error: Cannot create the directory "\/proc\/mysqld", which mysqld needs$/,
   );
   Deno.removeSync(host, { recursive: true });
 });

@@ -1,73 +1,74 @@
 /**
- * Finds the server of this node among everything that runs here. Whoever answers at our address says where
- * its files are, and the process that works there is it. While nobody answers, the option files say it.
+ * Finds this node's server among the processes of the host. The server at the configured address
+ * reports its data directory, and the process working there is the one. If no server responds, the
+ * option files determine the directory.
  */
 import type { Answer, ReportedIdentity } from "./server_identity.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 
 export interface FinderSettings {
-  /** What the option files say now. */
+  /** The paths according to the current option files. */
   readonly written: () => Promise<ServerPaths>;
-  /** Asks whoever answers at our address; null where there is none to ask. */
+  /** Queries the server at the configured address; null if there is no account to do so. */
   readonly ask: (() => Promise<Answer>) | null;
-  /** Told when the server that runs has other files than the option files say. */
+  /** Called if the running server's paths differ from the option files. */
   readonly warn: (sentence: string) => void;
 }
 
-/** A stranger's server is not bothered more often than this, nor is our own. */
+/** The minimum interval between queries. */
 const askAgainMs = 2_000;
-/** Refused logins lock an account, so they become ever rarer. */
+/** Refused logins can lock an account, so they back off up to this interval. */
 const refusedMsMax = 60_000;
 
-/** The search for one server; it remembers what that server last said of itself. */
+/** Remembers what the server last reported. */
 export class ServerFinder {
   readonly #settings: FinderSettings;
-  /** What the last server of this host said that answered at our address. */
-  #heard: ReportedIdentity | null = null;
+  /** The last report from a local server at the configured address. */
+  #reported: ReportedIdentity | null = null;
   #answer: Answer = { kind: "silent" };
   #askAt = -Infinity;
   #refusedMs = askAgainMs;
-  /** Where its process was last seen; its option file may be gone by now. */
+  /** The paths at which the process was last found. Its option file may since have been removed. */
   #seen: ServerPaths | null = null;
-  /** The data folder that the option files named while the server worked in another one. */
-  #misled: string | null = null;
+  /** The data directory in the option files, if the running server uses another. */
+  #mismatch: string | null = null;
   #stranger: string | null = null;
-  /** Whoever searches meanwhile waits for the same answer: each refused login counts there. */
-  #listening: Promise<void> | null = null;
+  /** Concurrent searches share one query, because every refused login counts toward a lockout. */
+  #querying: Promise<void> | null = null;
 
   constructor(settings: FinderSettings) {
     this.#settings = settings;
   }
 
-  /** Why what runs or answers there is not our server; null where the last search saw nothing of the kind. */
+  /** Describes a foreign server that the last search found; otherwise null. */
   get stranger(): string | null {
     return this.#stranger;
   }
 
-  /** The log that the server named when it last answered. */
+  /** The error log that the server last reported. */
   get errorLog(): string | null {
-    return this.#heard?.errorLog ?? null;
+    return this.#reported?.errorLog ?? null;
   }
 
-  /** The log as the server named it when it last answered, else as its option files do. */
+  /** The error log that the server last reported, or else the one in its option files. */
   async namedErrorLog(): Promise<string | null> {
-    return (this.#heard ?? this.#seen ?? await this.#settings.written()).errorLog;
+    return (this.#reported ?? this.#seen ?? await this.#settings.written()).errorLog;
   }
 
-  /** Where the server keeps its files: where it was last found, else as its option files say. */
+  /** The paths at which the server was last found, or else those in its option files. */
   async paths(): Promise<ServerPaths> {
-    return this.#seen ?? this.#heard ?? await this.#settings.written();
+    return this.#seen ?? this.#reported ?? await this.#settings.written();
   }
 
-  /** The process of our server, or null. */
+  /** The process of this node's server, or null. */
   async find(): Promise<ServerProcess | null> {
-    if (performance.now() >= this.#askAt) await this.#listen();
-    this.#stranger = this.#foreigner();
+    if (performance.now() >= this.#askAt) await this.#query();
+    this.#stranger = this.#remoteServer();
     if (this.#stranger !== null) return null;
     const written = await this.#settings.written();
     const folders = new Map(
-      [this.#heard, written, this.#seen].flatMap((paths) =>
+      [this.#reported, written, this.#seen].flatMap((paths) =>
         paths === null ? [] : [[paths.dataFolder, paths]]
       ),
     );
@@ -83,20 +84,22 @@ export class ServerFinder {
     return null;
   }
 
-  /** Rejects with the reason why no server may be started with these files now. */
+  /** Rejects with the reason if starting a server now would be unsafe. */
   async checkStart(): Promise<void> {
     const { dataFolder } = await this.#settings.written();
-    if (this.#heard !== null && this.#misled === dataFolder) {
-      throw new Error(`Cannot start mysqld: ${misleading(this.#heard.dataFolder, dataFolder)}`);
+    if (this.#reported !== null && this.#mismatch === dataFolder) {
+      throw new Error(
+        `Cannot start mysqld: ${mismatchMessage(this.#reported.dataFolder, dataFolder)}`,
+      );
     }
-    await this.#listen();
-    const because = this.#stranger ?? this.#foreigner() ?? somebody(this.#answer);
+    await this.#query();
+    const because = this.#stranger ?? this.#remoteServer() ?? addressInUse(this.#answer);
     if (because !== null) throw new Error(`Cannot start mysqld: ${because}`);
   }
 
-  #listen(): Promise<void> {
-    this.#listening ??= this.#ask().finally(() => this.#listening = null);
-    return this.#listening;
+  #query(): Promise<void> {
+    this.#querying ??= this.#ask().finally(() => this.#querying = null);
+    return this.#querying;
   }
 
   async #ask(): Promise<void> {
@@ -110,48 +113,53 @@ export class ServerFinder {
     }
     this.#refusedMs = askAgainMs;
     this.#askAt = answer.kind === "silent" ? now : now + askAgainMs;
-    if (answer.kind === "server" && isOfThisHost(answer.is)) await this.#believe(answer.is);
+    if (answer.kind === "server" && isOfThisHost(answer.is)) await this.#accept(answer.is);
   }
 
-  async #believe(server: ReportedIdentity): Promise<void> {
-    this.#heard = server;
+  async #accept(server: ReportedIdentity): Promise<void> {
+    this.#reported = server;
     const { dataFolder } = await this.#settings.written();
-    const misled = dataFolder === server.dataFolder ? null : dataFolder;
-    if (misled !== null && misled !== this.#misled) {
-      this.#settings.warn(misleading(server.dataFolder, misled));
+    const mismatch = dataFolder === server.dataFolder ? null : dataFolder;
+    if (mismatch !== null && mismatch !== this.#mismatch) {
+      this.#settings.warn(mismatchMessage(server.dataFolder, mismatch));
     }
-    this.#misled = misled;
+    this.#mismatch = mismatch;
   }
 
-  /** A server of somewhere else that has our address, such as one in a container with a published port. */
-  #foreigner(): string | null {
+  /**
+   * Detects a non-local server at the configured address, such as a container with a published
+   * port.
+   */
+  #remoteServer(): string | null {
     if (this.#answer.kind !== "server" || isOfThisHost(this.#answer.is)) return null;
     const { hostname, dataFolder, address } = this.#answer.is;
-    return `the server that answers at ${address} is none of this host's processes: it calls its host ` +
-      `${JSON.stringify(hostname)} and works in ${JSON.stringify(dataFolder)} there; ` +
+    return `the server at ${address} is not a process on this host: it reports the host name ` +
+      `${JSON.stringify(hostname)} and the data directory ${JSON.stringify(dataFolder)}; ` +
       "check mysql.host, mysql.port and mysql.socket";
   }
 }
 
-function somebody(answer: Answer): string | null {
+function addressInUse(answer: Answer): string | null {
   switch (answer.kind) {
     case "silent":
       return null;
     case "shut":
-      return `somebody answers at its address already: ${answer.because}`;
+      return `another process is already listening at its address: ${answer.because}`;
     case "server":
-      return `a server answers at ${answer.is.address} already`;
+      return `a server is already running at ${answer.is.address}`;
   }
 }
 
-function misleading(runs: string, written: string): string {
-  return `the server that answered here works in ${
+function mismatchMessage(runs: string, written: string): string {
+  return `the server that last responded uses the data directory ${
     JSON.stringify(runs)
-  }, and its option file leads to ` +
+  }, but the option file specifies ` +
     `${JSON.stringify(written)}: correct mysql.defaults-file or its datadir`;
 }
 
-/** The file with the server's UUID lies in its data folder. Who may not read it goes by the host's name. */
+/**
+ * Compares the UUID with auto.cnf in the data directory or, if that is unreadable, the host name.
+ */
 function isOfThisHost({ uuid, hostname, dataFolder }: ReportedIdentity): boolean {
   try {
     return Deno.readTextFileSync(`${dataFolder}/auto.cnf`).includes(uuid);

@@ -9,7 +9,7 @@ const paths = {
   socket: null,
 };
 
-Deno.test("searches at the same time cost one login, which may be refused and counted", async () => {
+Deno.test("concurrent searches share one login attempt", async () => {
   let logins = 0;
   const finder = new ServerFinder({
     written: () => Promise.resolve(paths),

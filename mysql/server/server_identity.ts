@@ -1,4 +1,4 @@
-/** Asks whoever answers at the address of our server who it is and where it keeps its files. */
+/** Queries the server at the configured address for its identity and paths. */
 
 import type { Endpoint } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -11,14 +11,14 @@ import { within } from "../../lib/real_clock.ts";
 export interface ReportedIdentity extends ServerPaths {
   readonly uuid: string;
   readonly hostname: string;
-  /** Where it answered: a socket or host:port. */
+  /** A socket path or host:port. */
   readonly address: string;
 }
 
 export type Answer =
-  /** Nobody listens there. */
+  /** Nothing is listening. */
   | { readonly kind: "silent" }
-  /** Somebody does, and says nothing of himself. */
+  /** Something is listening, but the query failed. */
   | { readonly kind: "shut"; readonly because: string }
   | { readonly kind: "server"; readonly is: ReportedIdentity };
 
@@ -28,12 +28,11 @@ const sql =
   " @@hostname AS host, @@server_uuid AS uuid";
 
 export interface AnswerParts {
-  /** One query by a session of the agent: a login of its own would be one more that may lock the account. */
+  /** Runs a query on an agent session. A separate login could add to an account lockout. */
   readonly ask: (sql: string) => Promise<readonly Row[]>;
   readonly endpoint: Pick<Endpoint, "socketPath" | "elsewhere" | "host" | "port">;
 }
 
-/** Leaves nothing behind. */
 export async function askServer({ ask, endpoint }: AnswerParts): Promise<Answer> {
   const late = () =>
     new DatabaseError(`no answer within ${askMs} ms`, { kind: "timeout", code: "", errno: 0 });
@@ -42,18 +41,18 @@ export async function askServer({ ask, endpoint }: AnswerParts): Promise<Answer>
     const { socketPath, host = "localhost", port = 3306 } = endpoint;
     return {
       kind: "server",
-      is: portraitOf((name) => text(row, name, ""), socketPath ?? `${host}:${port}`),
+      is: identityOf((name) => text(row, name, ""), socketPath ?? `${host}:${port}`),
     };
   } catch (error) {
     if (error instanceof DatabaseError && error.kind === "refused") return { kind: "silent" };
-    // A login that was refused before is not tried again each time, whoever is there now.
+    // The error may be a cached refusal, so check whether anything is listening now.
     return await listens(endpoint)
       ? { kind: "shut", because: messageOf(error) }
       : { kind: "silent" };
   }
 }
 
-function portraitOf(value: (name: string) => string, address: string): ReportedIdentity {
+function identityOf(value: (name: string) => string, address: string): ReportedIdentity {
   const dataFolder = below("/", value("folder"));
   return {
     dataFolder,
@@ -66,11 +65,13 @@ function portraitOf(value: (name: string) => string, address: string): ReportedI
   };
 }
 
-/** Who takes connections and is silent is somebody all the same. */
+/** Whether any of the endpoint's addresses accepts connections. */
 async function listens(
   { socketPath, elsewhere = [], host = "localhost", port = 3306 }: AnswerParts["endpoint"],
 ): Promise<boolean> {
-  const places = socketPath === undefined ? [{ host, port }] : [{ path: socketPath }, ...elsewhere];
-  for (const place of places) if (await takesConnections(place, askMs)) return true;
+  const addresses = socketPath === undefined
+    ? [{ host, port }]
+    : [{ path: socketPath }, ...elsewhere];
+  for (const address of addresses) if (await takesConnections(address, askMs)) return true;
   return false;
 }

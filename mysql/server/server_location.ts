@@ -1,4 +1,7 @@
-/** Reads from this host's disk where a server keeps its files, before it runs or while it does not answer. */
+/**
+ * Determines a server's paths and settings from its option files and executable, without a
+ * connection.
+ */
 
 import {
   type OptionFiles,
@@ -10,7 +13,7 @@ import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
 import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
 
-/** How a server is started: its program, and the words behind it. */
+/** A server's executable and arguments. */
 export interface StartedBy {
   readonly mysqld: string;
   readonly words: readonly string[];
@@ -20,7 +23,7 @@ const helpMs = 10_000;
 const variablesMs = 30_000;
 const publicWrite = 0o002;
 
-/** What the program of a distribution's package has compiled in. */
+/** The compiled-in defaults of distribution packages. */
 const packaged = { dataFolder: "/var/lib/mysql", basedir: "/usr", series: null, socket: null };
 type BuiltIn = Pick<ServerHost, "dataFolder" | "basedir"> & {
   readonly series: string | null;
@@ -28,23 +31,26 @@ type BuiltIn = Pick<ServerHost, "dataFolder" | "basedir"> & {
 };
 const known = new Map<string, Promise<BuiltIn>>();
 
-/** The paths of a server that is started so, by its options and by what its program makes of the rest. */
+/** The paths of a server started this way, from its options and compiled-in defaults. */
 export async function readPaths({ mysqld, words }: StartedBy): Promise<ServerPaths> {
   const written = readServerOptions({ words, series: null }, files).get("datadir") ?? "";
-  // The program takes half a second for an answer, so it is asked only for what no file says.
-  const builtIn = written.startsWith("/") ? packaged : await askProgram(mysqld);
+  // mysqld --help takes half a second, so it runs only if the files give no absolute datadir.
+  const builtIn = written.startsWith("/") ? packaged : await builtInDefaults(mysqld);
   return pathsBy(words, builtIn);
 }
 
-/** Command-line options that choose option files or move files. Others, such as --daemonize, would act. */
-const placeOption =
+/**
+ * Options that select option files or set paths. Others, such as --daemonize, would have side
+ * effects.
+ */
+const pathOption =
   /^--(no-defaults$|(defaults-|basedir|datadir|log[-_]|relay[-_]log|innodb[-_])[\w-]*=)/;
 
-/** The settings that the server would start with, as its own program reads them. */
+/** The settings that the server would start with, from `mysqld --verbose --help`. */
 export async function readVariables({ mysqld, words }: StartedBy): Promise<ServerVariables> {
   const command = [
     mysqld,
-    ...words.filter((word) => placeOption.test(word)),
+    ...words.filter((arg) => pathOption.test(arg)),
     "--verbose",
     "--help",
   ];
@@ -64,12 +70,12 @@ export async function readVariables({ mysqld, words }: StartedBy): Promise<Serve
   return values;
 }
 
-/** Where its socket is if no option says so; null where the program does not tell. */
+/** The compiled-in socket path, or null if unknown. */
 export async function usualSocket(mysqld: string): Promise<string | null> {
-  return (await askProgram(mysqld)).socket;
+  return (await builtInDefaults(mysqld)).socket;
 }
 
-/** What a command line says of a server, as far as the files say it. */
+/** The paths and the port that a command line and its option files specify. */
 export interface ServerStart {
   readonly paths: ServerPaths;
   readonly port: number;
@@ -77,18 +83,18 @@ export interface ServerStart {
 
 const usualPort = 3306;
 
-/** The libraries that a server with this command line loads by its options, as they are written there. */
+/** The plugin libraries that the options load, as written there. */
 export function namedLibraries(words: readonly string[]): string {
   const options = readServerOptions({ words, series: null }, files);
   return ["plugin-load", "plugin-load-add"].map((name) => options.get(name) ?? "").join(";");
 }
 
-/** All that the option files say to a server with this command line, and the folders that they include. */
+/** The options for this command line, and the included directories. */
 export function readWritten(words: readonly string[]): ReadFiles {
   return readOptionFiles({ words, series: null }, files);
 }
 
-/** Reads where a server with this command line works; it takes no more than reading the option files. */
+/** Reads only the option files; does not run mysqld. */
 export function findStart(words: readonly string[]): ServerStart {
   const port = readServerOptions({ words, series: null }, files).get("port");
   return { paths: pathsBy(words, packaged), port: Number(port ?? usualPort) };
@@ -99,7 +105,7 @@ function pathsBy(words: readonly string[], { series, ...folders }: BuiltIn): Ser
   return pathsOf(options, { hostname: Deno.hostname(), ...folders });
 }
 
-function askProgram(mysqld: string): Promise<BuiltIn> {
+function builtInDefaults(mysqld: string): Promise<BuiltIn> {
   const asked = known.get(mysqld) ?? readBuiltIn(mysqld);
   known.set(mysqld, asked);
   return asked;
@@ -110,21 +116,21 @@ async function readBuiltIn(mysqld: string): Promise<BuiltIn> {
   const result = await run(command, { deadlineMs: helpMs });
   const values = readHelpVariables(result.stdoutTail);
   const dataFolder = values.get("datadir");
-  // Once is enough for a program that cannot say it too: whoever looks for a server looks often.
+  // A failure is cached too, because the server search calls this often.
   if (!succeeded(result) || dataFolder === undefined) return packaged;
   const series = /\bVer (\d+\.\d+)/.exec(result.stdoutTail)?.[1] ?? null;
   const socket = values.get("socket") ?? null;
   return { dataFolder, basedir: values.get("basedir") ?? packaged.basedir, series, socket };
 }
 
-/** A server ignores files that everybody may write. */
+/** mysqld ignores world-writable option files. */
 const files: OptionFiles = {
   text(path) {
     try {
       const { mode } = Deno.statSync(path);
       return mode !== null && (mode & publicWrite) !== 0 ? null : Deno.readTextFileSync(path);
     } catch {
-      // Absent, or not for this account: the server itself says so when it starts.
+      // Missing or unreadable. mysqld reports that itself when it starts.
       return null;
     }
   },

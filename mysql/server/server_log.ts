@@ -1,16 +1,16 @@
-/** The error log of a server: made before a start, and read when the start came to nothing. */
+/** Reads the end of the error log to explain a failed start. */
 
-/** What a server says, and goes on, when its option file names a plugin that we name too. */
+/** A harmless error: the option file and the agent both load a semi-sync plugin. */
 const pluginLoadedTwice = /'rpl_semi_sync_\w+' (already exists|with soname)/;
 const logTailBytesMax = 4_096;
 const logTailLinesMax = 8;
 
-/** The last lines behind `begin`, errors first: a sentence for an operator. */
+/** A message with the last errors, or else the last lines, after offset `begin`. */
 export function explainEnd(errorLog: string, begin: number): string {
   const lines = tailLines(errorLog, begin).filter((line) => !pluginLoadedTwice.test(line));
   if (lines.length === 0) {
     return begin > 0
-      ? `its error log "${errorLog}" says nothing about this start`
+      ? `its error log "${errorLog}" has no entries for this start`
       : `its error log "${errorLog}" is empty or cannot be read`;
   }
   const errors = lines.filter((line) => /\[ERROR\]/.test(line));
@@ -18,16 +18,16 @@ export function explainEnd(errorLog: string, begin: number): string {
   return `the last lines of its error log "${errorLog}" are:\n${shown.join("\n")}`;
 }
 
-/** Bytes that are there already. */
+/** The current size in bytes. */
 export function logSize(path: string): number {
   try {
     return Deno.statSync(path).size;
   } catch {
-    return 0; // Not there yet; who cannot read it says so later.
+    return 0; // Not created yet, or unreadable, which `explainEnd` reports.
   }
 }
 
-/** The last lines behind `begin` of a log that may be large. One that is shorter was begun anew. */
+/** The last lines after `begin`. A log shorter than `begin` was rotated. */
 function tailLines(path: string, begin: number): readonly string[] {
   try {
     using file = Deno.openSync(path);
@@ -38,7 +38,7 @@ function tailLines(path: string, begin: number): readonly string[] {
     const bytes = new Uint8Array(logTailBytesMax);
     const count = file.readSync(bytes) ?? 0;
     const lines = new TextDecoder().decode(bytes.subarray(0, count)).split("\n");
-    // The first line is cut in the middle, unless all of it fits.
+    // The first line is incomplete if the tail was cut.
     return lines.slice(cut ? 1 : 0).filter((line) => line.trim() !== "");
   } catch {
     // The caller says that the log cannot be read.

@@ -1,6 +1,6 @@
 /**
- * Where a server keeps what others need to find it, out of its options. Pure. What is relative, without
- * an extension or not said at all becomes what the server makes of it.
+ * Derives the data directory, pid file, error log and socket from a server's options. Relative
+ * paths, missing extensions and defaults are resolved as mysqld does.
  */
 import type { ServerOptions } from "./option_files.ts";
 
@@ -8,15 +8,15 @@ import type { ServerOptions } from "./option_files.ts";
 export interface ServerPaths {
   readonly dataFolder: string;
   readonly pidFile: string;
-  /** Null for a server that writes its errors to standard error: into the journal, as a service. */
+  /** Null if the server writes to standard error (the journal, for a service). */
   readonly errorLog: string | null;
   readonly socket: string | null;
 }
 
-/** What the options leave open. */
+/** The inputs for defaults. */
 export interface ServerHost {
   readonly hostname: string;
-  /** What is compiled in where no option names a folder. */
+  /** Compiled-in defaults. */
   readonly dataFolder: string;
   readonly basedir: string;
 }
@@ -28,20 +28,20 @@ export function pathsOf(options: ServerOptions, host: ServerHost): ServerPaths {
   const socket = options.get("socket") || null;
   return {
     dataFolder,
-    pidFile: below(dataFolder, options.get("pid-file") || `${withoutEnd(host.hostname)}.pid`),
+    pidFile: below(dataFolder, options.get("pid-file") || `${withoutLastLabel(host.hostname)}.pid`),
     errorLog: errorLogOf(options, { dataFolder, hostname: host.hostname }),
     socket: socket === null ? null : below(dataFolder, socket),
   };
 }
 
-/** The log that a running server names: "stderr", or a path that may be relative. */
+/** Resolves `@@log_error`, which is "stderr" or a possibly relative path. */
 export function errorLogBelow(dataFolder: string, written: string): string | null {
   return written === "" || written === "stderr" ? null : below(dataFolder, written);
 }
 
-/** A relative path is below the folder. */
-export function below(folder: string, path: string): string {
-  const whole = path.startsWith("/") ? path : `${folder}/${path.replace(/^(\.\/)+/, "")}`;
+/** Resolves a path against a directory. */
+export function below(directory: string, path: string): string {
+  const whole = path.startsWith("/") ? path : `${directory}/${path.replace(/^(\.\/)+/, "")}`;
   return whole.replace(/(?<=.)\/+$/, "").replace(/\/{2,}/g, "/");
 }
 
@@ -56,7 +56,7 @@ function errorLogOf(
   return /\.[^/]*$/.test(path) ? path : `${path}.err`;
 }
 
-/** "db1.example" of "db1.example.com": that names the pid file, and "db1" the log. */
-function withoutEnd(hostname: string): string {
+/** For "db1.example.com" mysqld names the pid file "db1.example", but the log "db1". */
+function withoutLastLabel(hostname: string): string {
   return hostname.replace(/\.[^.]*$/, "");
 }

@@ -132,7 +132,7 @@ Deno.test("pathsOf() finds the files of a server as it was installed", () => {
   }
 });
 
-Deno.test("pathsOf() makes of short answers what the server makes of them", () => {
+Deno.test("pathsOf() resolves relative and incomplete paths as mysqld does", () => {
   const of = (options: Readonly<Record<string, string | null>>) =>
     pathsOf(new Map(Object.entries(options)), host);
   // Each of these was seen at a real server on a host of this name.
@@ -146,7 +146,7 @@ Deno.test("pathsOf() makes of short answers what the server makes of them", () =
   equal(of({ socket: "s.sock" }).socket, "/var/lib/mysql/s.sock");
 });
 
-Deno.test("errorLogBelow() reads what a running server says of its log", () => {
+Deno.test("errorLogBelow() resolves @@log_error", () => {
   equal(errorLogBelow("/d", "stderr"), null);
   equal(errorLogBelow("/d", "./foo.err"), "/d/foo.err");
   equal(errorLogBelow("/d", "/var/log/mysqld.log"), "/var/log/mysqld.log");

@@ -1,36 +1,39 @@
-/** The process of a server, as /proc shows it: found by the folder that it works in. */
+/**
+ * Finds and inspects mysqld processes through /proc. A server is identified by its working
+ * directory.
+ */
 
 import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
 import { findStart } from "./server_location.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
 
-/** One life of a server: another start is another incarnation, also with the same process id. */
+/** One mysqld process. Every start is a new incarnation, even if the pid is reused. */
 export interface ServerProcess {
   readonly pid: number;
   /** Clock ticks after boot, as /proc/PID/stat writes them. */
   readonly startTime: string;
   readonly bootId: string;
-  /** `bootId/pid/startTime`: equal only for the same life of the same server. */
+  /** `bootId/pid/startTime`, unique to this process. */
   readonly incarnation: string;
 }
 
-/** What tells a server from all others of the machine. */
+/** The paths that distinguish a server from others on the host. */
 export interface ServerFiles {
   readonly dataFolder: string;
   readonly pidFile: string;
 }
 
-/** What runs in a data folder. A stranger is none of ours, and nothing can be started beside it. */
+/** The process in a data directory. A `stranger` is a foreign process, which prevents a start. */
 export type Holder = ServerProcess | { readonly stranger: string } | null;
 
-const lookAgainMs = 5;
-/** A process that takes up its program for longer is not waited for. */
-const programMs = 500;
-/** A server enters its folder long before this, or ends as its options are wrong. */
+const retryMs = 5;
+/** How long to wait for a process that is in the middle of exec. */
+const execMs = 500;
+/** Well before this, mysqld has entered its data directory or exited with an option error. */
 const startingMs = 3_000;
 
-/** The server with these files that runs now, also one that was started this very moment. */
+/** The running server with these files, even if it has only just started. */
 export async function findServer(files: ServerFiles): Promise<Holder> {
   const begunAt = performance.now();
   while (true) {
@@ -41,27 +44,27 @@ export async function findServer(files: ServerFiles): Promise<Holder> {
     const waitedMs = performance.now() - begunAt;
     if (choice.kind === "starting") {
       if (waitedMs >= startingMs) return livingProcess(choice.pid);
-    } else if (!undecided || waitedMs >= programMs) return null;
-    await pause(lookAgainMs);
+    } else if (!undecided || waitedMs >= execMs) return null;
+    await pause(retryMs);
   }
 }
 
-/** What /proc says of a process now; undefined where none has this id. */
+/** Undefined if no process has this pid. */
 export function readStat(pid: number): ProcessStat | undefined {
   try {
     return parseProcessStat(Deno.readTextFileSync(`/proc/${pid}/stat`));
   } catch {
-    // No such process. Nothing else makes this file unreadable.
+    // The file is unreadable only if the process does not exist.
     return undefined;
   }
 }
 
-/** Looks at one process again and again, through a file that stays open: that takes half of the time. */
+/** Checks one process repeatedly. Keeping its stat file open halves the cost. */
 export class ProcessCheck {
   #file: { readonly pid: number; readonly stat: Deno.FsFile } | null = null;
   readonly #text = new Uint8Array(4_096);
 
-  /** What /proc says of it now; undefined where no process has this id any more. */
+  /** Undefined if the process no longer exists. */
   read(pid: number): ProcessStat | undefined {
     if (this.#file?.pid !== pid) this.#close();
     try {
@@ -70,7 +73,7 @@ export class ProcessCheck {
       const length = this.#file.stat.readSync(this.#text) ?? 0;
       return parseProcessStat(decoder.decode(this.#text.subarray(0, length)));
     } catch {
-      // The process is gone. Its file tells of no later one with the same id.
+      // The process is gone. The open file never refers to a later process with the same pid.
       this.#close();
       return undefined;
     }
@@ -84,7 +87,7 @@ export class ProcessCheck {
 
 const decoder = new TextDecoder();
 
-/** The process with this id as one life of a server, or null where none lives on. */
+/** The process with this pid, or null if it is gone or exiting. */
 export function livingProcess(pid: number): ServerProcess | null {
   const stat = pid > 0 ? readStat(pid) : undefined;
   if (stat === undefined || isEnding(stat)) return null;
@@ -93,7 +96,7 @@ export function livingProcess(pid: number): ServerProcess | null {
   return { pid, startTime, bootId, incarnation: `${bootId}/${pid}/${startTime}` };
 }
 
-/** The id in a pid file, or 0 where there is none. */
+/** The pid in a pid file, or 0. */
 export function readPidFile(path: string): number {
   try {
     const pid = Number(Deno.readTextFileSync(path).trim());
@@ -109,12 +112,12 @@ export function argumentsOf(pid: number): readonly string[] {
   try {
     return Deno.readTextFileSync(`/proc/${pid}/cmdline`).split("\0");
   } catch {
-    // It ended meanwhile.
+    // The process has exited.
     return [];
   }
 }
 
-/** Everything that runs a server program; undecided while a process has no arguments yet. */
+/** All mysqld processes. `undecided` if some process has no arguments yet. */
 function readCandidates(
   files: ServerFiles,
 ): { readonly candidates: readonly Candidate[]; readonly undecided: boolean } {
@@ -133,7 +136,7 @@ function readCandidates(
       continue;
     }
     const home = homeOf(pid);
-    const folder = whereItWorks(pid, files.dataFolder, home);
+    const folder = classifyCwd(pid, files.dataFolder, home);
     candidates.push({
       pid,
       startedAt: Number(stat.startTime),
@@ -141,7 +144,7 @@ function readCandidates(
       home,
       folder,
       named: pid === named,
-      // Its files need reading only while nothing better tells.
+      // Read its option files only if the working directory is inconclusive.
       bound: (folder === "none" || folder === "hidden") &&
         findStart(words).paths.dataFolder === files.dataFolder,
     });
@@ -149,8 +152,8 @@ function readCandidates(
   return { candidates, undecided };
 }
 
-/** The folder itself is compared: a container or a link may have another name for it. */
-function whereItWorks(
+/** Compares inodes, because a container or a symbolic link can give the directory another path. */
+function classifyCwd(
   pid: number,
   dataFolder: string,
   home: Candidate["home"],
@@ -161,20 +164,20 @@ function whereItWorks(
     if (removed && home === "here" || isSame(link, dataFolder)) return "ours";
     return removed || holdsFiles(link) ? "another" : "none";
   } catch (error) {
-    // One that has ended meanwhile works nowhere.
+    // NotFound: the process has exited.
     return error instanceof Deno.errors.NotFound ? "none" : "hidden";
   }
 }
 
-/** Does it live where we do? */
+/** Classifies a process by its namespaces, relative to the agent. */
 export function homeOf(pid: number): Candidate["home"] {
   if (depthOf(String(pid)) !== depthOf("self")) return "container";
   try {
-    const [its, own] = [`${pid}`, "self"].map((one) => Deno.readLinkSync(`/proc/${one}/ns/mnt`));
-    if (its === own) return "here";
+    const [theirs, own] = [`${pid}`, "self"].map((one) => Deno.readLinkSync(`/proc/${one}/ns/mnt`));
+    if (theirs === own) return "here";
     return isSame(`/proc/${pid}/root/.`, "/") ? "service" : "container";
   } catch {
-    // Another account's, so the kernel does not say it.
+    // The kernel hides this for another user's process.
     return "here";
   }
 }
@@ -183,7 +186,7 @@ export function readBootId(): string {
   return Deno.readTextFileSync("/proc/sys/kernel/random/boot_id").trim();
 }
 
-/** Is this process the other one, or was it started by it? A script may look after a server. */
+/** Whether `pid` is `ancestor` or its descendant. A wrapper script may supervise mysqld. */
 export function isBelow(pid: number, ancestor: number): boolean {
   for (let one = pid; ancestor > 0 && one > 1; one = readStat(one)?.parent ?? 0) {
     if (one === ancestor) return true;
@@ -191,13 +194,13 @@ export function isBelow(pid: number, ancestor: number): boolean {
   return false;
 }
 
-/** How many ids a process has: one more in each PID namespace between here and there. */
+/** The nesting depth of a process's PID namespace. */
 function depthOf(pid: string): number {
   try {
     const ids = /^NSpid:(.*)$/m.exec(Deno.readTextFileSync(`/proc/${pid}/status`))?.[1] ?? "";
     return ids.trim().split(/\s+/).length;
   } catch {
-    return 0; // It ended meanwhile.
+    return 0; // The process has exited.
   }
 }
 
@@ -215,7 +218,7 @@ function statOrNull(path: string): Deno.FileInfo | null {
   }
 }
 
-/** True for a folder in which a server has begun to work: it locks one of these there. */
+/** True for a directory that a server uses as its data directory. */
 function holdsFiles(folder: string): boolean {
   return ["mysql.ibd", "ibdata1", "auto.cnf"].some((name) => statOrNull(`${folder}/${name}`));
 }

@@ -1,23 +1,23 @@
-/** A server that systemd starts and stops, asked through systemctl. */
+/** Controls a mysqld that runs as a systemd unit, through systemctl. */
 
 import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
 
 export interface Unit {
   readonly service: string;
-  /** The program that manages services, where it is not the systemctl of the PATH. */
+  /** Overrides the systemctl in PATH. */
   readonly systemctl?: string;
 }
 
 export interface UnitState {
   /** ActiveState of the unit: active, activating, inactive, failed and so on. */
   readonly active: string;
-  /** Its main process, which may be a script that looks after the server; 0 where none runs. */
+  /** MainPID, which may be a wrapper script; 0 if the unit is not running. */
   readonly pid: number;
-  /** Does it start at every boot? */
+  /** Whether it starts at boot. */
   readonly enabled: boolean;
-  /** After what systemd starts it again, as in Restart=on-failure; empty where it never does. */
+  /** The Restart= policy; empty for "no". */
   readonly restart: string;
-  /** The command that it starts, as a list; empty where it does not say. */
+  /** The arguments of ExecStart; empty if unknown. */
   readonly command: readonly string[];
 }
 
@@ -25,7 +25,6 @@ const systemctlMs = 5_000;
 const journalLines = 50_000;
 const journalBytesMax = 16 * 1024 * 1024;
 
-/** What the unit is about now. */
 export async function readUnit(unit: Unit): Promise<UnitState> {
   const properties = "MainPID,ActiveState,UnitFileState,Restart,ExecStart";
   const text = await systemctl(unit, ["show", `--property=${properties}`]);
@@ -38,7 +37,7 @@ export async function readUnit(unit: Unit): Promise<UnitState> {
   };
 }
 
-/** What the unit wrote to the journal last; empty where nobody may read that. */
+/** The unit's latest journal entries; empty if the journal is unreadable. */
 export async function readJournal(service: string): Promise<string> {
   const options = ["--quiet", "--no-pager", "--output=cat", `--lines=${journalLines}`];
   const command = ["journalctl", ...options, `--unit=${service}`];
@@ -49,45 +48,51 @@ export async function readJournal(service: string): Promise<string> {
   return result !== null && succeeded(result) ? result.stdoutTail : "";
 }
 
-/** Why nobody can look at its dead server before it runs again, and what ends that; null where all can. */
+/**
+ * A warning and its remedy if systemd starts mysqld before the agent can rewind it; otherwise null.
+ */
 export function startsByItself(
   service: string,
   { enabled, restart }: Pick<UnitState, "enabled" | "restart">,
 ): { readonly because: string; readonly cure: string } | null {
   if (!enabled && restart === "") return null;
   const unit = service.replace(/\.service$/, "");
-  const folder = `/etc/systemd/system/${unit}.service.d`;
+  const directory = `/etc/systemd/system/${unit}.service.d`;
   const when = [
     ...restart === "" ? [] : [`Restart=${restart}`],
     ...enabled ? ["at every boot"] : [],
   ];
   const cure = [
     ...restart === "" ? [] : [
-      `write "[Service]" and "Restart=no" into ${folder}/xenon.conf, say "systemctl daemon-reload"`,
+      `write "[Service]" and "Restart=no" into ${directory}/xenon.conf, run "systemctl daemon-reload"`,
     ],
-    ...enabled ? [`say "systemctl disable ${unit}"`] : [],
+    ...enabled ? [`run "systemctl disable ${unit}"`] : [],
   ];
-  const because = `systemd starts ${unit} by itself (${when.join(", ")}), before the agent can ` +
-    "take back what nobody acknowledged: a former leader may then need a copy";
+  const because =
+    `systemd starts ${unit} automatically (${when.join(", ")}), before the agent can ` +
+    "rewind unacknowledged transactions: a former primary may then need a rebuild";
   return { because, cure: cure.join(", and ") };
 }
 
-/** Asks for a start. A unit that failed too often refuses; our own back-off decides that instead. */
+/** Requests a start. systemd's start limit is reset, because the agent has its own backoff. */
 export async function startUnit(unit: Unit): Promise<void> {
-  // It fails for a unit that is not in memory, which is fine.
+  // This fails harmlessly for a unit that is not loaded.
   await runSystemctl(unit, ["reset-failed"]);
   await systemctl(unit, ["start", "--no-block"]);
 }
 
-/** Asks for a stop. */
+/** Requests a stop without waiting. */
 export async function stopUnit(unit: Unit): Promise<void> {
   await systemctl(unit, ["stop", "--no-block"]);
 }
 
-/** The words of `ExecStart={ path=/usr/sbin/mysqld ; argv[]=/usr/sbin/mysqld $MYSQLD_OPTS ; ... }`. */
+/**
+ * The arguments in `ExecStart={ path=/usr/sbin/mysqld ; argv[]=/usr/sbin/mysqld $MYSQLD_OPTS ; ...
+ * }`.
+ */
 function unitCommand(text: string): readonly string[] {
-  const words = /^ExecStart=\{.*? argv\[\]=(.*?) ; /m.exec(text)?.[1] ?? "";
-  return words.split(/\s+/).filter((word) => word !== "" && !word.startsWith("$"));
+  const argv = /^ExecStart=\{.*? argv\[\]=(.*?) ; /m.exec(text)?.[1] ?? "";
+  return argv.split(/\s+/).filter((arg) => arg !== "" && !arg.startsWith("$"));
 }
 
 async function systemctl(unit: Unit, args: readonly string[]): Promise<string> {

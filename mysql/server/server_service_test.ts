@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { startsByItself } from "./server_service.ts";
 
-Deno.test("a unit that starts its server behind the agent's back is named with the commands that end it", () => {
+Deno.test("a unit that starts mysqld automatically is reported with the commands to disable that", () => {
   const packaged = startsByItself("mysql.service", { enabled: true, restart: "on-failure" });
   assert.match(
     packaged?.because ?? "",
-    /^systemd starts mysql by itself \(Restart=on-failure, at every boot\)/,
+    /^systemd starts mysql automatically \(Restart=on-failure, at every boot\)/,
   );
   assert.match(
     packaged?.cure ?? "",
@@ -13,6 +13,6 @@ Deno.test("a unit that starts its server behind the agent's back is named with t
   );
   assert.match(packaged?.cure ?? "", /"systemctl disable mysql"$/);
   const atBoot = startsByItself("mysqld", { enabled: true, restart: "" });
-  assert.equal(atBoot?.cure, 'say "systemctl disable mysqld"');
+  assert.equal(atBoot?.cure, 'run "systemctl disable mysqld"');
   assert.equal(startsByItself("mysql", { enabled: false, restart: "" }), null);
 });

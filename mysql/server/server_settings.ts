@@ -1,4 +1,7 @@
-/** What is known of a server before anybody has seen it, and where its files are by that. */
+/**
+ * How a server is started (directly or by systemd), and the command line and paths that follow from
+ * that.
+ */
 import type { Answer } from "./server_identity.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { readPaths, type StartedBy } from "./server_location.ts";
@@ -6,13 +9,13 @@ import { readUnit, type Unit } from "./server_service.ts";
 import { serverArguments } from "./which_process.ts";
 
 interface CommonSettings {
-  /** The server's own pid file; null for the one that its options name. */
+  /** Null for the pid file in the server's options. */
   readonly pidFile: string | null;
   /** Where the server writes its errors. Its last lines explain a start that failed. */
   readonly errorLog: string;
-  /** Asks whoever answers at the address of the server. Without it the option files are believed. */
+  /** Queries the server at the configured address. Without it the option files are trusted. */
   readonly ask?: () => Promise<Answer>;
-  /** Told when the server that runs and its option files contradict each other. */
+  /** Called if the running server and its option files disagree. */
   readonly warn?: (sentence: string) => void;
 }
 
@@ -20,27 +23,27 @@ interface CommonSettings {
 export interface DirectSettings extends CommonSettings {
   readonly kind: "direct";
   readonly mysqld: string;
-  /** Absolute path; null for the files that the program reads by itself. */
+  /** Absolute path; null for mysqld's default option files. */
   readonly defaultsFile: string | null;
-  /** Further options for the server program. */
+  /** Additional mysqld arguments. */
   readonly options?: readonly string[];
 }
 
 /** A server that systemd starts. */
 export interface ServiceSettings extends CommonSettings, Unit {
   readonly kind: "service";
-  /** Where the unit's command names no option file; null for the files that the program reads by itself. */
+  /** Used if the unit's command has no --defaults-file; null for mysqld's default option files. */
   readonly defaultsFile?: string | null;
 }
 
 export type ServerSettings = DirectSettings | ServiceSettings;
 
-/** What we write behind the program. */
+/** The arguments that the agent passes to mysqld. */
 export function ownArguments(settings: DirectSettings): readonly string[] {
-  return [...fileWords(settings.defaultsFile), ...settings.options ?? []];
+  return [...defaultsFileArguments(settings.defaultsFile), ...settings.options ?? []];
 }
 
-/** Where the server keeps its files as its option files say now. */
+/** The server's paths according to the current option files. */
 export async function writtenPaths(settings: ServerSettings): Promise<ServerPaths> {
   const paths = await readPaths(await startOf(settings));
   return { ...paths, pidFile: settings.pidFile ?? paths.pidFile };
@@ -49,16 +52,16 @@ export async function writtenPaths(settings: ServerSettings): Promise<ServerPath
 /** The command line of the server: that of its unit, or the agent's own. */
 export async function startOf(settings: ServerSettings): Promise<StartedBy> {
   if (settings.kind === "direct") return { mysqld: settings.mysqld, words: ownArguments(settings) };
-  // What systemd does not say now is left to the option files.
+  // If systemd cannot be queried, the option files decide.
   const command = await readUnit(settings).then((unit) => unit.command, () => []);
   const words = serverArguments(command) ?? [];
-  const named = words.some((word) => word.startsWith("--defaults-file="));
+  const named = words.some((arg) => arg.startsWith("--defaults-file="));
   return {
     mysqld: command[0] ?? "mysqld",
-    words: named ? words : [...fileWords(settings.defaultsFile ?? null), ...words],
+    words: named ? words : [...defaultsFileArguments(settings.defaultsFile ?? null), ...words],
   };
 }
 
-function fileWords(defaultsFile: string | null): readonly string[] {
+function defaultsFileArguments(defaultsFile: string | null): readonly string[] {
   return defaultsFile === null ? [] : [`--defaults-file=${defaultsFile}`];
 }

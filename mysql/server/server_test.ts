@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MysqlServer } from "./server.ts";
 
-Deno.test("a start that failed is explained by what its log says since then, not by earlier ones", async () => {
+Deno.test("a failed start is explained only by log lines written since that start", async () => {
   const folder = await Deno.makeTempDir();
   const errorLog = `${folder}/error.log`;
   await Deno.writeTextFile(`${folder}/my.cnf`, `[mysqld]\ndatadir=${folder}/data\n`);
@@ -15,7 +15,7 @@ Deno.test("a start that failed is explained by what its log says since then, not
   });
   assert.match(server.whyItDied(), /last week/);
   await assert.rejects(server.start(), /no-such-mysqld/);
-  assert.match(server.whyItDied(), /says nothing about this start$/);
+  assert.match(server.whyItDied(), /has no entries for this start$/);
   await Deno.writeTextFile(errorLog, "2 [ERROR] unknown variable\n", { append: true });
   assert.match(server.whyItDied(), /are:\n2 \[ERROR\] unknown variable$/);
   await Deno.writeTextFile(errorLog, "3 [ERROR] anew\n");

@@ -1,6 +1,6 @@
 /**
- * The settings of a server by name, from whichever place tells them: the running server, or its
- * program asked with `--verbose --help`, which reads the option files as the server itself would.
+ * A server's variables, and the directories that they define. They come from the running server, or
+ * from `mysqld --verbose --help`, which reads the option files.
  */
 
 /** Values by name, written with underscores as SHOW VARIABLES does. */
@@ -19,7 +19,7 @@ export function readHelpVariables(text: string): ServerVariables {
   return values;
 }
 
-/** Where a server keeps its files: absolute folders without a slash at their end. */
+/** Absolute directories without a trailing slash. */
 export interface ServerDirectories {
   readonly data: string;
   readonly redo: string;
@@ -41,7 +41,7 @@ export interface LogLocation {
   readonly index: string;
 }
 
-/** The folders that these settings name; null when not even the data folder is known. */
+/** The directories that these variables define; null if datadir is unknown. */
 export function directoriesOf(values: ServerVariables): ServerDirectories | null {
   const data = trimmed(values.get("datadir") ?? "");
   if (data === "") return null;
@@ -55,22 +55,22 @@ export function directoriesOf(values: ServerVariables): ServerDirectories | null
     systemFiles: files.split(";").map((file) => file.split(":")[0] ?? "").filter((file) =>
       file !== ""
     ),
-    binaryLog: logPlace(data, {
+    binaryLog: logLocation(data, {
       base: values.get("log_bin_basename") ?? values.get("log_bin") ?? "",
       index: values.get("log_bin_index") ?? "",
     }),
-    relayLog: logPlace(data, {
+    relayLog: logLocation(data, {
       base: values.get("relay_log_basename") ?? values.get("relay_log") ?? "",
       index: values.get("relay_log_index") ?? "",
     }),
   };
 }
 
-function logPlace(
+function logLocation(
   data: string,
   log: { readonly base: string; readonly index: string },
 ): LogLocation | null {
-  // A running server says ON or OFF where the option file has a name.
+  // A running server reports log_bin as ON or OFF, whereas an option file gives a name.
   if (log.base === "" || /^(on|off|0|1|true|false)$/i.test(log.base)) return null;
   const path = resolve(data, log.base);
   const [folder, name] = splitPath(path);
@@ -102,7 +102,7 @@ export function temporaryTablespace(
   return resolve(system, name);
 }
 
-/** A relative path is below the data folder. */
+/** Resolves a path against the data directory. */
 function resolve(data: string, path: string): string {
   const bare = trimmed(path).replace(/^(\.\/)+/, "");
   if (bare === "" || bare === ".") return data;

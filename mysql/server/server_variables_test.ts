@@ -23,7 +23,7 @@ To see what values a running MySQL server is using, type
 'mysqladmin variables' instead of 'mysqld --verbose --help'.
 `;
 
-Deno.test("foldersOf() finds all folders in what the server program says of its options", () => {
+Deno.test("directoriesOf() finds all directories in the output of mysqld --help", () => {
   assert.deepEqual(directoriesOf(readHelpVariables(help)), {
     data: "/srv/my sql",
     redo: "/fast/redo",
@@ -39,7 +39,7 @@ Deno.test("foldersOf() finds all folders in what the server program says of its 
   });
 });
 
-Deno.test("foldersOf() reads the names of a running server as well", () => {
+Deno.test("directoriesOf() accepts the variables of a running server", () => {
   const folders = directoriesOf(
     new Map([
       ["datadir", "/var/lib/mysql/"],

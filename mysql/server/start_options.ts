@@ -1,29 +1,29 @@
 /**
- * The options with which every server is started: closed, replicating from nobody, and with
- * semi-sync loaded but off. A server opens only through an elected term, never by being started.
+ * The options for every start of mysqld: read-only, replication not started, semi-sync loaded but
+ * off. A server becomes writable only by winning an election.
  */
 
 import { dialectOf, type SemiSyncHalf, type SemiSyncNames } from "../sql/dialect.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 
-/** Milliseconds after which a source would give up waiting for a replica: 49 days, which is never. */
+/** The semi-sync timeout: 49 days, effectively infinite. */
 const neverMs = 4_294_967_295;
 
 /**
- * Options for the command line, where they win over the option file and persisted settings.
- * `libraries` are those that the option file names, as it writes them.
+ * Command-line options, which override the option file and persisted settings. `libraries` are the
+ * plugin libraries that the option file loads.
  */
 export function readOnlyStartOptions(version: Version, libraries = ""): readonly string[] {
   const older = has(version, "the libraries semisync_master and semisync_slave");
-  const wordsOf = (old: string, now: string): SemiSyncNames | undefined => {
+  const namesOf = (old: string, now: string): SemiSyncNames | undefined => {
     if (older && libraries.includes(`semisync_${old}`)) return "master";
     return libraries.includes(`semisync_${now}`) ? "source" : undefined;
   };
-  const ofSource = wordsOf("master", "source");
-  const ofReplica = wordsOf("slave", "replica");
-  const words = ofSource ?? ofReplica;
-  const dialect = dialectOf(version, words, ofReplica ?? words);
+  const ofSource = namesOf("master", "source");
+  const ofReplica = namesOf("slave", "replica");
+  const names = ofSource ?? ofReplica;
+  const dialect = dialectOf(version, names, ofReplica ?? names);
   const { semiSyncSource: source, semiSyncReplica: replica, variables } = dialect;
   return [
     "--super-read-only=ON",
@@ -32,14 +32,14 @@ export function readOnlyStartOptions(version: Version, libraries = ""): readonly
       : "--skip-slave-start",
     ...load(source, ofSource),
     ...load(replica, ofReplica),
-    // Where the build has no such plugin, the server shall still start; doctor names what is missing.
+    // The server must start even if the plugin is missing; doctor reports that.
     `--loose-${dashed(source.enabled)}=OFF`,
     `--loose-${dashed(replica.enabled)}=OFF`,
     `--loose-${dashed(source.timeout)}=${neverMs}`,
   ];
 }
 
-/** From 8.0.26 on each half has an old and a new library, and a server that is given both loads neither. */
+/** From 8.0.26 on each plugin has an old and a new library. A server given both loads neither. */
 function load({ library }: SemiSyncHalf, named: SemiSyncNames | undefined): readonly string[] {
   return named === undefined ? [`--plugin-load-add=${library}`] : [];
 }

@@ -8,7 +8,7 @@ function version(text: string): Version {
   return read.version;
 }
 
-Deno.test("closedStartOptions() closes the server and keeps semi-sync loaded and off", () => {
+Deno.test("readOnlyStartOptions() sets super_read_only and loads semi-sync disabled", () => {
   assert.deepEqual(readOnlyStartOptions(version("9.7.4")), [
     "--super-read-only=ON",
     "--skip-replica-start=ON",
@@ -20,7 +20,7 @@ Deno.test("closedStartOptions() closes the server and keeps semi-sync loaded and
   ]);
 });
 
-Deno.test("closedStartOptions() uses the old words for a server before 8.0.26", () => {
+Deno.test("readOnlyStartOptions() uses the master/slave names before 8.0.26", () => {
   for (const text of ["5.7.44", "8.0.25"]) {
     const options = readOnlyStartOptions(version(text)).join(" ");
     assert.match(options, /^--super-read-only=ON --skip-slave-start --plugin-load-add=semisync_m/);
@@ -29,14 +29,14 @@ Deno.test("closedStartOptions() uses the old words for a server before 8.0.26", 
   assert.match(readOnlyStartOptions(version("8.0.26")).join(" "), /semisync_source/);
 });
 
-/** What the server gets of semi-sync: the libraries that are added, and whose settings are given. */
+/** The semi-sync libraries that are added, and the variable names that are used. */
 function semiSync(libraries: string, of = "8.0.40"): readonly string[] {
   return readOnlyStartOptions(version(of), libraries).flatMap((option) =>
     /semisync_\w+|semi-sync-\w+-enabled/.exec(option)?.[0] ?? []
   );
 }
 
-Deno.test("closedStartOptions() adds no library where the option file names one of that half", () => {
+Deno.test("readOnlyStartOptions() adds no library for a plugin that the option file loads", () => {
   const older = ["semi-sync-master-enabled", "semi-sync-slave-enabled"];
   assert.deepEqual(semiSync("semisync_master.so;semisync_slave.so"), older);
   assert.deepEqual(semiSync("rpl_semi_sync_master=semisync_master.so"), [

@@ -21,16 +21,16 @@ const starting: Candidate = { ...server, folder: "none", bound: true };
 const none = { kind: "none" };
 const ours = { kind: "ours", pid: 7 };
 
-Deno.test("chooseServer() takes what works in our folder, whatever the others are called", () => {
+Deno.test("chooseServer() selects the process in the data directory, whatever the command lines", () => {
   const tables: readonly (readonly [string, readonly Candidate[], unknown])[] = [
     ["nothing runs", [], none],
     ["a container with the same command line, and our stale pid file", [container], none],
     ["both", [container, server], ours],
     ["another instance of this host", [{ ...server, folder: "another", named: true }], none],
     ["a service with a /tmp of its own", [{ ...server, home: "service" }], ours],
-    ["one that has yet to enter its folder", [starting], { kind: "starting", pid: 7 }],
-    ["the same, where that folder may be another one", [{ ...starting, home: "service" }], none],
-    ["one that will enter another", [{ ...server, folder: "none", named: true }], none],
+    ["a server that has not entered its data directory", [starting], { kind: "starting", pid: 7 }],
+    ["the same in another mount namespace", [{ ...starting, home: "service" }], none],
+    ["a server starting on another directory", [{ ...server, folder: "none", named: true }], none],
     [
       "hidden by the kernel, and in our pid file",
       [{ ...server, folder: "hidden", named: true }],
@@ -44,26 +44,26 @@ Deno.test("chooseServer() takes what works in our folder, whatever the others ar
   }
 });
 
-Deno.test("chooseServer() prefers the one that serves to one that waits for its files", () => {
+Deno.test("chooseServer() prefers the running server to one that waits for its locks", () => {
   const second = { ...server, pid: 9, startedAt: 200 };
   deepEqual(chooseServer([second, server]), ours);
   deepEqual(chooseServer([{ ...second, startedAt: 1 }, { ...server, named: true }]), ours);
 });
 
-Deno.test("chooseServer() names who else is in our folder", () => {
+Deno.test("chooseServer() reports a foreign process in the data directory", () => {
   deepEqual(chooseServer([{ ...container, folder: "ours" }]), {
     kind: "stranger",
     pid: 8,
-    because: "process 8 of a container works in its data folder",
+    because: "process 8 in a container is using the data directory",
   });
   deepEqual(chooseServer([{ ...server, words: ["--initialize-insecure"] }]), {
     kind: "stranger",
     pid: 7,
-    because: "process 7 initialises its data folder",
+    because: "process 7 is initializing the data directory",
   });
 });
 
-Deno.test("serverWords() finds a server behind a loader or a wrapper script, and nothing else", () => {
+Deno.test("serverArguments() recognizes mysqld behind a loader or wrapper script only", () => {
   const of = (command: string) => serverArguments(command.split(" "));
   deepEqual(of("/usr/sbin/mysqld"), []);
   deepEqual(of("/x/ld-linux.so.2 --library-path /x /x/mysqld --port=1 "), ["--port=1"]);
