@@ -1,9 +1,9 @@
 /**
- * What an operator asks of a server that has nothing to do with who leads: accounts, settings, and the
- * binary logs that nobody needs any more.
+ * Operator tasks on a server that are independent of elections: accounts, global variables,
+ * replication threads and binary log purging.
  *
- * Changes that commit go over a connection of their own, beside the one queue: such a commit may wait
- * for its acknowledgements, and nothing of a failover may wait behind it. A fence ends them.
+ * Changes that commit use their own connection and bypass the change queue, because the commit may
+ * wait for acknowledgements and must not block a failover. A fence aborts them.
  */
 
 import { type AccountPlan, type AccountRequest, planAccount, shownAccount } from "./users.ts";
@@ -34,7 +34,7 @@ import { ErrantServer } from "../errant/errant_server.ts";
 export interface Account {
   readonly user: string;
   readonly host: string;
-  /** May do what only administrators may. */
+  /** It has the SUPER privilege. */
   readonly superior: boolean;
 }
 
@@ -46,32 +46,31 @@ export interface ConnectedReader extends BinlogReader {
 export interface AdministrationParts {
   readonly sessions: Sessions;
   readonly statementMs: () => number;
-  /** The name of which those of the replicas' accounts are made. */
+  /** The base name of the replication accounts. */
   readonly replicationUser: string;
   readonly agentUser: string;
   /** Aborted by the next fence. */
   readonly unfenced: () => AbortSignal;
-  /** Runs statements in the one queue of changes. */
+  /** Runs statements in the change queue. */
   readonly queued: (name: string, statements: readonly Statement[]) => Promise<void>;
-  /** Looks at the server; rejects where it does not answer. */
+  /** Polls the server; rejects if it does not respond. */
   readonly facts: () => Promise<ServerFacts>;
 }
 
-/** A change of an account, its acknowledgement included. */
+/** Timeout for an account change, including its acknowledgement. */
 const changeMs = 8_000;
-/** Deleting a large file takes a file system long. */
+/** Deleting a large file can be slow. */
 const purgeMs = 20_000;
-/** A rotation that waits begins within this time after a file is gone. */
-const turnMsMin = 50;
-/** A command waits for it, and a new login may take seconds. */
+/** The shortest pause between two purged files, which lets a waiting rotation start. */
+const purgePauseMsMin = 50;
+/** Kept short because a command is waiting, and a new login can take seconds. */
 const preflightMs = 700;
 const accountsMax = 5_000;
-/** Files whose beginning is read in one round; the next round goes on. */
+/** The most files whose Previous_gtids are read in one round. */
 const readMax = 100;
-/** A file begins with its format, then says what was before it. */
+/** Previous_gtids follows the format description at the start of a file. */
 const firstEvents = 3;
 
-/** One server, as its operator changes it. */
 export class Administration {
   readonly errant: ErrantServer;
   readonly #parts: AdministrationParts;
@@ -93,13 +92,13 @@ export class Administration {
   }
 
   /**
-   * Makes, changes or drops an account on an open server.
+   * Creates, changes or drops an account on the primary.
    *
-   * @throws {Error} with the reason, which never holds the password. An account that could not be given its
-   * privileges is dropped again. Nothing is begun while too few replicas are connected to acknowledge it.
+   * @throws {Error} with the reason, never with the password. A new account is dropped again if its
+   * GRANT fails. Nothing is started while too few replicas are connected to acknowledge it.
    */
-  async changeAccount(wish: AccountRequest): Promise<void> {
-    const plan = await this.#planAccount(wish);
+  async changeAccount(request: AccountRequest): Promise<void> {
+    const plan = await this.#planAccount(request);
     const signal = AbortSignal.any([this.#parts.unfenced(), AbortSignal.timeout(3 * changeMs)]);
     await using runner = this.#runner(signal);
     await runner.run([plan.first]);
@@ -111,43 +110,47 @@ export class Administration {
     }
   }
 
-  /** Starts or stops replication threads for an operator, in the one queue. */
+  /** Starts or stops replication threads for an operator, in the change queue. */
   async changeReplication(plan: (facts: ServerFacts) => readonly Statement[]): Promise<void> {
     await this.#parts.queued("change replication", plan(await this.#parts.facts()));
   }
 
-  /** Whose acknowledgements count on this server now, members or not. */
+  /** The sessions that currently acknowledge commits, whether or not they are members. */
   async acknowledgers(): Promise<readonly Acknowledger[]> {
     return acknowledgersOf(await this.#ask(acknowledgersQuery), this.#parts.replicationUser);
   }
 
-  /** Which transaction would stretch or block a switchover, and what to do about it; null for nobody. */
+  /** Describes a transaction that would delay or block a switchover, with the remedy; or null. */
   largeTransaction(): Promise<string | null> {
-    const asked = this.#overFresh(async (connection) =>
+    const asked = this.#withConnection(async (connection) =>
       await largeTransaction(connection, preflightMs) ?? await preparedXa(connection, preflightMs)
     );
-    return within(preflightMs, asked, () => new Error("Cannot ask for large transactions in time"));
+    return within(
+      preflightMs,
+      asked,
+      () => new Error("The check for large transactions timed out"),
+    );
   }
 
-  /** Sets global variables, in the queue of changes. */
+  /** Sets global variables, in the change queue. */
   async setGlobals(settings: Statement): Promise<void> {
     await this.#parts.queued("set global variables", [settings]);
   }
 
-  /** The binary logs, oldest first; the beginnings of the oldest are read. */
+  /** The binary logs, oldest first, with Previous_gtids for the oldest `readMax`. */
   async binaryLogs(): Promise<readonly BinaryLog[]> {
     const connection = await this.#parts.sessions.fresh();
     try {
       const limits = { deadlineMs: this.#parts.statementMs() };
       const rows = rowsOf(await connection.query("SHOW BINARY LOGS", limits));
-      const folder = await this.#binaryLogFolder();
+      const directory = await this.#binaryLogDirectory();
       const logs: BinaryLog[] = [];
       for (const [index, row] of rows.entries()) {
         const name = text(row, "Log_name");
         const previous = index > 0 && index <= readMax
           ? await previousOf(connection, name, limits)
           : null;
-        const file = await Deno.stat(`${folder}/${name}`).catch(() => null);
+        const file = await Deno.stat(`${directory}/${name}`).catch(() => null);
         const written = file?.mtime ? { writtenAt: file.mtime.getTime() } : {};
         logs.push({ name, bytes: integer(row, "File_size"), previous, ...written });
       }
@@ -157,15 +160,15 @@ export class Administration {
     }
   }
 
-  /** Null if the agent may not look at the directory of the binary logs. */
+  /** Null if the agent cannot access the binary log directory. */
   async binaryLogDisk(): Promise<DiskSpace | null> {
-    return await diskSpace(await this.#binaryLogFolder()).catch(() => null);
+    return await diskSpace(await this.#binaryLogDirectory()).catch(() => null);
   }
 
   /** Every session that reads the binary log, those of members included. */
   readers(): Promise<readonly ConnectedReader[]> {
     const { statementMs, replicationUser } = this.#parts;
-    return this.#overFresh(async (connection) => {
+    return this.#withConnection(async (connection) => {
       const query = async (sql: string) =>
         rowsOf(await connection.query(sql, { deadlineMs: statementMs() }));
       const [row = {}] = await query("SELECT @@version AS version");
@@ -186,8 +189,8 @@ export class Administration {
   }
 
   /**
-   * Removes all binary logs before this one, file by file: a rotation waits for the end of a purge, and all
-   * commits for the rotation. So they get a turn after each file, as long as that took.
+   * Purges all binary logs before `to`, one file at a time. A rotation waits for a purge and
+   * commits wait for the rotation, so each file is followed by a pause as long as its purge took.
    */
   async purge(to: string): Promise<void> {
     const unfenced = this.#parts.unfenced();
@@ -202,47 +205,49 @@ export class Administration {
         const begun = performance.now();
         const sql = `PURGE BINARY LOGS TO ${quoteString(name)}`;
         await connection.query(sql, { deadlineMs: purgeMs });
-        await pause(Math.max(turnMsMin, performance.now() - begun));
+        await pause(Math.max(purgePauseMsMin, performance.now() - begun));
       }
     } finally {
       this.#parts.sessions.release(connection);
     }
   }
 
-  async #binaryLogFolder(): Promise<string> {
+  async #binaryLogDirectory(): Promise<string> {
     const [row = {}] = await this.#ask("SELECT @@GLOBAL.log_bin_basename AS base");
     return text(row, "base").replace(/[^/]*$/, "");
   }
 
-  async #planAccount(wish: AccountRequest): Promise<AccountPlan & { readonly kind: "run" }> {
+  async #planAccount(request: AccountRequest): Promise<AccountPlan & { readonly kind: "run" }> {
     const { agentUser, replicationUser } = this.#parts;
     const isOwn = (user: string) =>
       user === agentUser || isReplicationAccount(replicationUser, user);
-    // Names that no server takes are refused before one is asked about them.
-    requirePlan(wish, planAccount(wish, { exists: wish.kind !== "create", isOwn }));
+    // Reject invalid names before they are used in a query.
+    requirePlan(request, planAccount(request, { exists: request.kind !== "create", isOwn }));
     const [row = {}] = await this.#ask(
       "SELECT @@GLOBAL.read_only AS read_only, @@GLOBAL.super_read_only AS super_read_only, " +
         "(SELECT COUNT(*) FROM mysql.user WHERE User = " +
-        `${quoteString(wish.user)} AND Host = ${quoteString(wish.host)}) AS found`,
+        `${quoteString(request.user)} AND Host = ${quoteString(request.host)}) AS found`,
     );
     if (flag(row, "read_only") || flag(row, "super_read_only")) {
-      throw new Error(`Cannot change ${shownAccount(wish)}: the server is not open for writes`);
+      throw new Error(`Cannot change ${shownAccount(request)}: the server is read-only`);
     }
     const plan = requirePlan(
-      wish,
-      planAccount(wish, { exists: integer(row, "found") > 0, isOwn }),
+      request,
+      planAccount(request, { exists: integer(row, "found") > 0, isOwn }),
     );
     const missing = missingAcknowledgers((await this.#parts.facts()).semiSyncSource);
-    if (missing !== null) throw new Error(`Cannot change ${shownAccount(wish)}: ${missing}`);
+    if (missing !== null) throw new Error(`Cannot change ${shownAccount(request)}: ${missing}`);
     return plan;
   }
 
   async #ask(sql: string) {
     const deadlineMs = this.#parts.statementMs();
-    return rowsOf(await this.#overFresh((connection) => connection.query(sql, { deadlineMs })));
+    return rowsOf(
+      await this.#withConnection((connection) => connection.query(sql, { deadlineMs })),
+    );
   }
 
-  async #overFresh<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+  async #withConnection<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
     const connection = await this.#parts.sessions.fresh();
     try {
       return await work(connection);
@@ -264,14 +269,14 @@ export class Administration {
 }
 
 function requirePlan(
-  wish: AccountRequest,
+  request: AccountRequest,
   plan: AccountPlan,
 ): AccountPlan & { readonly kind: "run" } {
   if (plan.kind === "run") return plan;
-  throw new Error(`Cannot change ${shownAccount(wish)}: ${plan.because}`);
+  throw new Error(`Cannot change ${shownAccount(request)}: ${plan.because}`);
 }
 
-/** What a file says about what was before it: an event of its own near its beginning. */
+/** The GTID set of a file's Previous_gtids event. */
 async function previousOf(
   connection: Connection,
   name: string,

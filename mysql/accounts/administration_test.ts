@@ -1,4 +1,4 @@
-/** Nothing that waits for acknowledgements is begun while nobody can give them. */
+/** No change that needs an acknowledgement starts while no replica can give one. */
 import assert from "node:assert/strict";
 import type { AccountRequest } from "./users.ts";
 import { Administration } from "./administration.ts";
@@ -14,10 +14,9 @@ const wishes: readonly AccountRequest[] = [
   { kind: "password", ...account, password },
   { kind: "drop", ...account },
 ];
-const because =
-  /: writes wait for 1 acknowledgement and 0 replicas are connected: bring a follower/;
+const because = /: writes wait for 1 acknowledgement and 0 replicas are connected: bring a replica/;
 
-/** An open server with so many replicas that acknowledge, and what was sent to it besides questions. */
+/** A primary with this many acknowledging replicas, which records the changes sent to it. */
 function openServer(clients: number, { found = 1 } = {}) {
   const sent: string[] = [];
   const connection = {
@@ -52,7 +51,7 @@ function openServer(clients: number, { found = 1 } = {}) {
 
 for (const wish of wishes) {
   const found = wish.kind === "create" ? 0 : 1;
-  Deno.test(`a change of an account (${wish.kind}) is begun only where it can be acknowledged`, async () => {
+  Deno.test(`an account change (${wish.kind}) starts only if it can be acknowledged`, async () => {
     const alone = openServer(0, { found });
     await assert.rejects(alone.administration.changeAccount(wish), because);
     assert.deepEqual(alone.sent, [], "it locks everybody out");
@@ -62,7 +61,7 @@ for (const wish of wishes) {
   });
 }
 
-Deno.test("the account for copies is not logged if no replica could acknowledge it", async () => {
+Deno.test("the clone account is not logged if no replica could acknowledge it", async () => {
   const copier = { user: "xenon_clone", password };
   const alone = openServer(0);
   await alone.cloning.admit(copier);

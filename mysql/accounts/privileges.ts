@@ -1,23 +1,23 @@
-/** What the agent's account must be allowed so that a fence works, read from SHOW GRANTS. */
+/** Checks SHOW GRANTS for the privileges that the agent's account needs to fence its server. */
 
 import { type Capability, has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 
-/** What the account of these sessions lacks. */
+/** The privileges that the agent's account lacks. */
 export interface PrivilegeFacts {
-  /** Quoted as the server does; "" when nothing is lacking, or nobody knows. */
+  /** Quoted as in SHOW GRANTS; "" if nothing is missing or the grants are unknown. */
   readonly account: string;
   readonly missing: readonly string[];
-  /** True where it may not end the sessions of root and of others with SYSTEM_USER. */
+  /** It cannot kill the sessions of root and other accounts with SYSTEM_USER. */
   readonly sparesSystemUsers?: boolean;
 }
 
-/** Nothing is known to be lacking. */
+/** No privilege is known to be missing. */
 export const allPrivileges: PrivilegeFacts = { account: "", missing: [] };
 
 /**
- * A fence sees the sessions of others (PROCESS), ends them, closes the server and asks for prepared XA
- * transactions; before 8.0 SUPER was all of these. What keeps the next start quiet is persisted.
+ * A fence lists other sessions (PROCESS), kills them, sets super_read_only and runs XA RECOVER;
+ * before 8.0 SUPER covered the last three. The agent also persists skip_replica_start.
  */
 const needed: readonly (readonly [string, Capability | null])[] = [
   ["PROCESS", null],
@@ -28,16 +28,18 @@ const needed: readonly (readonly [string, Capability | null])[] = [
 ];
 
 /**
- * Reads the rows of SHOW GRANTS of the present session; privileges of its active roles are among them.
- * What cannot be read is taken for all privileges.
+ * Parses the session's SHOW GRANTS, which includes active roles. Unparsable grants count as all
+ * privileges.
  */
 export function missingPrivileges(grants: readonly string[], version: Version): PrivilegeFacts {
   const { account, held } = globalPrivileges(grants);
   if (account === "" || held.has("ALL PRIVILEGES")) return allPrivileges;
   const wanted = has(version, "dynamic privileges")
-    ? needed.filter(([, word]) => word === null || has(version, word)).map(([name]) => name)
+    ? needed.filter(([, capability]) => capability === null || has(version, capability)).map((
+      [name],
+    ) => name)
     : ["PROCESS", "SUPER"];
-  // SUPER sets a variable, but persists none that cannot be set.
+  // SUPER can set variables, but cannot persist read-only ones.
   const ofSuper = has(version, "the variable skip_slave_start")
     ? ["CONNECTION_ADMIN"]
     : ["CONNECTION_ADMIN", "SYSTEM_VARIABLES_ADMIN"];
@@ -49,7 +51,7 @@ export function missingPrivileges(grants: readonly string[], version: Version): 
   return { account, missing, ...spares ? { sparesSystemUsers: true } : {} };
 }
 
-/** Whether SHOW PROCESSLIST shows this account the sessions of others, as far as anybody knows. */
+/** Whether SHOW PROCESSLIST shows other accounts' sessions. True if unknown. */
 export function seesSessions(grants: readonly string[]): boolean {
   const { account, held } = globalPrivileges(grants);
   return account === "" || held.has("ALL PRIVILEGES") || held.has("PROCESS");
@@ -61,8 +63,8 @@ function globalPrivileges(grants: readonly string[]) {
   for (const grant of grants) {
     const match = globalGrant.exec(grant);
     if (match === null) continue;
-    const [, names = "", whom = ""] = match;
-    account = whom;
+    const [, names = "", grantee = ""] = match;
+    account = grantee;
     for (const name of names.split(",")) held.add(name.trim().toUpperCase());
   }
   return { account, held };
@@ -70,28 +72,27 @@ function globalPrivileges(grants: readonly string[]) {
 
 const globalGrant = /^GRANT (.+?) ON \*\.\* TO (.+?)(?: (?:WITH|IDENTIFIED|REQUIRE) .*)?$/;
 
-/** What is lacking, and the GRANT; null when nothing is. */
+/** The missing privileges and the GRANT for them; null if none are missing. */
 export function privilegesLacking(
   { account, missing }: PrivilegeFacts,
 ): { readonly because: string; readonly cure: string } | null {
   if (missing.length === 0) return null;
   const names = missing.join(", ");
   return {
-    because:
-      `the agent's account ${account} lacks ${names}, without which it can neither prepare ` +
-      "nor fence its server",
+    because: `the agent's account ${account} lacks ${names}, so it cannot prepare ` +
+      "or fence its server",
     cure: `GRANT ${names} ON *.* TO ${account}, and restart the agent`,
   };
 }
 
-/** What a fence costs where a privilege is lacking that it can do without; null when it is there. */
+/** A warning if the optional SYSTEM_USER privilege is missing; otherwise null. */
 export function fenceCosts(
   { account, sparesSystemUsers }: PrivilegeFacts,
 ): { readonly because: string; readonly cure: string } | null {
   if (sparesSystemUsers !== true) return null;
   return {
-    because: `the agent's account ${account} lacks SYSTEM_USER, so a fence ends the whole server ` +
-      "where somebody like root is logged in",
+    because: `the agent's account ${account} lacks SYSTEM_USER, so a fence has to kill mysqld ` +
+      "if an account such as root is logged in",
     cure: `GRANT SYSTEM_USER ON *.* TO ${account}, and restart the agent`,
   };
 }

@@ -59,10 +59,10 @@ Deno.test("privilegesLacking() names the GRANT", () => {
   assert.equal(privilegesLacking(missingPrivileges([], version)), null);
 });
 
-Deno.test("fenceCosts() asks for SYSTEM_USER where there is such a privilege", () => {
+Deno.test("fenceCosts() asks for SYSTEM_USER on versions that have it", () => {
   const grants = [`GRANT PROCESS ${to}`, `GRANT ${first},PERSIST_RO_VARIABLES_ADMIN ${to}`];
   const costs = (of: Version) => fenceCosts(missingPrivileges(grants, of));
-  assert.match(costs(at(16))?.because ?? "", /like root is logged in$/);
+  assert.match(costs(at(16))?.because ?? "", /such as root is logged in$/);
   assert.match(costs(at(16))?.cure ?? "", /^GRANT SYSTEM_USER ON \*\.\* TO `xen`@`local/);
   assert.equal(costs(at(15)), null);
   assert.equal(fenceCosts(missingPrivileges([...grants, dynamic], version)), null);

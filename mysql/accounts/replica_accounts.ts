@@ -1,4 +1,7 @@
-/** The replication accounts of one server: made where it leads, chosen where it follows. */
+/**
+ * Manages replication accounts on one server: creates them on the primary, and selects one on a
+ * replica.
+ */
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { Connection, type Endpoint } from "../client/client.ts";
@@ -31,37 +34,40 @@ export interface ReplicaAccountsParts {
   readonly replication: { readonly user: string; readonly password: string };
 }
 
-/** Whom a receiver reads from, and as whom. */
+/** A source address and the account used there. */
 interface SourceName {
   readonly host: string;
   readonly port: number;
   readonly user: string;
 }
 
-/** So often is a login tried that failed, as its account may not have arrived yet. */
+/** A failed login is retried, because its account may not have been replicated yet. */
 const triesMax = 3;
 const tryAgainMs = 10_000;
-/** So long an open leader does without accounts that its server refused to make. */
+/** The delay before retrying accounts that the server refused to create. */
 const makeAgainMs = 60_000;
-/** How the server shows such a login. */
+/** The program_name of these test logins. */
 const loginName = "xenon-login";
 /** ER_ACCESS_DENIED_ERROR, as a receiver reports it. */
 const accessDenied = 1045;
 
-/** Knows which accounts a server has. */
+/** Caches what is known about the server's accounts. */
 export class ReplicaAccounts {
   readonly #parts: ReplicaAccountsParts;
-  /** Seen usable since the last promotion or removal here. */
+  /** Accounts seen to be usable since the last promotion or member removal. */
   readonly #known = new Set<string>();
-  /** Given the configured password by this agent: the UUID of the server, and the account. */
+  /** "server_uuid account" for accounts known to have the configured password. */
   readonly #given = new Set<string>();
   /** Accounts whose password this agent has written to the binary log. */
-  readonly #spread = new Set<string>();
-  /** Logins that failed here, and when they are tried again. */
+  readonly #replicated = new Set<string>();
+  /** The number of failed test logins per account. */
   readonly #failures = new Map<string, number>();
   #tryAt = 0;
   #makeAt = 0;
-  /** Where the receiver was refused with the password that it has, and where it got the present one. */
+  /**
+   * The source that last rejected the receiver's password, and the one last given the current
+   * password.
+   */
   #refusedAt = "";
   #pointedAt = "";
 
@@ -69,12 +75,12 @@ export class ReplicaAccounts {
     this.#parts = parts;
   }
 
-  /** The user's name of a membership. */
+  /** The account name for a membership. */
   nameOf(replica: ReplicaName): string {
     return replicationAccount(this.#parts.replication.user, replica);
   }
 
-  /** What a promotion makes where it is missing. */
+  /** The accounts that a promotion must ensure. */
   wanted(replicas: readonly ReplicaName[]): readonly ReplicationAccount[] {
     const { password } = this.#parts.replication;
     return replicas.map((replica) => {
@@ -84,8 +90,8 @@ export class ReplicaAccounts {
   }
 
   /**
-   * Logs in as the replicas do, on a follower and in good time: accounts that have the configured password
-   * already need none from a promotion, where every statement costs writes.
+   * Tests the replication logins on a replica in advance. A promotion can then skip accounts that
+   * already have the configured password, which shortens the write downtime.
    */
   async tryLogins(
     replicas: readonly ReplicaName[],
@@ -107,48 +113,48 @@ export class ReplicaAccounts {
           programName: loginName,
         });
         this.gave(serverUuid, [user]);
-        this.#spread.add(user);
+        this.#replicated.add(user);
       } catch {
         this.#failures.set(user, (this.#failures.get(user) ?? 0) + 1);
       }
     }
   }
 
-  /** Has this agent given the account of this server the configured password? */
+  /** Whether this account on this server is known to have the configured password. */
   isGiven(serverUuid: string, user: string): boolean {
     return this.#given.has(`${serverUuid} ${user}`);
   }
 
-  /** These have the configured password, as far as the server took it. */
+  /** Records that these accounts were given the configured password. */
   gave(serverUuid: string, users: readonly string[]): void {
     for (const user of users) this.#given.add(`${serverUuid} ${user}`);
   }
 
-  /** Is the receiver refused there, with a password that this agent has not given it? */
+  /** Whether the source rejected a password that this agent did not set on the channel. */
   renews(facts: ServerFacts, source: SourceName): boolean {
     const where = shownSource(source);
     if (facts.replication?.receiverErrorNumber === accessDenied) this.#refusedAt = where;
     return this.#refusedAt === where && this.#pointedAt !== where;
   }
 
-  /** The receiver was pointed there with the present password. */
+  /** Records that the channel was given the current password for this source. */
   pointed(source: SourceName): void {
     this.#pointedAt = shownSource(source);
   }
 
-  /** The server is about to lead, or a removal changes its accounts: they are looked for again. */
+  /** Clears the cache before a promotion or a member removal. */
   forget(): void {
     this.#known.clear();
     this.#makeAt = 0;
   }
 
-  /** Are all of them there, as far as is known without asking? Refused ones are left alone for a while. */
+  /** Whether all accounts are known to exist, or refused ones are waiting for their retry. */
   knows(replicas: readonly ReplicaName[]): boolean {
     return this.#parts.now() < this.#makeAt ||
       replicas.every((replica) => this.#known.has(this.nameOf(replica)));
   }
 
-  /** The account to log in with, by what this server itself knows of accounts. */
+  /** Selects the account to replicate with, based on this server's own mysql.user. */
   async login(replica: ReplicaName, facts: ServerFacts): Promise<string> {
     const own = this.nameOf(replica);
     const { sessions, statementMs, replication: { user: shared } } = this.#parts;
@@ -167,22 +173,25 @@ export class ReplicaAccounts {
     const work = await this.#parts.sessions.get("work");
     const deadlineMs = this.#parts.statementMs();
     const rows = accountRows(await work.query(accountsQuery(users), { deadlineMs }));
-    const due = users.filter((user) => !isUsable(rows, user) || !this.#spread.has(user));
+    const due = users.filter((user) => !isUsable(rows, user) || !this.#replicated.has(user));
     await runner.run(createAccounts(due, this.#parts.replication.password, { deadline: "thread" }));
     this.gave(facts.serverUuid, users);
-    for (const user of users) this.#spread.add(user);
+    for (const user of users) this.#replicated.add(user);
   }
 
-  /** On a leader: for those who joined since its promotion, and the password for all servers. */
+  /**
+   * On the primary: creates the accounts of new members, and replicates the password to all
+   * servers.
+   */
   async make(
     runner: StatementRunner,
-    wish: { readonly replicas: readonly ReplicaName[]; readonly facts: ServerFacts },
+    request: { readonly replicas: readonly ReplicaName[]; readonly facts: ServerFacts },
   ): Promise<void> {
-    const { superReadOnly, semiSyncSource } = wish.facts;
+    const { superReadOnly, semiSyncSource } = request.facts;
     if (superReadOnly || missingAcknowledgers(semiSyncSource) !== null) return;
     const { sessions, statementMs, replication: { password } } = this.#parts;
     const deadlineMs = statementMs();
-    const users = wish.replicas.map((replica) => this.nameOf(replica));
+    const users = request.replicas.map((replica) => this.nameOf(replica));
     const work = await sessions.get("work");
     const query = () => work.query(accountsQuery(users), { deadlineMs });
     const what = "look for replication accounts";
@@ -193,20 +202,20 @@ export class ReplicaAccounts {
     if (missing.length > 0) {
       const made = accountRows(await runner.guarded(work, { what, run: query }));
       const refused = missing.some((user) => !isUsable(made, user));
-      // The rest of the upkeep goes on; the warning says why.
+      // The rest of the reconciliation continues; the runner has logged a warning.
       if (refused) return void (this.#makeAt = this.#parts.now() + makeAgainMs);
     }
-    const { serverUuid, version } = wish.facts;
+    const { serverUuid, version } = request.facts;
     this.gave(serverUuid, missing);
-    for (const user of missing) this.#spread.add(user);
+    for (const user of missing) this.#replicated.add(user);
     const old = users.filter((user) => !this.isGiven(serverUuid, user)).flatMap((user) =>
       usableRow(rows, user) ?? []
     );
     await runner.run(givePassword(old, password, version));
     this.gave(serverUuid, users);
-    const local = users.filter((user) => !this.#spread.has(user));
-    // One that was given up is in the binary log all the same: it is not written again.
-    for (const user of local) this.#spread.add(user);
+    const local = users.filter((user) => !this.#replicated.has(user));
+    // Marked first: a statement that times out is still in the binary log and must not be repeated.
+    for (const user of local) this.#replicated.add(user);
     await runner.run(spreadPassword(local, password));
     for (const user of users) this.#known.add(user);
   }

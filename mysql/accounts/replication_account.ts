@@ -1,10 +1,9 @@
 /**
- * The accounts with which replicas log in at their source: one for each membership of a node.
+ * The names and SQL of replication accounts. Each membership of a node has its own account.
  *
- * A removed server may be cut off and come back much later, with the settings that it had and without
- * its agent. Its account is locked by then, on every server that can lead, so it gets no events and
- * acknowledges nothing. A node that is added again gets another account, and only its agent, which
- * knows of the new membership, can tell its server of that one.
+ * A removed server may be partitioned and return much later, with its old settings and no agent. By
+ * then its account is locked on every possible primary, so it receives and acknowledges nothing. A
+ * node that is added again gets a new account, which only its agent can configure.
  */
 
 import { flag, rowsOf, text } from "../sql/rows.ts";
@@ -13,14 +12,14 @@ import { has } from "../capabilities.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
 
-/** One membership of a node; see `Replica` of the protocol. */
+/** One membership of a node; see `Replica` in raft/. */
 export interface ReplicaName {
   readonly id: string;
-  /** 0 for the founding. */
+  /** 0 for a member since the bootstrap. */
   readonly since: number;
 }
 
-/** An account as the server has it. */
+/** A row of mysql.user. */
 export interface AccountRow {
   readonly user: string;
   readonly host: string;
@@ -29,24 +28,24 @@ export interface AccountRow {
   readonly replicates: boolean;
   /** False while its password is empty. */
   readonly hasPassword: boolean;
-  /** It logs in by mysql_native_password, which the next series may not let in. */
+  /** It uses mysql_native_password, which a later release series may reject. */
   readonly native: boolean;
 }
 
-/** Limit of the server for a user's name, in characters. */
+/** MySQL's limit for a user name, in characters. */
 const userCharactersMax = 32;
 const hashCharacters = 10;
-/** Replicas may come from anywhere. */
+/** Replicas may connect from any host. */
 const anyHost = "%";
 
-/** The user's name of a membership: the configured one, and ten hexadecimal digits. */
+/** The account name for a membership: the configured name and ten hexadecimal digits. */
 export function replicationAccount(user: string, { id, since }: ReplicaName): string {
   const whole = since === 0 ? id : `${id} ${since}`;
-  const room = userCharactersMax - hashCharacters - 1;
-  return `${[...user].slice(0, room).join("")}_${hashOf(whole)}`;
+  const prefixLength = userCharactersMax - hashCharacters - 1;
+  return `${[...user].slice(0, prefixLength).join("")}_${hashOf(whole)}`;
 }
 
-/** Does the cluster itself log in with this name? */
+/** Whether this is one of the cluster's replication accounts. */
 export function isReplicationAccount(user: string, name: string): boolean {
   const prefix = prefixOf(user);
   return name === user ||
@@ -56,15 +55,15 @@ export function isReplicationAccount(user: string, name: string): boolean {
 /** MySQL's limit for SOURCE_PASSWORD. An account itself may have a longer one. */
 const passwordBytesMax = 32;
 
-/** Why replicas could not log in with this password; null when they can. */
+/** Why replicas cannot use this password, or null. */
 export function whyNoPassword(password: string): string | null {
   const { length } = new TextEncoder().encode(password);
   if (length <= passwordBytesMax) return null;
-  return `the password has ${length} bytes, and a replica can send ${passwordBytesMax}: ` +
-    "take a shorter one, the same on every node";
+  return `the password has ${length} bytes, but MySQL allows ${passwordBytesMax} for replication: ` +
+    "use a shorter one, the same on every node";
 }
 
-/** With what the names of all memberships begin. */
+/** The common prefix of all membership accounts. */
 function prefixOf(user: string): string {
   return replicationAccount(user, { id: "", since: 0 }).slice(0, -hashCharacters);
 }
@@ -74,7 +73,7 @@ export function accountsQuery(users: readonly string[]): string {
   return accountsWhere(`User IN (${users.map((user) => quoteString(user)).join(", ")})`);
 }
 
-/** A query for the accounts of all memberships, and some whose names only look like it. */
+/** A query for all membership accounts. It may also match similar names. */
 export function allAccountsQuery(user: string): string {
   return accountsWhere(`(User = ${quoteString(user)} OR User LIKE ${quotePrefix(prefixOf(user))})`);
 }
@@ -103,7 +102,7 @@ export function isUsable(rows: readonly AccountRow[], user: string): boolean {
   return usableRow(rows, user) !== undefined;
 }
 
-/** The account of this name, where replicas can log in with it. */
+/** The account with this name, if replicas can log in with it. */
 export function usableRow(rows: readonly AccountRow[], user: string): AccountRow | undefined {
   return rows.find((row) =>
     row.user === user && row.host === anyHost && !row.locked && row.replicates
@@ -114,14 +113,14 @@ export function usableRow(rows: readonly AccountRow[], user: string): AccountRow
 const accountLocked = 3118;
 
 /**
- * The account to log in with. In a cluster of an earlier version all share one, until the first leader of
- * this version has made the others and this server has got them. One that lags behind may find the shared
- * account locked first: then its own one is there.
+ * Selects the account to replicate with. In a cluster from xenon 0.1.0 all members share one, until
+ * an upgraded primary has created the others and they have been replicated here. A lagging replica
+ * may find the shared account already locked, which means that its own exists on the source.
  */
 export function chooseAccount(
   between: { readonly own: string; readonly shared: string },
   seen: {
-    /** Of this server itself. */
+    /** From the local server. */
     readonly rows: readonly AccountRow[];
     readonly receiver: { readonly sourceUser: string; readonly receiverErrorNumber: number } | null;
   },
@@ -136,7 +135,7 @@ export function chooseAccount(
   return refused ? own : shared;
 }
 
-/** Makes accounts, or makes them usable again with the present password. */
+/** Creates accounts, or unlocks existing ones and sets the current password. */
 export function createAccounts(
   users: readonly string[],
   password: string,
@@ -151,20 +150,24 @@ export function createAccounts(
   return [
     statement(`CREATE USER IF NOT EXISTS ${withPassword}`, `create ${what}`, hidden),
     statement(`ALTER USER ${withPassword} ACCOUNT UNLOCK`, `set up ${what}`, hidden),
-    statement(`GRANT REPLICATION SLAVE ON *.* TO ${names.join(", ")}`, `let ${what} read`, options),
+    statement(
+      `GRANT REPLICATION SLAVE ON *.* TO ${names.join(", ")}`,
+      `grant privileges to ${what}`,
+      options,
+    ),
   ];
 }
 
 /**
- * Gives usable accounts the configured password, which may have changed since they were made. Where the
- * server can, the former one stays valid beside it, for replicas whose agents have not read the new one.
+ * Sets the configured password, which may have changed, on existing accounts. If the server
+ * supports it, the old password stays valid for replicas whose agents have not read the new one.
  *
- * It is not written to the binary log: this server alone needs it before it has acknowledgements, and a
- * transaction of a leader that fails right after it would be one that the others lack. A refusal, by a
- * policy for instance, is no reason to fail, as the password is mostly the same.
+ * This is not written to the binary log: only this server needs it before it has acknowledgements,
+ * and if the promotion then failed, it would be an errant transaction. A rejection, for example by
+ * a password policy, is not fatal, since the password is usually unchanged.
  *
- * An account that an older release made with mysql_native_password becomes one of caching_sha2_password, as
- * the upgraded server may not let it in otherwise.
+ * A mysql_native_password account is converted to caching_sha2_password if the upgraded server
+ * would otherwise reject it.
  */
 export function givePassword(
   accounts: readonly Pick<AccountRow, "user" | "hasPassword" | "native">[],
@@ -174,37 +177,37 @@ export function givePassword(
   if (accounts.length === 0) return [];
   const retains = has(version, "RETAIN CURRENT PASSWORD") && password !== "";
   const changes = accounts.map(({ user, hasPassword, native }) => {
-    const anew = isOutdated(version, { native });
-    const by = anew ? "IDENTIFIED WITH caching_sha2_password BY" : "IDENTIFIED BY";
-    const keep = retains && hasPassword && !anew ? " RETAIN CURRENT PASSWORD" : "";
+    const convert = isOutdated(version, { native });
+    const by = convert ? "IDENTIFIED WITH caching_sha2_password BY" : "IDENTIFIED BY";
+    const keep = retains && hasPassword && !convert ? " RETAIN CURRENT PASSWORD" : "";
     return `${quoteAccount(user, anyHost)} ${by} ${quoteString(password)}${keep}`;
   });
   const names = accounts.map(({ user }) => user).join(", ");
   const on = { connection: "marker" } as const;
   return [
-    statement("SET SESSION sql_log_bin = 0", "leave passwords out of the binary log", on),
+    statement("SET SESSION sql_log_bin = 0", "disable binary logging for this session", on),
     statement(
       `ALTER USER ${changes.join(", ")}`,
-      `give replication account ${names} the configured password`,
+      `set the password of replication account ${names}`,
       { ...on, secret: true, mayFail: true },
     ),
   ];
 }
 
-/** Does a server of this release refuse the account's plugin, unless somebody asked for it? */
+/** Whether this release disables the account's authentication plugin by default. */
 export function isOutdated(version: Version, { native }: Pick<AccountRow, "native">): boolean {
   return native && !has(version, "mysql_native_password without being asked for");
 }
 
 /**
- * Brings the configured password to the other servers, on an open leader. Replicas that are pointed at the
- * next leader before it is promoted need it there. A former password that is kept here stays.
+ * Replicates the configured password from the primary. Replicas need it when they connect to the
+ * next primary before its promotion. A retained old password stays valid.
  */
 export function spreadPassword(users: readonly string[], password: string): readonly Statement[] {
   if (users.length === 0) return [];
   const secret = `IDENTIFIED BY ${quoteString(password)}`;
   const changes = users.map((user) => `${quoteAccount(user, anyHost)} ${secret}`).join(", ");
-  const what = `bring the password of replication account ${users.join(", ")} to all servers`;
+  const what = `replicate the password of replication account ${users.join(", ")}`;
   return [statement(`ALTER USER ${changes}`, what, {
     deadline: "acknowledged",
     connection: "marker",
@@ -214,21 +217,21 @@ export function spreadPassword(users: readonly string[], password: string): read
 }
 
 /**
- * Locks accounts. The commit waits for its acknowledgements, and while it does nobody can log in to this
- * server: ask only while enough replicas are connected.
+ * Locks accounts. While the commit waits for its acknowledgements the server blocks all logins, so
+ * call this only while enough replicas are connected.
  */
 export function lockAccounts(rows: readonly AccountRow[]): readonly Statement[] {
-  const open = rows.filter(({ locked }) => !locked);
-  if (open.length === 0) return [];
-  const names = open.map(({ user, host }) => quoteAccount(user, host)).join(", ");
-  const what = `lock the replication account ${open.map(({ user }) => user).join(", ")}`;
+  const unlocked = rows.filter(({ locked }) => !locked);
+  if (unlocked.length === 0) return [];
+  const names = unlocked.map(({ user, host }) => quoteAccount(user, host)).join(", ");
+  const what = `lock the replication account ${unlocked.map(({ user }) => user).join(", ")}`;
   return [statement(`ALTER USER ${names} ACCOUNT LOCK`, what, {
     deadline: "acknowledged",
     connection: "marker",
   })];
 }
 
-/** FNV-1a of 64 bits, folded to 40: names, not secrets. */
+/** 64-bit FNV-1a, folded to 40 bits. Not for secrets. */
 function hashOf(whole: string): string {
   let hash = 0xcbf29ce484222325n;
   for (const byte of new TextEncoder().encode(whole)) {

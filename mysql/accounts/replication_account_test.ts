@@ -26,7 +26,7 @@ Deno.test("replicationAccount() is stable, fits the server, and differs by node 
   assert.equal(long.length, 32);
 });
 
-Deno.test("isReplicationAccount() knows the names of the cluster and no others", () => {
+Deno.test("isReplicationAccount() matches only the cluster's account names", () => {
   const own = replicationAccount("repl", { id, since: 5 });
   for (const name of ["repl", own]) assert.ok(isReplicationAccount("repl", name), name);
   for (const name of ["repl_x", `${own}0`, "report", "repl_reports12"]) {
@@ -34,7 +34,7 @@ Deno.test("isReplicationAccount() knows the names of the cluster and no others",
   }
 });
 
-Deno.test("createAccounts() makes new accounts, and old ones usable with the present password", () => {
+Deno.test("createAccounts() creates new accounts and makes existing ones usable", () => {
   const statements = createAccounts(["repl_a", "repl_b"], "it's");
   assert.deepEqual(statements.map(({ sql }) => sql), [
     "CREATE USER IF NOT EXISTS 'repl_a'@'%' IDENTIFIED BY 'it''s', 'repl_b'@'%' IDENTIFIED BY 'it''s'",
@@ -45,7 +45,7 @@ Deno.test("createAccounts() makes new accounts, and old ones usable with the pre
   assert.deepEqual(createAccounts([], "it's"), []);
 });
 
-Deno.test("givePassword() keeps the former password where the server and the password allow it", () => {
+Deno.test("givePassword() retains the old password if the server and the account allow it", () => {
   const accounts = [
     { user: "repl_a", hasPassword: true, native: false },
     { user: "repl_b", hasPassword: false, native: false },
@@ -66,7 +66,7 @@ Deno.test("givePassword() keeps the former password where the server and the pas
   assert.ok(!sql("", 9, 7, 4)?.includes("RETAIN"));
   assert.deepEqual(givePassword([], "x", version(9, 7, 4)), []);
   const [unlogged, given] = givePassword(accounts, "hidden", version(9, 7, 4));
-  // Were the first refused and the second sent all the same, the binary log would have it.
+  // If the first could fail and the second still ran, the password would be in the binary log.
   assert.deepEqual([unlogged?.mayFail, given?.mayFail], [false, true]);
   assert.ok(given?.secret === true && !given.what.includes("hidden"));
   const [spread] = spreadPassword(["repl_a", "repl_b"], "hidden");
@@ -74,13 +74,13 @@ Deno.test("givePassword() keeps the former password where the server and the pas
   assert.ok(spread?.secret === true && !spread.what.includes("hidden"));
 });
 
-Deno.test("givePassword() makes an account usable that an upgraded server lets in no more", () => {
+Deno.test("givePassword() converts an account that an upgraded server rejects", () => {
   const accounts = [{ user: "repl_a", hasPassword: true, native: true }];
   const given = (major: number, minor: number) =>
     givePassword(accounts, "x", { major, minor, patch: 20, text: "" }).at(-1)?.sql;
-  const anew = "ALTER USER 'repl_a'@'%' IDENTIFIED WITH caching_sha2_password BY 'x'";
-  assert.equal(given(8, 4), anew);
-  assert.equal(given(9, 7), anew);
+  const converted = "ALTER USER 'repl_a'@'%' IDENTIFIED WITH caching_sha2_password BY 'x'";
+  assert.equal(given(8, 4), converted);
+  assert.equal(given(9, 7), converted);
   assert.equal(given(8, 0), "ALTER USER 'repl_a'@'%' IDENTIFIED BY 'x' RETAIN CURRENT PASSWORD");
 });
 
@@ -99,7 +99,7 @@ Deno.test("lockAccounts() locks every host of an account, and nothing twice", ()
   assert.deepEqual(usable, ["repl_a"]);
 });
 
-Deno.test("chooseAccount() shares an account only while its own is not there and nobody locked it", () => {
+Deno.test("chooseAccount() uses the shared account only if it is unlocked and the own one is missing", () => {
   const names = { own: "repl_a", shared: "repl" };
   const row = (user: string, locked = false) => ({
     user,
@@ -117,19 +117,19 @@ Deno.test("chooseAccount() shares an account only while its own is not there and
   assert.equal(choose([row("repl")], 2003), "repl");
   assert.equal(choose([row("repl"), row("repl_a")]), "repl_a");
   assert.equal(choose([row("repl", true)]), "repl_a");
-  // It lags behind, and the leader has locked what it still uses.
+  // The replica lags, and the primary has locked the account that it still uses.
   assert.equal(choose([row("repl")], 3118), "repl_a");
 });
 
-Deno.test("whyNoPassword() counts as MySQL does for a replica", () => {
+Deno.test("whyNoPassword() counts bytes, as MySQL does", () => {
   for (const password of ["", "x".repeat(32), "ü".repeat(16)]) {
     assert.equal(whyNoPassword(password), null);
   }
-  assert.match(whyNoPassword("x".repeat(33)) ?? "", /has 33 bytes, and a replica can send 32/);
+  assert.match(whyNoPassword("x".repeat(33)) ?? "", /has 33 bytes, but MySQL allows 32/);
   assert.match(whyNoPassword("ü".repeat(17)) ?? "", /has 34 bytes/);
 });
 
-Deno.test("isOutdated() tells which accounts an upgraded server lets in no more", () => {
+Deno.test("isOutdated() detects accounts that an upgraded server rejects", () => {
   const at = (major: number, minor: number) => ({ major, minor, patch: 40, text: "" });
   assert.equal(isOutdated(at(8, 4), { native: true }), true);
   assert.equal(isOutdated(at(8, 0), { native: true }), false);

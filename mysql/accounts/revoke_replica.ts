@@ -1,7 +1,7 @@
 /**
- * Shuts a replica out for good. Its account is locked first, so that it cannot come back; then its
- * sessions are ended and seen gone. A login that had begun before the lock may still succeed after it, so
- * those are waited for as well.
+ * Permanently revokes a removed replica's access. Its account is locked first, so that it cannot
+ * reconnect; then its sessions are killed and confirmed gone. A login that started before the lock
+ * can still succeed, so those are waited for too.
  */
 
 import type { Connection } from "../client/client.ts";
@@ -22,14 +22,14 @@ import { plural } from "../../lib/plural.ts";
 
 export interface ReplicaRevocation {
   readonly replica: ReplicaName;
-  /** Those that go on; enough of them must acknowledge. */
+  /** The remaining members; enough of them must acknowledge. */
   readonly staying: readonly ReplicaName[];
 }
 
-/** A session of a replica, or a login that is not over. */
+/** A client session, or a login in progress. */
 export interface ReplicaSession {
   readonly sessionId: number;
-  /** "" before the login is over. */
+  /** "" during the login. */
   readonly user: string;
   /** It asked for semi-sync when it connected, so its acknowledgements count. */
   readonly acknowledges: boolean;
@@ -46,16 +46,16 @@ export interface RevokeParts {
 }
 
 const pollMs = 5;
-/** The last look may take so long after the time is over. */
+/** Extra time for the last query after the deadline. */
 const graceMs = 100;
-/** A login that takes longer is ended. */
+/** A login that takes longer is killed. */
 const loginMs = 500;
 
 /**
- * Locks the account of a replica, and with it the one that all shared in clusters of an earlier version,
- * and sees that nobody uses them any more. What is so already is left alone.
+ * Locks a replica's account, and the shared account of xenon 0.1.0, and waits until no session uses
+ * them. Idempotent.
  *
- * @throws {Error} when a session does not end in time, or too few replicas have accounts of their own.
+ * @throws {Error} if a session does not end in time, or too few replicas use their own accounts.
  */
 export async function revokeReplica(
   parts: RevokeParts,
@@ -73,8 +73,8 @@ export async function revokeReplica(
 }
 
 /**
- * Why the account that all shared cannot be locked yet. A server whose agent is of an earlier version, or
- * has not pointed it anew, would be shut out with it.
+ * Why the shared account cannot be locked yet: that would also lock out replicas whose agents are
+ * older or have not switched accounts.
  */
 export function stillShared(seen: {
   readonly rows: readonly AccountRow[];
@@ -89,29 +89,29 @@ export function stillShared(seen: {
   if (own >= k) return null;
   return `writes need ${
     plural(k, "acknowledgement")
-  } and only ${own} of the voters that stay log in with an ` +
-    `account of their own, the others with "${user}": run this version on all of them`;
+  }, but only ${own} of the remaining voters use their own replication ` +
+    `account, and the others use "${user}": upgrade xenon on all of them`;
 }
 
 async function endSessions(parts: RevokeParts, accounts: readonly string[]): Promise<void> {
   const { connection, deadlineMs } = parts;
   const time = new TimeLeft(deadlineMs);
-  const patience = new TimeLeft(loginMs);
+  const loginTime = new TimeLeft(loginMs);
   const killed = new Set<number>();
   let logins: ReadonlySet<number> | null = null;
   while (true) {
     const seen = await sessionsOf(connection, time.leftMs + graceMs);
-    // Who begins to log in after this meets the lock.
+    // Any login that starts after this fails on the locked account.
     const early: ReadonlySet<number> = logins ?? new Set(loginsOf(seen));
     logins = early;
     const left = leaving(seen, { accounts, logins: early });
     if (left.length === 0) return;
     if (time.over) {
       const ids = left.map(({ sessionId }) => sessionId).join(", ");
-      throw new Error(`Cannot shut ${accounts[0]} out as sessions ${ids} do not end`);
+      throw new Error(`Cannot revoke ${accounts[0]}: sessions ${ids} are still running after KILL`);
     }
     const ending = left.filter(({ sessionId, user }) =>
-      !killed.has(sessionId) && (user !== "" || patience.over)
+      !killed.has(sessionId) && (user !== "" || loginTime.over)
     ).map(({ sessionId }) => sessionId);
     await killSessions(connection, ending, { deadlineMs: time.leftMs + graceMs });
     for (const id of ending) killed.add(id);
@@ -123,7 +123,7 @@ function loginsOf(sessions: readonly ReplicaSession[]): readonly number[] {
   return sessions.filter(({ user }) => user === "").map(({ sessionId }) => sessionId);
 }
 
-/** Sessions of these accounts, and logins of that time which may still become one. */
+/** Sessions of these accounts, and logins from before the lock that may become such sessions. */
 export function leaving(
   sessions: readonly ReplicaSession[],
   { accounts, logins }: {
@@ -147,7 +147,9 @@ async function sessionsOf(
   }));
 }
 
-/** A receiver asks for semi-sync by a variable of its session. Without a user: not yet logged in. */
+/**
+ * A receiver requests semi-sync with a user variable. A session without a user is still logging in.
+ */
 const clientSessions = "SELECT thread.PROCESSLIST_ID AS id, thread.PROCESSLIST_USER AS user, " +
   "MAX(CONVERT(variable.VARIABLE_VALUE USING utf8mb4)) AS semi " +
   "FROM performance_schema.threads AS thread LEFT JOIN " +

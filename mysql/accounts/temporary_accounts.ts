@@ -1,10 +1,9 @@
 /**
- * Accounts for a trial: the other nodes log in with one before a cluster is founded or joined, as
- * replicas will later, when a failed login would mean a failed failover.
+ * Temporary accounts for the join preflight. Before a bootstrap or a join, the other nodes log in
+ * with one, as replicas will later, when a failed login would mean a failed failover.
  *
- * Such an account has a name of its own and the password of the replicas, but no privileges. It never
- * gets into the binary log, and is dropped right after the trial: by whoever asked for it, else by this
- * agent after a while, else before the next work on the server (`sweep`).
+ * The account has a random name, the replication password and no privileges. It is never written to
+ * the binary log. The caller drops it after the test; `sweep` drops any that are left over.
  */
 
 import { type ListenAddress, readListenAddress } from "../client/listen_address.ts";
@@ -26,16 +25,16 @@ import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
 export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
   readonly statementMs: () => number;
-  /** Of the replicas. */
+  /** The replication credentials. */
   readonly replication: { readonly user: string; readonly password: string };
-  /** Runs in the one queue of changes, with facts that were read there. */
+  /** Runs in the change queue, with facts read inside it. */
   readonly changed: <T>(
     name: string,
     work: (runner: StatementRunner, facts: ServerFacts) => Promise<T>,
   ) => Promise<T>;
 }
 
-/** A server that takes part in a trial, and the account to use there. */
+/** A server to probe, and the account to use there. */
 export interface ProbedServer {
   readonly host: string;
   readonly port: number;
@@ -45,13 +44,12 @@ export interface ProbedServer {
 const prefix = "xenon_trial_";
 const anyHost = "%";
 const leftoversMax = 100;
-/** No trial takes so long. */
-const trialMsMax = 60_000;
+/** An older account is a leftover. */
+const lifetimeMs = 60_000;
 
-/** One server, as it is tried out by the others. */
 export class TemporaryAccounts {
   readonly #parts: TemporaryAccountsParts;
-  /** Of trials that go on, and when they began. */
+  /** The accounts in use, with their creation times. */
   readonly #present = new Map<string, number>();
 
   constructor(parts: TemporaryAccountsParts) {
@@ -59,8 +57,8 @@ export class TemporaryAccounts {
   }
 
   /**
-   * Makes an account and gives its name. A closed server that is a member already stays untouched, and so
-   * does an open one where that is wished: an account that is there must do, and null means that there is none.
+   * Creates an account and returns its name. A read-only member, or a writable one with `existing`,
+   * is not changed: an existing replication account is returned instead, or null if there is none.
    *
    * @throws {Error} with the reason, such as a password that the server's policy refuses.
    */
@@ -69,16 +67,16 @@ export class TemporaryAccounts {
   ): Promise<string | null> {
     const because = whyNoPassword(this.#parts.replication.password);
     if (because !== null) throw new Error(`replication.passwd: ${because}`);
-    return await this.#parts.changed("admit for a trial", async (runner, facts) => {
+    return await this.#parts.changed("create a temporary account", async (runner, facts) => {
       if (member && (facts.readOnly || existing)) return await this.#presentAccount();
       // Setting super_read_only again would have to wait for the statement that the applier is running.
       if (facts.superReadOnly && (facts.replication?.secondsBehind ?? 0) > 0) return null;
       const user = prefix + crypto.randomUUID().replaceAll("-", "").slice(0, 16);
       const account = quoteAccount(user, anyHost);
       const identified = `IDENTIFIED BY ${quoteString(this.#parts.replication.password)}`;
-      const what = "make an account with replication.passwd";
+      const what = "create a temporary account with replication.passwd";
       const create = statement(`CREATE USER ${account} ${identified}`, what, {
-        ...apart,
+        ...ownSession,
         secret: true,
       });
       await unlogged(runner, facts, [create]);
@@ -87,33 +85,36 @@ export class TemporaryAccounts {
     });
   }
 
-  /** Drops what `admit` made; anything else is left alone. */
+  /** Drops an account that `admit` created, and ignores any other. */
   async dismiss(user: string): Promise<void> {
     if (!this.#present.has(user)) return;
-    await this.#parts.changed("end a trial", (runner, facts) => drop(runner, facts, [user]));
+    await this.#parts.changed(
+      "drop a temporary account",
+      (runner, facts) => drop(runner, facts, [user]),
+    );
     this.#present.delete(user);
   }
 
-  /** Drops what an earlier agent left; to be called in the queue. */
+  /** Drops leftover accounts. Must be called in the change queue. */
   async sweep(runner: StatementRunner): Promise<void> {
     const sql = "SELECT User AS user, @@GLOBAL.super_read_only AS closed FROM mysql.user " +
       `WHERE User LIKE ${quotePrefix(prefix)} ` +
       `AND Host = ${quoteString(anyHost)} LIMIT ${leftoversMax}`;
     const rows = await this.#ask(sql);
     const users = rows.map((row) => text(row, "user"));
-    const longAgo = performance.now() - trialMsMax;
+    const longAgo = performance.now() - lifetimeMs;
     const left = users.filter((user) => (this.#present.get(user) ?? -Infinity) < longAgo);
     const superReadOnly = rows.every((row) => flag(row, "closed"));
     if (left.length > 0) await drop(runner, { superReadOnly }, left);
   }
 
-  /** Logs in at another server as this one would replicate from there. Never rejects. */
+  /** Logs in to another server as a replica would. Never rejects. */
   async visit({ host, port, user }: ProbedServer, deadlineMs: number): Promise<LoginProbeResult> {
     const { password } = this.#parts.replication;
     return await probeLogin({ host, port, user, password, deadlineMs });
   }
 
-  /** Where this server takes logins. */
+  /** The address on which this server listens. */
   door(): Promise<ListenAddress> {
     return readListenAddress((sql) => this.#ask(sql));
   }
@@ -124,7 +125,7 @@ export class TemporaryAccounts {
     const names = rows.map(({ user }) => user).filter((name) =>
       isReplicationAccount(shared, name) && isUsable(rows, name)
     );
-    // Those of members go before the one that they all shared at first.
+    // Prefer a member's account to the shared account of xenon 0.1.0.
     return names.find((name) => name !== shared) ?? names[0] ?? null;
   }
 
@@ -135,23 +136,29 @@ export class TemporaryAccounts {
   }
 }
 
-/** A session of its own, as `sql_log_bin` belongs to the session. */
-const apart = { connection: "marker" } as const;
+/** A separate connection, because `sql_log_bin` is per session. */
+const ownSession = { connection: "marker" } as const;
 
-/** A closed server refuses accounts even there: it is opened for the agent alone meanwhile. */
+/** super_read_only rejects account changes even without logging, so it is turned off meanwhile. */
 async function unlogged(
   runner: StatementRunner,
   { superReadOnly }: Pick<ServerFacts, "superReadOnly">,
   statements: readonly Statement[],
 ): Promise<void> {
-  const quiet = statement("SET SESSION sql_log_bin = 0", "leave trials out of the log", apart);
-  if (!superReadOnly) return await runner.run([quiet, ...statements]);
-  const admitAgent = "admit the agent, clients stay read-only";
-  await runner.run([statement("SET GLOBAL super_read_only = OFF", admitAgent)]);
+  const noLogging = statement(
+    "SET SESSION sql_log_bin = 0",
+    "disable binary logging for this session",
+    ownSession,
+  );
+  if (!superReadOnly) return await runner.run([noLogging, ...statements]);
+  const allowAgent = "turn super_read_only off, keeping read_only on";
+  await runner.run([statement("SET GLOBAL super_read_only = OFF", allowAgent)]);
   try {
-    await runner.run([quiet, ...statements]);
+    await runner.run([noLogging, ...statements]);
   } finally {
-    await runner.run([statement("SET GLOBAL super_read_only = ON", "close the server again")]);
+    await runner.run([
+      statement("SET GLOBAL super_read_only = ON", "turn super_read_only back on"),
+    ]);
   }
 }
 
@@ -162,6 +169,6 @@ function drop(
 ): Promise<void> {
   const names = users.map((user) => quoteAccount(user, anyHost)).join(", ");
   return unlogged(runner, facts, [
-    statement(`DROP USER IF EXISTS ${names}`, "drop the accounts of trials", apart),
+    statement(`DROP USER IF EXISTS ${names}`, "drop temporary accounts", ownSession),
   ]);
 }

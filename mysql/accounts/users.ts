@@ -1,15 +1,15 @@
 /**
- * Accounts of the operator's commands, as values that are checked first and statements afterwards.
+ * Validates the operator's account commands and turns them into statements.
  *
- * Nothing of what was typed becomes SQL text unread: names, patterns and passwords go through the one
- * quoting of `mysql/sql/quote.ts`, privileges must stand in a closed list. Accounts that the cluster itself lives
- * on are refused, and so are names that would stand in their way at the login.
+ * No input reaches SQL unchecked: names, patterns and passwords are quoted by `mysql/sql/quote.ts`,
+ * and privileges must be on a fixed list. The cluster's own accounts are refused, as are names that
+ * would shadow them at login.
  */
 
 import { type Statement, statement } from "../plans/plan.ts";
 import { hasControl, quoteAccount, quoteIdentifier, quoteString } from "../sql/quote.ts";
 
-/** Whose account: MySQL tells accounts apart by the user's name and the pattern of hosts. */
+/** MySQL identifies an account by user name and host pattern. */
 export interface AccountName {
   readonly user: string;
   /** A host, an address or a pattern such as "10.0.0.%"; "%" is any. */
@@ -40,14 +40,14 @@ export type AccountRequest =
   | AccountName & { readonly kind: "password"; readonly password: string }
   | AccountName & { readonly kind: "drop" };
 
-/** What a server has to say about it beforehand. */
+/** What must be known about the server first. */
 export interface AccountFacts {
   readonly exists: boolean;
-  /** Does the cluster itself log in with this name, as agent or as replica? */
+  /** Whether the agent or the replicas log in with this name. */
   readonly isOwn: (user: string) => boolean;
 }
 
-/** The statements of a change, and how a half-made one is taken back. */
+/** The statements of a change, and those that undo a partial one. */
 export type AccountPlan =
   | { readonly kind: "refuse"; readonly because: string }
   | {
@@ -85,7 +85,7 @@ export const normalPrivileges: readonly string[] = [
   "REPLICATION CLIENT",
 ];
 
-/** MySQL gives these on *.* only. */
+/** MySQL grants these only on *.*. */
 const globalOnly = new Set([
   "PROCESS",
   "RELOAD",
@@ -94,7 +94,7 @@ const globalOnly = new Set([
   "REPLICATION CLIENT",
 ]);
 
-/** What can be given on one table. */
+/** Privileges that can be granted on a table. */
 const ofTables = new Set([
   "ALTER",
   "CREATE",
@@ -117,7 +117,7 @@ const nameCharactersMax = 64;
 const passwordBytesMax = 256;
 
 /**
- * Splits `SELECT, insert,` into privileges of the closed list, in capitals and without repetition.
+ * Parses a list such as `SELECT, insert,` into distinct upper-case privileges.
  *
  * @throws {SyntaxError} naming what is not in the list.
  */
@@ -137,106 +137,108 @@ export function parsePrivileges(text: string): readonly string[] {
   return [...new Set(words)];
 }
 
-/** The statements of a wish, or why it is not granted. */
-export function planAccount(wish: AccountRequest, seen: AccountFacts): AccountPlan {
-  const because = nameProblem(wish, seen.isOwn) ?? passwordProblem(wish) ??
-    grantProblem(wish) ?? existenceProblem(wish, seen.exists);
+/** The statements for a request, or why it is refused. */
+export function planAccount(request: AccountRequest, seen: AccountFacts): AccountPlan {
+  const because = nameProblem(request, seen.isOwn) ?? passwordProblem(request) ??
+    grantProblem(request) ?? existenceProblem(request, seen.exists);
   if (because !== undefined) return { kind: "refuse", because };
-  const account = quoteAccount(wish.user, wish.host);
-  const shown = shownAccount(wish);
+  const account = quoteAccount(request.user, request.host);
+  const shown = shownAccount(request);
   const drop = change(`DROP USER ${account}`, `drop the account ${shown}`);
-  switch (wish.kind) {
+  switch (request.kind) {
     case "drop":
       return { kind: "run", first: drop, rest: [], undo: [] };
     case "password": {
-      const sql = `ALTER USER ${account} IDENTIFIED BY ${quoteString(wish.password)}`;
+      const sql = `ALTER USER ${account} IDENTIFIED BY ${quoteString(request.password)}`;
       const first = change(sql, `set the password of ${shown}`, { secret: true });
       return { kind: "run", first, rest: [], undo: [] };
     }
     case "create": {
-      const require = wish.requireX509 ? " REQUIRE X509" : "";
-      const sql = `CREATE USER ${account} IDENTIFIED BY ${quoteString(wish.password)}${require}`;
+      const require = request.requireX509 ? " REQUIRE X509" : "";
+      const sql = `CREATE USER ${account} IDENTIFIED BY ${quoteString(request.password)}${require}`;
       const first = change(sql, `create the account ${shown}`, { secret: true });
-      const rest = [change(grant(wish.grants, account), `grant privileges to ${shown}`)];
+      const rest = [change(grant(request.grants, account), `grant privileges to ${shown}`)];
       return { kind: "run", first, rest, undo: [drop] };
     }
   }
 }
 
-/** An account as people write it; it stands in sentences, never in SQL. */
+/** Formats an account for messages, never for SQL. */
 export function shownAccount({ user, host }: AccountName): string {
   return `"${user}"@"${host}"`;
 }
 
 function change(sql: string, what: string, options: { readonly secret?: boolean } = {}): Statement {
-  // A connection of its own: the commit waits for its acknowledgements beside the queue.
+  // A separate connection, so that waiting for acknowledgements does not block the change queue.
   return statement(sql, what, { deadline: "acknowledged", connection: "marker", ...options });
 }
 
 function grant(grants: Grants, account: string): string {
   if (grants.kind === "everything") return `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`;
   const { privileges, database, table } = grants;
-  const place = [database, table].map((name) => name === "*" ? "*" : quoteIdentifier(name));
-  return `GRANT ${privileges.join(", ")} ON ${place.join(".")} TO ${account}`;
+  const scope = [database, table].map((name) => name === "*" ? "*" : quoteIdentifier(name));
+  return `GRANT ${privileges.join(", ")} ON ${scope.join(".")} TO ${account}`;
 }
 
-function nameProblem(wish: AccountRequest, isOwn: AccountFacts["isOwn"]): string | undefined {
-  const { user, host } = wish;
+function nameProblem(request: AccountRequest, isOwn: AccountFacts["isOwn"]): string | undefined {
+  const { user, host } = request;
   if (user === "") {
-    return "the user's name is empty: such an account would catch other users' logins";
+    return "the user name is empty: an anonymous account would catch other users' logins";
   }
-  if (hasControl(user) || hasControl(host)) return "a name with a control character is a mistake";
+  if (hasControl(user) || hasControl(host)) return "the name contains a control character";
   if ([...user].length > userCharactersMax) {
-    return `the user's name has ${[...user].length} characters, the most is ${userCharactersMax}`;
+    return `the user name has ${[...user].length} characters; the maximum is ${userCharactersMax}`;
   }
   if (/[\u{10000}-\u{10ffff}]/u.test(user)) {
-    return "the server's table of accounts holds no characters beyond U+FFFF, such as emoji";
+    return "MySQL user names cannot contain characters beyond U+FFFF, such as emoji";
   }
   if (host === "") return 'the host is empty: "%" is any host';
   if (host.length > hostCharactersMax) {
-    return `the host has ${host.length} characters, the most is ${hostCharactersMax}`;
+    return `the host has ${host.length} characters; the maximum is ${hostCharactersMax}`;
   }
-  if (!/^[\x21-\x7e]+$/.test(host)) return "the host is no name, address or pattern";
-  if (user.startsWith("mysql.")) return `"${user}" belongs to the server itself`;
+  if (!/^[\x21-\x7e]+$/.test(host)) return "the host is not a valid name, address or pattern";
+  if (user.startsWith("mysql.")) return `"${user}" is reserved by MySQL`;
   if (!isOwn(user)) return undefined;
   return `the cluster itself logs in as "${user}": choose another name, or change that account in ` +
     "MySQL together with the config of every node";
 }
 
-function passwordProblem(wish: AccountRequest): string | undefined {
-  if (wish.kind === "drop") return undefined;
-  const bytes = new TextEncoder().encode(wish.password).length;
-  if (bytes === 0 && !(wish.kind === "create" && wish.requireX509)) return "the password is empty";
-  if (hasControl(wish.password)) return "the password holds a control character";
+function passwordProblem(request: AccountRequest): string | undefined {
+  if (request.kind === "drop") return undefined;
+  const bytes = new TextEncoder().encode(request.password).length;
+  if (bytes === 0 && !(request.kind === "create" && request.requireX509)) {
+    return "the password is empty";
+  }
+  if (hasControl(request.password)) return "the password contains a control character";
   if (bytes <= passwordBytesMax) return undefined;
-  return `the password has ${bytes} bytes, the most is ${passwordBytesMax}`;
+  return `the password has ${bytes} bytes; the maximum is ${passwordBytesMax}`;
 }
 
-function grantProblem(wish: AccountRequest): string | undefined {
-  if (wish.kind !== "create" || wish.grants.kind === "everything") return undefined;
-  const { database, table, privileges } = wish.grants;
+function grantProblem(request: AccountRequest): string | undefined {
+  if (request.kind !== "create" || request.grants.kind === "everything") return undefined;
+  const { database, table, privileges } = request.grants;
   if (privileges.length === 0) return "no privilege is named";
-  const strange = privileges.filter((word) => !normalPrivileges.includes(word));
-  if (strange.length > 0) return `these are no privileges: ${strange.join(", ").slice(0, 80)}`;
+  const invalid = privileges.filter((word) => !normalPrivileges.includes(word));
+  if (invalid.length > 0) return `unknown privileges: ${invalid.join(", ").slice(0, 80)}`;
   for (const [word, name] of [["database", database], ["table", table]] as const) {
     const { length } = [...name];
-    if (length === 0) return `the ${word}'s name is empty: "*" is all of them`;
+    if (length === 0) return `the ${word} name is empty: "*" is all of them`;
     if (length > nameCharactersMax) {
-      return `the ${word}'s name has ${length} characters, the most is ${nameCharactersMax}`;
+      return `the ${word} name has ${length} characters; the maximum is ${nameCharactersMax}`;
     }
-    if (hasControl(name)) return `the ${word}'s name holds a control character`;
+    if (hasControl(name)) return `the ${word} name contains a control character`;
   }
   if (database === "*" && table !== "*") return `a table without a database: name the database`;
   const wrong = database === "*"
     ? []
     : privileges.filter((word) => globalOnly.has(word) || (table !== "*" && !ofTables.has(word)));
   if (wrong.length === 0) return undefined;
-  const place = table === "*" ? "one database" : "one table";
-  return `${wrong.join(", ")} cannot be granted on ${place}`;
+  const scope = table === "*" ? "one database" : "one table";
+  return `${wrong.join(", ")} cannot be granted on ${scope}`;
 }
 
-function existenceProblem(wish: AccountRequest, exists: boolean): string | undefined {
-  const shown = shownAccount(wish);
-  if (wish.kind === "create") return exists ? `the account ${shown} exists already` : undefined;
+function existenceProblem(request: AccountRequest, exists: boolean): string | undefined {
+  const shown = shownAccount(request);
+  if (request.kind === "create") return exists ? `the account ${shown} already exists` : undefined;
   return exists ? undefined : `there is no account ${shown}`;
 }

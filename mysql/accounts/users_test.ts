@@ -68,7 +68,7 @@ Deno.test("planAccount() changes and drops an account that exists", () => {
   assert.deepEqual(sqlOf(planAccount({ kind: "drop", ...name }, taken)), ["DROP USER 'app'@'%'"]);
 });
 
-Deno.test("a statement with a password is secret, and its sentence does not name it", () => {
+Deno.test("a statement with a password is secret, and its description omits the password", () => {
   for (const wish of [creation(), { ...creation(), kind: "password" } as AccountRequest]) {
     const plan = planAccount(wish, { ...free, exists: wish.kind === "password" });
     assert.ok(plan.kind === "run" && plan.first.secret);
@@ -80,11 +80,11 @@ const refused: readonly (readonly [string, AccountRequest, RegExp])[] = [
   ["an empty name", creation({ user: "" }), /catch other users' logins/],
   ["the agent's account", creation({ user: "root", host: "10.%" }), /cluster itself logs in/],
   ["the replicas' account", { kind: "drop", user: "repl", host: "%" }, /cluster itself logs in/],
-  ["an account of the server", creation({ user: "mysql.sys" }), /belongs to the server/],
-  ["a long name", creation({ user: "ä".repeat(33) }), /33 characters, the most is 32/],
+  ["an account of the server", creation({ user: "mysql.sys" }), /reserved by MySQL/],
+  ["a long name", creation({ user: "ä".repeat(33) }), /33 characters; the maximum is 32/],
   ["an emoji", creation({ user: "app🙂" }), /beyond U\+FFFF/],
   ["an empty host", creation({ host: "" }), /"%" is any host/],
-  ["a strange host", creation({ host: "höst" }), /no name, address or pattern/],
+  ["a non-ASCII host", creation({ host: "höst" }), /not a valid name, address or pattern/],
   ["a NUL", creation({ user: "a\0b" }), /control character/],
   ["an empty password", creation({ password: "" }), /password is empty/],
   ["a long password", creation({ password: "x".repeat(257) }), /257 bytes/],
@@ -92,7 +92,7 @@ const refused: readonly (readonly [string, AccountRequest, RegExp])[] = [
   ["an empty database", creation(some("", "*")), /"\*" is all/],
   ["a global privilege", creation(some("db", "*", ["PROCESS"])), /PROCESS cannot .* one database/],
   ["a wide privilege", creation(some("db", "t", ["EVENT"])), /EVENT cannot .* one table/],
-  ["a made-up privilege", creation(some("db", "*", ["ALL, X"])), /no privileges/],
+  ["a made-up privilege", creation(some("db", "*", ["ALL, X"])), /unknown privileges/],
   ["no privilege", creation(some("db", "*", [])), /no privilege is named/],
 ];
 
@@ -104,14 +104,14 @@ for (const [name, wish, because] of refused) {
   });
 }
 
-Deno.test("planAccount() refuses to make an account twice, or to change one that is not there", () => {
+Deno.test("planAccount() refuses to create an existing account or change a missing one", () => {
   const again = planAccount(creation(), taken);
-  assert.deepEqual(again, { kind: "refuse", because: 'the account "app"@"%" exists already' });
+  assert.deepEqual(again, { kind: "refuse", because: 'the account "app"@"%" already exists' });
   const gone = planAccount({ kind: "drop", user: "app", host: "h" }, free);
   assert.deepEqual(gone, { kind: "refuse", because: 'there is no account "app"@"h"' });
 });
 
-Deno.test("parsePrivileges() takes the closed list in any case, with one comma too many", () => {
+Deno.test("parsePrivileges() accepts known privileges in any case, and a trailing comma", () => {
   assert.deepEqual(parsePrivileges("select, Create  View,SELECT,"), ["SELECT", "CREATE VIEW"]);
   assert.deepEqual(parsePrivileges(normalPrivileges.join(",")), normalPrivileges);
   for (const wrong of ["", "ALL", "SUPER", "SELECT ON *.*", "SELECT;DROP", "SELECT,,INSERT"]) {
@@ -119,7 +119,7 @@ Deno.test("parsePrivileges() takes the closed list in any case, with one comma t
   }
 });
 
-Deno.test("no name or password ends its quotes, whatever it is made of", () => {
+Deno.test("no name or password can escape its quotes", () => {
   const nasty = fc.string({ unit: fc.constantFrom(..."ab'\"\\`%_@;-# é"), minLength: 1 });
   const host = fc.string({ unit: fc.constantFrom(..."a1.%_'\"\\`"), minLength: 1 });
   let accepted = 0;

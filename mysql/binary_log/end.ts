@@ -1,7 +1,7 @@
 /**
- * The end of the binary log, asked beside the looks. The server answers this question between two
- * writes to its log only, and the commit of a large transaction is one write, which may take seconds:
- * asked on the connection of the looks, it would make a busy server look hung.
+ * Reads the binary log position on a separate connection. SHOW BINARY LOG STATUS blocks during a
+ * write to the log, and a large commit is one write that can take seconds. On the polling
+ * connection that would make a busy server look hung.
  */
 
 import { newestLogFile } from "./files.ts";
@@ -12,23 +12,23 @@ import { endOf } from "../../lib/real_clock.ts";
 
 /** The server has no binary log. */
 const noBinaryLogging = 1381;
-/** An end that is not there when the rest of a look is, and this much later, is left out of it. */
+/** A position that arrives this much later than the rest of the poll is omitted. */
 const graceMs = 100;
 /** Longer than any write to the log. */
-const askMs = 300_000;
+const queryMs = 300_000;
 
-/** Asks one question at a time. */
+/** Runs at most one query at a time. */
 export class BinaryLogEnd {
   readonly #sessions: Pick<Sessions, "get">;
-  #asking: Promise<readonly Row[]> | null = null;
-  /** The last answer: filters of the log stay as they are while a server runs. */
-  #heard: readonly Row[] | null = null;
-  #answers = 0;
-  /** A question was sent, and the server has not answered it. */
-  #waits = false;
+  #pending: Promise<readonly Row[]> | null = null;
+  /** The last result. Its filter columns do not change while the server runs. */
+  #lastRows: readonly Row[] | null = null;
+  #results = 0;
+  /** A query is pending on the server. */
+  #blocked = false;
   readonly #newestFile: (base: string) => Promise<string>;
   #measuring: Promise<void> | null = null;
-  /** How far the log was written when that was last measured; null where it cannot be. */
+  /** The newest file and its size at the last measurement; null if the files are inaccessible. */
   #written: string | null = "";
 
   constructor(sessions: Pick<Sessions, "get">, newestFile = newestLogFile) {
@@ -36,66 +36,66 @@ export class BinaryLogEnd {
     this.#newestFile = newestFile;
   }
 
-  /** Before the first answer, for which a look waits? */
+  /** True before the first result, which a poll has to wait for. */
   get unheard(): boolean {
-    return this.#heard === null;
+    return this.#lastRows === null;
   }
 
   /**
-   * The row of SHOW BINARY LOG STATUS; none where there is no log. Its file and position are left out
-   * when the answer is late, which it may be once `rest`, what else is asked meanwhile, has ended, or
-   * when there is none. The first answer is waited for: nothing is known about the server before.
+   * The row of SHOW BINARY LOG STATUS; none if binary logging is off. File and Position are null if
+   * the query fails, or is still pending shortly after `rest` (the poll's other queries) has ended.
+   * Only the first result is always waited for.
    */
   async rows(sql: string, rest: Promise<unknown>): Promise<readonly Row[]> {
-    const known = this.#heard;
-    // The answer to an older question may be older than this look.
-    if (this.#asking !== null && known !== null) return withoutEnd(known);
-    const asking = this.#asking ?? this.#ask(sql);
-    if (known === null) return await asking;
+    const known = this.#lastRows;
+    // A pending query's result may predate this poll.
+    if (this.#pending !== null && known !== null) return withoutEnd(known);
+    const pending = this.#pending ?? this.#startQuery(sql);
+    if (known === null) return await pending;
     const answered: { rows?: readonly Row[] } = {};
-    // An error leaves the end unknown: whether the server is there, the rest of the look says.
-    const heard = asking.then((rows) => void (answered.rows = rows), () => {});
-    await endOf(rest, askMs);
-    if (answered.rows === undefined) await endOf(heard, graceMs);
+    // An error leaves the position unknown. The rest of the poll shows whether the server is alive.
+    const settled = pending.then((rows) => void (answered.rows = rows), () => {});
+    await endOf(rest, queryMs);
+    if (answered.rows === undefined) await endOf(settled, graceMs);
     return answered.rows ?? withoutEnd(known);
   }
 
   /**
-   * How far the log is written, in a text that is another one once it moved, while a question waits for
-   * it; `base` is the path of its files. Null while none waits, and where the files cannot be seen. A
-   * question that could not be asked, or that the server refused, waits for nothing.
+   * While a query is pending, returns a token that changes whenever the log grows; `base` is
+   * log_bin_basename. Null if no query is pending (a failed one does not count) or the files are
+   * inaccessible.
    */
   async held(base: string): Promise<string | null> {
-    if (!this.#waits) return null;
-    // A disk that stands still may keep this waiting too: then the log has not moved either.
+    if (!this.#blocked) return null;
+    // A stalled disk can block this too, in which case the log has not grown either.
     this.#measuring ??= this.#measure(base).finally(() => this.#measuring = null);
     await endOf(this.#measuring, graceMs);
-    return this.#waits && this.#written !== null ? `${this.#answers} ${this.#written}` : null;
+    return this.#blocked && this.#written !== null ? `${this.#results} ${this.#written}` : null;
   }
 
   async #measure(base: string): Promise<void> {
     this.#written = await this.#newestFile(base).catch(() => null);
   }
 
-  #ask(sql: string): Promise<readonly Row[]> {
-    const asking = this.#answer(sql).finally(() => this.#asking = null);
-    // A late error ends the connection only, and the next question opens another one.
-    asking.catch(() => {});
-    this.#asking = asking;
-    return asking;
+  #startQuery(sql: string): Promise<readonly Row[]> {
+    const pending = this.#query(sql).finally(() => this.#pending = null);
+    // A late error only closes the connection; the next query reopens it.
+    pending.catch(() => {});
+    this.#pending = pending;
+    return pending;
   }
 
-  async #answer(sql: string): Promise<readonly Row[]> {
+  async #query(sql: string): Promise<readonly Row[]> {
     try {
       const connection = await this.#sessions.get("log");
-      this.#waits = true;
-      this.#heard = await connection.query(sql, { deadlineMs: askMs }).catch(noRowsWithoutLog);
-      this.#answers++;
-      this.#waits = false;
-      return this.#heard;
+      this.#blocked = true;
+      this.#lastRows = await connection.query(sql, { deadlineMs: queryMs }).catch(noRowsWithoutLog);
+      this.#results++;
+      this.#blocked = false;
+      return this.#lastRows;
     } catch (error) {
-      // A server that gave no answer in all that time is as late as before.
-      if (!(error instanceof DatabaseError && error.kind === "timeout")) this.#waits = false;
+      // After a timeout the log still counts as blocked.
+      if (!(error instanceof DatabaseError && error.kind === "timeout")) this.#blocked = false;
       throw error;
     }
   }

@@ -7,7 +7,7 @@ import { pause } from "../../lib/real_clock.ts";
 const sql = "SHOW BINARY LOG STATUS";
 const row = { File: "binlog.000002", Position: 900, Binlog_Do_DB: "shop" };
 
-/** A connection on which each answer comes when the test gives it. */
+/** A connection whose results the test supplies. */
 class SlowLog {
   readonly answers: PromiseWithResolvers<readonly Row[]>[] = [];
   readonly connection = {
@@ -17,9 +17,9 @@ class SlowLog {
       return answer.promise;
     },
   } as unknown as Connection;
-  /** Why there is no connection now. */
+  /** The error for the next connection attempt. */
   refusal: Error | null = null;
-  /** How far the log is written; null where its files cannot be seen. */
+  /** The newest file and its size; null if the files are inaccessible. */
   written: string | null = "100";
   readonly end = new BinaryLogEnd(
     {
@@ -34,7 +34,7 @@ class SlowLog {
     return this.end.rows(sql, rest);
   }
 
-  /** Answers a question, once it was asked. */
+  /** Supplies a query's result once it has been sent. */
   async answer(number: number, answer: readonly Row[] | Error): Promise<void> {
     while (this.answers.length < number) await pause(1);
     const asked = this.answers[number - 1];
@@ -44,7 +44,7 @@ class SlowLog {
   }
 }
 
-Deno.test("a server that writes a large commit is seen without the end of its binary log", async () => {
+Deno.test("during a large commit a poll succeeds without the binary log position", async () => {
   const log = new SlowLog();
   const first = log.rows();
   await log.answer(1, [row]);
@@ -55,14 +55,14 @@ Deno.test("a server that writes a large commit is seen without the end of its bi
   assert.deepEqual(await log.rows(), late, "the question is not asked a second time");
   assert.equal(log.answers.length, 2);
 
-  // The answer to the old question says nothing about the next look.
+  // The old query's result is not used for the next poll.
   await log.answer(2, [{ ...row, Position: 901 }]);
   const next = log.rows();
   await log.answer(3, [{ ...row, Position: 902 }]);
   assert.deepEqual(await next, [{ ...row, Position: 902 }]);
 });
 
-Deno.test("a server that dies while the rest of a look is awaited leaves no error without an owner", async () => {
+Deno.test("a server crash during a poll causes no unhandled rejection", async () => {
   const log = new SlowLog();
   const first = log.rows();
   await log.answer(1, [row]);
@@ -79,7 +79,7 @@ function failure(kind: DatabaseErrorKind): DatabaseError {
   return new DatabaseError("no", { kind, code: "X", errno: 0 });
 }
 
-Deno.test("a binary log is held while a question waits, and moves with its file and with answers", async () => {
+Deno.test("held() changes with the file size and with each result while a query is pending", async () => {
   const log = new SlowLog();
   const first = log.rows();
   await log.answer(1, [row]);
@@ -103,7 +103,7 @@ Deno.test("a binary log is held while a question waits, and moves with its file 
   assert.notEqual(await log.end.held("/db/binlog"), null, "it is as late as before");
 });
 
-Deno.test("a question about the binary log that fails leaves its end unknown, and is not late", async () => {
+Deno.test("a failed query leaves the position unknown, and the log does not count as blocked", async () => {
   const log = new SlowLog();
   const first = log.rows();
   await log.answer(1, [row]);

@@ -1,11 +1,12 @@
 /**
- * Events of a binary log file, as far as the question "could this transaction be undone?" needs them.
- * Bytes in, values out. Layout: https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_replication_binlog_event.html
+ * Parses the binary log events that a rewind needs to decide whether a transaction can be rolled
+ * back. Layout:
+ * https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_replication_binlog_event.html
  */
 
 import { type GtidSet, parse } from "../gtid.ts";
 
-/** Bytes in front of every event's own data. */
+/** The size of the common event header. */
 export const headerBytes = 19;
 /** The first bytes of a file that is not encrypted. */
 export const magic: Uint8Array = Uint8Array.of(0xfe, 0x62, 0x69, 0x6e);
@@ -26,22 +27,21 @@ export const eventType = {
 
 export interface EventHeader {
   readonly type: number;
-  /** Of the whole event, this header and a checksum included. */
+  /** The size of the whole event, including header and checksum. */
   readonly bytes: number;
 }
 
-/** One transaction's name. */
 export interface Gtid {
   /** `uuid` or `uuid:tag`. */
   readonly source: string;
   readonly number: bigint;
 }
 
-/** A statement as the log holds it, or what frames the changes of rows. */
+/** A logged statement, or the BEGIN or COMMIT around row events. */
 export interface QueryEvent {
   /** The beginning of its text. */
   readonly text: string;
-  /** A statement that InnoDB undoes as a whole, such as CREATE TABLE, carries the number for that. */
+  /** It has a DDL XID, so it is atomic DDL that InnoDB can roll back. */
   readonly undoable: boolean;
 }
 
@@ -52,23 +52,23 @@ export function readHeader(bytes: Uint8Array): EventHeader {
 
 const versionBytes = 50;
 
-/** The version of the server that wrote the file, as a Format_description event says it. */
+/** The server version in a Format_description event. */
 export function serverVersionOf(body: Uint8Array): string {
   return utf8.decode(body.subarray(2, 2 + versionBytes)).replace(/\0.*$/, "");
 }
 
 const utf8 = new TextDecoder();
 
-/** The name in a Gtid event; `body` begins behind the header. */
+/** Parses a Gtid event. `body` starts after the header. */
 export function readGtid(body: Uint8Array): Gtid {
   return { source: uuidOf(body.subarray(1, 17)), number: viewOf(body).getBigUint64(17, true) };
 }
 
 const fields = { flags: 0n, uuid: 1n, number: 2n, tag: 3n } as const;
 
-/** The same of an event that may carry a tag: numbered fields of numbers without a fixed width. */
+/** Parses a tagged Gtid event, which has numbered fields of variable-length integers. */
 export function readTaggedGtid(body: Uint8Array): Gtid {
-  const reader = new Packed(body);
+  const reader = new ByteReader(body);
   // Version, length, and the last field that a reader must know.
   for (let skipped = 0; skipped < 3; skipped++) reader.number();
   reader.expect(fields.flags);
@@ -76,19 +76,19 @@ export function readTaggedGtid(body: Uint8Array): Gtid {
   reader.expect(fields.uuid);
   const uuid = uuidOf(Uint8Array.from({ length: 16 }, () => Number(reader.number())));
   reader.expect(fields.number);
-  // Signed ones have their sign in the lowest bit.
+  // Signed integers have their sign in the lowest bit.
   const number = reader.number() >> 1n;
   reader.expect(fields.tag);
   const tag = reader.text();
   return { source: tag === "" ? uuid : `${uuid}:${tag}`, number };
 }
 
-/** What all earlier files of the log hold. */
+/** Parses a Previous_gtids event: the GTID set of all earlier files. */
 export function readPreviousGtids(body: Uint8Array): GtidSet {
   const view = viewOf(body);
   const tagged = view.getUint8(7) === 1;
   const sources = tagged ? view.getUint32(1, true) : view.getUint32(0, true);
-  const reader = new Packed(body, 8);
+  const reader = new ByteReader(body, 8);
   const parts: string[] = [];
   for (let source = 0; source < sources; source++) {
     const uuid = uuidOf(reader.bytes(16));
@@ -102,7 +102,7 @@ export function readPreviousGtids(body: Uint8Array): GtidSet {
   return parse(parts.join(","));
 }
 
-/** Bytes of each status variable of a Query event; a function where the width stands in the data. */
+/** The size of each status variable of a Query event; a function if the size is variable. */
 const statusBytes: Readonly<Record<number, number | ((rest: Uint8Array) => number)>> = {
   0: 4, // options of the session
   1: 8, // sql_mode
@@ -122,27 +122,27 @@ const statusBytes: Readonly<Record<number, number | ((rest: Uint8Array) => numbe
   19: 1, // sql_require_primary_key
   20: 1, // default_table_encryption
 };
-const undoNumber = 17;
-/** Databases that changed are not named where there are more than the log holds. */
+const ddlXidCode = 17;
+/** This count means that the changed databases were too many to list. */
 const tooManyDatabases = 254;
 const queryFixedBytes = 13;
 const textMax = 64;
 
-/** The beginning of `body` is enough: status variables and the first words. */
+/** Needs only the start of `body`: the status variables and the first words of the statement. */
 export function readQuery(body: Uint8Array): QueryEvent {
   const view = viewOf(body);
   const databaseBytes = view.getUint8(8);
   const statusEnd = queryFixedBytes + view.getUint16(11, true);
   const begin = statusEnd + databaseBytes + 1;
   const text = utf8.decode(body.subarray(begin, begin + textMax));
-  return { text, undoable: hasUndoNumber(body.subarray(queryFixedBytes, statusEnd)) };
+  return { text, undoable: hasDdlXid(body.subarray(queryFixedBytes, statusEnd)) };
 }
 
-/** False also behind a variable that is unknown: who cannot tell must not undo. */
-function hasUndoNumber(status: Uint8Array): boolean {
+/** Also false after an unknown variable, because an unverified transaction must not be rewound. */
+function hasDdlXid(status: Uint8Array): boolean {
   for (let at = 0; at < status.length;) {
     const code = status[at] ?? 0;
-    if (code === undoNumber) return true;
+    if (code === ddlXidCode) return true;
     const bytes = statusBytes[code];
     if (bytes === undefined) return false;
     at += 1 + (typeof bytes === "number" ? bytes : bytes(status.subarray(at + 1)));
@@ -172,8 +172,8 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** Reads one value after the other. */
-class Packed {
+/** A sequential reader. */
+class ByteReader {
   readonly #bytes: Uint8Array;
   #at: number;
 
@@ -182,7 +182,9 @@ class Packed {
     this.#at = at;
   }
 
-  /** A number without a fixed width: so many ones at its lower end, so many bytes follow the first. */
+  /**
+   * A variable-length integer. The trailing one bits of the first byte count the bytes that follow.
+   */
   number(): bigint {
     const first = this.#bytes[this.#at] ?? 0;
     let more = 0;
@@ -193,7 +195,7 @@ class Packed {
     return value >> BigInt(more === 8 ? 8 : more + 1);
   }
 
-  /** A number of eight bytes. */
+  /** An eight-byte integer. */
   fixed(): bigint {
     return viewOf(this.bytes(8)).getBigUint64(0, true);
   }
@@ -204,7 +206,7 @@ class Packed {
 
   bytes(count: number): Uint8Array {
     const end = this.#at + count;
-    if (end > this.#bytes.length) throw new SyntaxError("Cannot read an event that ends too early");
+    if (end > this.#bytes.length) throw new SyntaxError("Cannot read a truncated binary log event");
     const read = this.#bytes.subarray(this.#at, end);
     this.#at = end;
     return read;
@@ -212,6 +214,6 @@ class Packed {
 
   expect(field: bigint): void {
     const found = this.number();
-    if (found !== field) throw new SyntaxError(`Cannot read an event: field ${found} of a GTID`);
+    if (found !== field) throw new SyntaxError(`Unexpected field ${found} in a GTID event`);
   }
 }

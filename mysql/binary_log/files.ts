@@ -1,22 +1,22 @@
-/** The files of a binary log, seen from outside: the server need not answer for it. */
+/** Inspects the binary log files directly, which works even if the server does not respond. */
 import { isLaterLog } from "./name.ts";
 
 /**
- * The newest file of the log, and how long it is now. The server counts its writes too, in
- * performance_schema, but only where nobody has switched that off, or a part of it.
+ * The name and size of the newest file. performance_schema also counts the writes, but its
+ * instruments may be disabled.
  *
  * @param base the path of the files without their numbers, as in `log_bin_basename`.
- * @throws {Error} where they are not there, or this process may not look.
+ * @throws {Error} if the files are missing or inaccessible.
  */
 export async function newestLogFile(base: string): Promise<string> {
   const slash = base.lastIndexOf("/") + 1;
-  const [folder, stem] = [base.slice(0, slash), `${base.slice(slash)}.`];
+  const [directory, stem] = [base.slice(0, slash), `${base.slice(slash)}.`];
   let newest = "";
-  for await (const { name } of Deno.readDir(folder)) {
+  for await (const { name } of Deno.readDir(directory)) {
     const isLog = name.startsWith(stem) && /^\d+$/.test(name.slice(stem.length));
     if (isLog && isLaterLog(name, newest)) newest = name;
   }
   if (newest === "") throw new Error(`Cannot find the files of the binary log ${base}`);
-  const { size } = await Deno.stat(`${folder}${newest}`);
+  const { size } = await Deno.stat(`${directory}${newest}`);
   return `${newest}:${size}`;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { newestLogFile } from "./files.ts";
 
-Deno.test("newestLogFile() tells the length of the file with the highest number", async () => {
+Deno.test("newestLogFile() returns the size of the file with the highest number", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "xenon-log-" });
   const write = (name: string, text: string) => Deno.writeTextFileSync(`${folder}/${name}`, text);
   try {

@@ -1,19 +1,19 @@
-/** The relay log of a server: where it stands, and whether what was received can still be read from it. */
+/** Detects a relay log that is corrupt, missing or was reset. */
 import { applierHasFailed, type ReplicationFacts, type ServerFacts } from "../facts/facts.ts";
 import { contains, parse } from "../gtid.ts";
 
 /**
- * The applier found something that is no event, or no file where it had stopped: a loss of power, a disk, or
- * somebody's hands took a piece of the relay log.
+ * Applier errors for a corrupt or missing relay log, as after a power loss, a disk fault or a
+ * manual deletion.
  */
 const unreadable: readonly number[] = [1594, 1872, 13117, 13121, 13124];
 
-/** Why the server cannot read what it received any more; null when it can. */
+/** Why the server can no longer read its relay log, or null. */
 export function relayLogLost({ relayLogBase, replication }: ServerFacts): string | null {
   if (replication === null) return null;
   if (replication.relayLogSpace === 0) {
     const log = nameOf(relayLogBase);
-    return `its relay log ${log} does not go on where it had read ${replication.relayLogFile}`;
+    return `its relay log ${log} does not contain ${replication.relayLogFile}, which it was reading`;
   }
   return isTorn(replication)
     ? `its relay log cannot be read (error ${replication.applierErrorNumber})`
@@ -25,8 +25,8 @@ function isTorn(replication: ReplicationFacts): boolean {
 }
 
 /**
- * Did somebody empty the relay log between these two looks at one run of a server? Once all is applied and
- * nothing comes, that costs nothing: the agent does it itself when it changes the source.
+ * Whether the relay log was reset between two polls of one mysqld process. That is ignored if it
+ * was fully applied and the receiver was stopped, as when the agent changes the source.
  */
 export function relayLogEmptied(before: ServerFacts, now: ServerFacts): boolean {
   const received = parse(before.received);

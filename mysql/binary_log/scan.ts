@@ -1,7 +1,7 @@
 /**
- * Runs through a binary log: which transactions it holds, and where the last ones begin. A file may have
- * twenty million events, and a dead leader's server starts only after this, so nearly all of them cost no
- * more than a look at their header. Pure: the file comes in piece by piece.
+ * Scans a binary log file for its GTID set and the offsets of its last transactions. A file can
+ * have twenty million events, and a crashed primary restarts only after the scan, so for most
+ * events only the header is read. The caller supplies the file in chunks.
  */
 
 import {
@@ -16,9 +16,9 @@ import {
 import type { Gtid } from "./events.ts";
 import { emptySet, type GtidSet, parse, union } from "../gtid.ts";
 
-/** Waiting commits hold a connection each, so more than these cannot wait. */
+/** Each waiting commit holds a connection, so there cannot be more than this. */
 const lastMax = 20_000;
-/** Greater numbers are not exact. */
+/** Larger numbers lose precision. */
 const exactMax = 2 ** 52;
 /** In the header of the first event. MySQL clears it when it closes the file, and after crash recovery. */
 const inUseFlag = 0x1;
@@ -30,13 +30,13 @@ export class LogScan {
   #closed = false;
   #version = "";
   #before: GtidSet = emptySet;
-  /** Numbers of each source, joined where they follow one another. */
+  /** The GTID intervals of each source. */
   readonly #sources = new Map<string, { first: bigint; last: bigint }[]>();
   readonly #run = new Run();
   readonly #begins = new Float64Array(lastMax);
   #transactions = 0;
 
-  /** Where the next event begins, which is the end of what is whole once `read` says so. */
+  /** The offset of the next event; after the scan, the end of the last complete event. */
   get at(): number {
     return this.#at;
   }
@@ -46,17 +46,17 @@ export class LogScan {
     return this.#version;
   }
 
-  /** Where the events end that every reader needs: the format, and what came before. */
+  /** The end of the Format_description and Previous_gtids events. */
   get headEnd(): number {
     return this.#headEnd;
   }
 
-  /** The server closed or recovered this file: none of its transactions is only prepared. */
+  /** The server closed or recovered this file, so all of its transactions are committed. */
   get closed(): boolean {
     return this.#closed;
   }
 
-  /** Where so many last transactions begin, or as many of them as there are; the end for none. */
+  /** The offset of the last `transactions` transactions, or of as many as exist; `at` for none. */
   beginOf(transactions: number): number {
     const count = Math.min(transactions, this.#transactions, lastMax);
     return count === 0
@@ -65,8 +65,8 @@ export class LogScan {
   }
 
   /**
-   * Reads the events that lie in `piece`, which begins at `at`, of a file of `size` bytes. False at the
-   * end of the log: a crash may leave the beginning of an event, which the server removes.
+   * Reads the events in `piece`, which starts at offset `at` of a file of `size` bytes. Returns
+   * false at the end of the log. A crash may leave a partial event there, which the server removes.
    */
   read(piece: Uint8Array, size: number): boolean {
     const view = new DataView(piece.buffer, piece.byteOffset, piece.byteLength);
@@ -76,13 +76,13 @@ export class LogScan {
       const bytes = view.getUint32(offset + 9, true);
       if (bytes < headerBytes || from + offset + bytes > size) return false;
       const type = view.getUint8(offset + 4);
-      if (telling[type] === 1) {
+      if (parsedTypes[type] === 1) {
         if (type === eventType.formatDescription) {
           this.#closed = (view.getUint16(offset + 17, true) & inUseFlag) === 0;
         }
-        // The next piece begins with it.
+        // The event is read with the next chunk.
         if (offset + bytes > piece.length && offset > 0) return true;
-        if (type !== eventType.gtid || !this.#run.goesOn(view, offset + headerBytes)) {
+        if (type !== eventType.gtid || !this.#run.accepts(view, offset + headerBytes)) {
           this.#note(type, piece.subarray(offset + headerBytes, offset + bytes));
         }
         if (type === eventType.gtid || type === eventType.taggedGtid) {
@@ -96,7 +96,7 @@ export class LogScan {
     return offset > 0 && this.#at + headerBytes <= size;
   }
 
-  /** Everything that the log holds, the files before this one included. */
+  /** The GTID set of this file and all earlier ones. */
   held(): GtidSet {
     this.#endRun();
     const parts = [...this.#sources].flatMap(([source, intervals]) =>
@@ -141,8 +141,8 @@ export class LogScan {
   }
 }
 
-/** Types of events that tell something here; 1 for each. */
-const telling = new Uint8Array(256);
+/** 1 for each event type that the scan parses. */
+const parsedTypes = new Uint8Array(256);
 for (
   const type of [
     eventType.formatDescription,
@@ -152,12 +152,12 @@ for (
     eventType.gtid,
     eventType.taggedGtid,
   ]
-) telling[type] = 1;
+) parsedTypes[type] = 1;
 
-/** Transactions of one source that follow one another: each is compared with the one before, and no more. */
+/** A fast path for consecutive GTIDs of one source: each is only compared with the previous one. */
 class Run {
   source = "";
-  /** The source as the log has it, in four pieces. */
+  /** The source UUID as four 32-bit words. */
   readonly #words = new Uint32Array(4);
   #next = 0;
 
@@ -174,8 +174,8 @@ class Run {
     this.#next = number < exactMax ? Number(number) + 1 : 0;
   }
 
-  /** Is the event at `at` the next transaction? Then it is taken in. */
-  goesOn(view: DataView, at: number): boolean {
+  /** Accepts the event at `at` if it has the next GTID. */
+  accepts(view: DataView, at: number): boolean {
     const number = view.getUint32(at + 21, true) * 2 ** 32 + view.getUint32(at + 17, true);
     if (number !== this.#next || number === 0 || number >= exactMax) return false;
     const words = this.#words;

@@ -7,7 +7,7 @@ import { formatLine, parse } from "../gtid.ts";
 const uuid = "11111111-1111-1111-1111-111111111111";
 const other = "22222222-2222-2222-2222-222222222222";
 
-Deno.test("LogScan tells everything that the log holds, earlier files included", () => {
+Deno.test("LogScan returns the GTID set, including earlier files", () => {
   const before = [`${uuid}:1-3`, `${other}:1-9`];
   const gtids = fc.array(
     fc.tuple(fc.constantFrom(uuid, other), fc.integer({ min: 10, max: 30 })),
@@ -21,7 +21,7 @@ Deno.test("LogScan tells everything that the log holds, earlier files included",
   }));
 });
 
-Deno.test("LogScan ends where a crash left a piece of an event", () => {
+Deno.test("LogScan stops at a partial event left by a crash", () => {
   const transactions = [{ gtid: `${uuid}:1`, ends: "innodb" }] as const;
   const bytes = fakeBinaryLog({ transactions });
   const scan = scanned(bytes.subarray(0, bytes.length - 1), 900);

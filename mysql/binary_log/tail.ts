@@ -1,9 +1,10 @@
 /**
- * The end of a dead server's binary log: which transactions of it the cluster went on without, and
- * whether the next start would undo them once they are cut off. Pure: events come in one by one.
+ * Decides whether unacknowledged transactions at the end of a crashed server's binary log can be
+ * rewound.
  *
- * A commit that waits for its acknowledgement is in the binary log and only prepared in InnoDB. A start
- * commits what the log holds and rolls back what it lacks.
+ * A commit that waits for its acknowledgement is in the binary log, but only prepared in InnoDB.
+ * Crash recovery commits prepared transactions that are in the log and rolls back the others, so
+ * truncating the log undoes them.
  */
 
 import {
@@ -29,33 +30,33 @@ import {
 /** One transaction near the end of the file. */
 export interface LoggedTransaction {
   readonly gtid: Gtid;
-  /** Where it begins in the file. */
+  /** Its offset in the file. */
   readonly at: number;
-  /** Why the next start would not undo it; null when it would. */
+  /** Why crash recovery would not roll it back; null if it would. */
   readonly firm: string | null;
 }
 
-/** How a file ends. */
+/** The tail of a file. */
 export interface LogEnd {
-  /** The last transactions, in their order; no fewer than were asked for, unless there are none more. */
+  /** The last transactions in order: at least as many as requested, if the file has them. */
   readonly last: readonly LoggedTransaction[];
-  /** The server closed or recovered this file: none of its transactions is only prepared. */
+  /** The server closed or recovered this file, so all of its transactions are committed. */
   readonly closed: boolean;
 }
 
-/** Events within a transaction: rows, their tables, statements and what those need. */
+/** Event types that occur inside a transaction: rows, table maps and statement context. */
 const inside: ReadonlySet<number> = new Set(
   [5, 9, 13, 14, 17, 18, 19, 23, 24, 25, 28, 29, 30, 31, 32, 39],
 );
 const unfinished = "it is not complete";
 
-/** Reads the last transactions of a file event by event, from the beginning of one of them on. */
+/** Reads the tail event by event, starting at a transaction boundary. */
 export class TailReader {
   readonly last: { gtid: Gtid; at: number; firm: string | null }[] = [];
-  /** Events of the newest transaction behind its name. */
+  /** The number of events since the last GTID event. */
   #events = 0;
 
-  /** `body` may be cut after some kilobytes. */
+  /** `body` may be truncated to a few kilobytes. */
   read(header: EventHeader, body: Uint8Array, at: number): void {
     switch (header.type) {
       case eventType.stop:
@@ -68,7 +69,7 @@ export class TailReader {
     }
     const transaction = this.last.at(-1);
     if (transaction === undefined) return;
-    // Between BEGIN and COMMIT nothing was changed: the agent commits such ones.
+    // An empty transaction, such as the agent commits.
     const empty = this.#events++ === 1 && header.type === eventType.query &&
       commit.test(readQuery(body).text);
     transaction.firm = empty ? null : firmAfter(transaction.firm, header, body);
@@ -80,7 +81,7 @@ export class TailReader {
   }
 }
 
-/** What is known of a transaction after one more of its events. */
+/** Updates `firm` for one more event. */
 function firmAfter(firm: string | null, header: EventHeader, body: Uint8Array): string | null {
   if (firm !== null && firm !== unfinished) return firm;
   switch (header.type) {
@@ -95,7 +96,7 @@ function firmAfter(firm: string | null, header: EventHeader, body: Uint8Array): 
   return inside.has(header.type) ? firm : `it has an event of the unknown type ${header.type}`;
 }
 
-/** Behind a short text stands the checksum of its event. */
+/** Not anchored at the end, because the event's checksum follows a short statement. */
 const frame = /^(BEGIN|XA START |XA END |SAVEPOINT |ROLLBACK TO )/;
 const commit = /^COMMIT/;
 
@@ -104,27 +105,29 @@ function afterQuery({ text, undoable }: ReturnType<typeof readQuery>): string | 
   if (frame.test(text)) return unfinished;
   if (/^XA /.test(text)) return "it ends an XA transaction";
   return commit.test(text)
-    ? "it changed a table that no engine undoes, such as one of MyISAM"
-    : "it is a statement that no engine undoes";
+    ? "it changed a non-transactional table, such as a MyISAM table"
+    : "it is a non-transactional statement";
 }
 
-/** What is to be done with the end of the file. */
+/** The decision about truncating the file. */
 export type Cut =
   | { readonly kind: "nothing" }
-  /** Everything from `at` on goes: exactly `gtids`. */
+  /** Truncate at `at`, which removes exactly `gtids`. */
   | { readonly kind: "cut"; readonly at: number; readonly gtids: GtidSet }
   | { readonly kind: "refused"; readonly because: string };
 
 /**
- * Decides about `extra`, what the cluster went on without: all of it must be one unbroken end of the file
- * and be undone by the next start, else nothing is touched. What stands among it and is of `idle`, such as
- * markers of terms, goes with it.
+ * Decides about `extra`, the transactions that the cluster lacks. They must all be at the end of
+ * the file and be rolled back by crash recovery, or nothing is changed. Interleaved transactions of
+ * `idle`, such as term markers, are removed with them.
  */
 export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cut {
   if (isEmpty(extra)) return { kind: "nothing" };
   const refused = (because: string): Cut => ({ kind: "refused", because });
   if (end.closed) {
-    return refused("the server had closed its binary log or recovered it, so all is committed");
+    return refused(
+      "the server closed or recovered its binary log, so every transaction is committed",
+    );
   }
   const backwards: LoggedTransaction[] = [];
   let missing = Number(count(extra));
@@ -136,10 +139,10 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
   }
   if (missing > 0) {
     const what = plural(Number(count(extra)), "transaction");
-    return refused(`the ${what} that only this server has are not the last of its binary log`);
+    return refused(`its ${what} that the primary lacks are not at the end of its binary log`);
   }
   const tail = backwards.toReversed();
-  // The server itself removes a piece of a transaction that the log ends with.
+  // Crash recovery removes a partial last transaction anyway.
   const firm = tail.find((one, index) =>
     one.firm !== null && !(one.firm === unfinished && index === tail.length - 1)
   );

@@ -7,23 +7,23 @@ const uuid = "11111111-1111-1111-1111-111111111111";
 const other = "22222222-2222-2222-2222-222222222222";
 const marker = "cccccccc-cccc-cccc-cccc-cccccccccccc";
 
-Deno.test("cutOf() takes the unbroken end that nobody else has, and nothing of it else", () => {
+Deno.test("cutOf() truncates only a contiguous tail of errant transactions", () => {
   const all = [logged(4), logged(5), logged(6, "ddl")];
   assert.deepEqual(cut(all, ""), "nothing");
   assert.deepEqual(cut(all, `${uuid}:6`), `${uuid}:6 at 3`);
   assert.deepEqual(cut(all, `${uuid}:5-6`), `${uuid}:5-6 at 2`);
-  // The server removes a piece of a transaction by itself.
+  // Crash recovery removes a partial transaction anyway.
   assert.deepEqual(cut([...all, logged(7, "torn")], `${uuid}:6-7`), `${uuid}:6-7 at 3`);
-  // The agent commits transactions that change nothing, and markers of terms.
+  // The agent commits empty transactions and term markers.
   assert.deepEqual(cut([...all, logged(7, "empty")], `${uuid}:6-7`), `${uuid}:6-7 at 3`);
   const marked = [...all, { gtid: `${marker}:3`, ends: "empty" }, logged(7)] as const;
   assert.deepEqual(cut(marked, `${uuid}:6-7`), `${uuid}:6-7,${marker}:3 at 3`);
   assert.deepEqual(cut(marked, `${uuid}:7`), `${uuid}:7 at 5`);
   for (
     const [extra, transactions, because] of [
-      [`${uuid}:5`, all, /not the last of its binary log/],
-      [`${uuid}:2-6`, all, /not the last of its binary log/],
-      [`${uuid}:6,${other}:1`, all, /not the last of its binary log/],
+      [`${uuid}:5`, all, /not at the end of its binary log/],
+      [`${uuid}:2-6`, all, /not at the end of its binary log/],
+      [`${uuid}:6,${other}:1`, all, /not at the end of its binary log/],
       [`${uuid}:6-7`, [...all, logged(7, "firm")], /:7 cannot be undone: .*MyISAM/],
       [`${uuid}:6-7`, [...all, logged(7, "firmDdl")], /:7 cannot be undone/],
       [`${uuid}:6-8`, [...all, logged(7, "torn"), logged(8)], /:7 cannot be undone: .*complete/],
@@ -31,11 +31,11 @@ Deno.test("cutOf() takes the unbroken end that nobody else has, and nothing of i
   ) assert.match(cut(transactions, extra), because);
 });
 
-Deno.test("cutOf() touches no log that its server has closed: all of it is committed", () => {
+Deno.test("cutOf() refuses a log that the server closed", () => {
   const bytes = fakeBinaryLog({ transactions: [logged(4)], closed: true });
   assert.match(
     shown(cutOf(endOfLog(bytes), parse(`${uuid}:4`)), []),
-    /had closed its binary log/,
+    /closed or recovered its binary log/,
   );
 });
 

@@ -1,4 +1,4 @@
-/** What a transaction did, judged by its events as SHOW BINLOG EVENTS prints them. Pure. */
+/** Classifies an errant transaction by its events in SHOW BINLOG EVENTS. */
 
 /** One row of SHOW BINLOG EVENTS. */
 export interface LogEvent {

@@ -21,7 +21,7 @@ Deno.test("maintenance statements and empty transactions are harmless", () => {
   for (const events of all) assert.equal(classify(...events).kind, "harmless", events.join());
 });
 
-Deno.test("what only looks harmless, or was not read whole, counts as data", () => {
+Deno.test("a transaction that only looks harmless, or was read in part, counts as data", () => {
   const all = [
     ["/* FLUSH */ DROP TABLE t"],
     ["/*!50000 DROP TABLE t, */ flush "],
@@ -35,7 +35,7 @@ Deno.test("what only looks harmless, or was not read whole, counts as data", () 
   for (const events of all) assert.equal(classify(...events).kind, "data", events.join());
 });
 
-Deno.test("an emptying is of the class memory only for a MEMORY table", () => {
+Deno.test("an implicit DELETE is classified as memory only for a MEMORY table", () => {
   assert.equal(classify(`TRUNCATE TABLE \`d\`.\`m\`${generated}`).kind, "memory");
   assert.equal(classify("BEGIN", "DELETE FROM `d`.`m`", "COMMIT").kind, "memory");
   assert.equal(classify(`TRUNCATE TABLE \`d\`.\`t\`${generated}`).kind, "data");

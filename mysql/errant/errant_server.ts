@@ -1,4 +1,6 @@
-/** What an agent asks of its server about errant transactions. All of it runs beside the queue of changes. */
+/**
+ * Queries and repairs for errant transactions on the local server. They bypass the change queue.
+ */
 import { magic } from "../binary_log/events.ts";
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -23,12 +25,11 @@ export interface ErrantServerParts {
   readonly unfenced: () => AbortSignal;
 }
 
-/** One page of the binary log, from a busy disk. */
+/** Timeout for one page of binary log events on a busy disk. */
 const readMs = 60_000;
-/** One commit with its acknowledgement. */
+/** Timeout for one commit, including its acknowledgement. */
 const commitMs = 3_000;
 
-/** One server, as the source or the recipient of errant transactions. */
 export class ErrantServer {
   readonly checksums: TableChecksums;
   readonly #parts: ErrantServerParts;
@@ -38,7 +39,10 @@ export class ErrantServer {
     this.checksums = new TableChecksums(parts.sessions);
   }
 
-  /** Searches the binary log. Returns MySQL's error if it refuses, and rejects if it does not answer. */
+  /**
+   * Searches the binary log. Returns MySQL's error message, if any; rejects if the server does not
+   * respond.
+   */
   search(request: Omit<LogSearch, "ask">): Promise<string | null> {
     return this.#connected(async (connection) => {
       const ask = async (sql: string) =>
@@ -53,7 +57,10 @@ export class ErrantServer {
     });
   }
 
-  /** When each was written, as an ISO time. Only the file tells, so it is null if that is encrypted or not readable. */
+  /**
+   * Each transaction's time in ISO format, read from the file; null if that is encrypted or
+   * unreadable.
+   */
   async times(found: readonly FoundTransaction[]): Promise<readonly (string | null)[]> {
     const base = text(await this.#row("SELECT @@GLOBAL.log_bin_basename AS base"), "base");
     const directory = base.slice(0, base.lastIndexOf("/"));

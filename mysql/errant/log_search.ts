@@ -28,7 +28,7 @@ export interface LogSearch {
 }
 
 const pageEvents = 2_000;
-/** The end of a transaction, besides the next GTID. */
+/** Events other than the next GTID that end a transaction. */
 const ends = /^(?:Rotate|Stop|Anonymous_Gtid)$/;
 
 /** Calls `found` for each wanted transaction that the log still has. */

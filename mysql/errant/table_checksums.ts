@@ -37,7 +37,7 @@ const systemSchemas = ["mysql", "sys", "information_schema", "performance_schema
 /** ER_BAD_DB_ERROR and ER_NO_SUCH_TABLE. */
 const missingErrors = [1049, 1146];
 
-/** Reads checksums on connections of their own. */
+/** Reads checksums on separate connections. */
 export class TableChecksums {
   readonly #sessions: Sessions;
   #unlock = () => {};

@@ -1,4 +1,4 @@
-/** Tables outside InnoDB: replication is not crash-safe for them, and CLONE leaves them empty. Pure. */
+/** Non-InnoDB tables: replication is not crash-safe for them, and CLONE leaves them empty. */
 import { quoteIdentifier } from "../sql/quote.ts";
 
 export interface TableName {
@@ -19,7 +19,7 @@ export const outsideInnodb = "TABLE_TYPE = 'BASE TABLE' " +
   "AND UPPER(ENGINE) NOT IN ('INNODB', 'PERFORMANCE_SCHEMA', 'BLACKHOLE', 'FEDERATED') " +
   "AND NOT (TABLE_SCHEMA = 'mysql' AND TABLE_NAME IN ('general_log', 'slow_log'))";
 
-/** The name as a statement needs it. */
+/** The quoted name for SQL. */
 export function quoteTable({ schema, name }: TableName): string {
   return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
 }

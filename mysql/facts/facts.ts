@@ -1,8 +1,8 @@
 /**
- * What one look at a server found, as one snapshot: the only thing that plans and decisions see.
+ * `ServerFacts`: the snapshot of a server that one poll produces, and the only input of the plans.
  *
- * `queries.ts` has the SQL texts, `readFacts` turns their rows, of which nothing is believed, into
- * `ServerFacts`. The four queries together take about 4 ms on an idle server.
+ * `queries.ts` has the SQL, and `readFacts` validates and decodes the rows. The four queries take
+ * about 4 ms together on an idle server.
  */
 
 import type { Dialect, SemiSyncNames } from "../sql/dialect.ts";
@@ -21,22 +21,28 @@ import {
 } from "../sql/rows.ts";
 import { parseVersion, type Version } from "../version.ts";
 
-/** One look at a server. GTID sets are text as the server printed it, except `owned`. */
+/** GTID sets are in the server's own format, except `owned`. */
 export interface ServerFacts {
   readonly version: Version;
   readonly serverUuid: string;
   readonly serverId: number;
-  /** GTIDs that are committed; a commit that still waits for its acknowledgement is left out. */
+  /** `gtid_executed`. It excludes commits that are waiting for an acknowledgement. */
   readonly executed: string;
-  /** GTIDs that running sessions hold now, above all commits that wait for their acknowledgement. */
+  /**
+   * `gtid_owned`: GTIDs of running transactions, including commits that wait for an
+   * acknowledgement.
+   */
   readonly owned: string;
   /** GTIDs that the receiver wrote to the relay log; empty without replication. */
   readonly received: string;
   readonly purged: string;
-  /** Path of the files of the relay log, without their numbers; "" without one. */
+  /** `relay_log_basename`; "" if there is none. */
   readonly relayLogBase: string;
   readonly readOnly: boolean;
-  /** True also while a request for it still hangs: closed for certain only when readOnly is true too. */
+  /**
+   * Also true while the SET is pending. Writes are certainly blocked only if `readOnly` is true
+   * too.
+   */
   readonly superReadOnly: boolean;
   readonly offlineMode: boolean;
   readonly gtidMode: string;
@@ -45,37 +51,36 @@ export interface ServerFacts {
   readonly logReplicaUpdates: boolean;
   /** Names of the filters found, such as "Replicate_Do_DB"; empty when nothing is filtered. */
   readonly filters: readonly string[];
-  /** Channels other than the default one: replication from several sources, or group replication. */
+  /** Non-default channels: multi-source replication or Group Replication. */
   readonly otherChannels: readonly string[];
   readonly semiSyncSource: SemiSyncSourceFacts;
   readonly semiSyncReplica: SemiSyncReplicaFacts;
   readonly replication: ReplicationFacts | null;
   readonly durability: DurabilityFacts;
   readonly performanceSchema: boolean;
-  /** How many bytes of its connection attributes a session may show others. */
+  /** `performance_schema_session_connect_attrs_size`. */
   readonly connectAttributesBytes: number;
-  /** Without a slash at its end. */
+  /** `datadir` without a trailing slash. */
   readonly dataFolder: string;
   readonly lowerCaseTableNames: number;
-  /** What the server runs at each login of an ordinary account; "" for nothing. */
+  /** `init_connect`; "" if unset. */
   readonly initConnect: string;
   /** 1 for errors only, 2 with warnings, 3 with notes. */
   readonly logErrorVerbosity: number;
-  /** How long each group of commits waits before its sync. */
+  /** `binlog_group_commit_sync_delay`. */
   readonly commitDelayMicros: number;
   readonly privileges: PrivilegeFacts;
-  /** The end of the binary log, null when it is off or not known now. */
+  /** The binary log position; null if binary logging is off or the position is unknown. */
   readonly binlogEnd: { readonly file: string; readonly position: number } | null;
   /**
-   * While the server does not say that end, as something holds its binary log: how far that is written,
-   * in a text that is another one as soon as it moved. Null while nothing holds it, and where nobody can
-   * tell how far it is written.
+   * While the position query is blocked, a token that changes whenever the binary log grows. Null
+   * if it is not blocked or the files are inaccessible.
    */
   readonly binlogHeld: string | null;
   readonly uptimeSeconds: number;
-  /** When this run of the server began, in Unix seconds. */
+  /** When mysqld started, in Unix seconds. */
   readonly startedAt?: number;
-  /** Left out where nothing tracks the replication threads. */
+  /** Absent if the replication threads are not tracked. */
   readonly operator?: OperatorHolds;
 }
 
@@ -90,7 +95,7 @@ export interface OperatorHolds {
   readonly delaySeconds: number;
 }
 
-/** The source half of semi-synchronous replication; the settings are defaults when not installed. */
+/** Semi-sync on the source side. The settings are defaults if the plugin is not installed. */
 export interface SemiSyncSourceFacts {
   readonly installed: boolean;
   readonly words: SemiSyncNames;
@@ -104,10 +109,13 @@ export interface SemiSyncSourceFacts {
   readonly waitSessions: number;
 }
 
-/** The replica half. `status` says whether the running receiver acknowledges, `enabled` what the next one will do. */
+/**
+ * Semi-sync on the replica side. `status` applies to the running receiver, `enabled` to its next
+ * start.
+ */
 export interface SemiSyncReplicaFacts {
   readonly installed: boolean;
-  /** Whose names it has; left out where they are of the same kind as the source half's. */
+  /** The spelling of its variables; absent if it matches the source plugin's. */
   readonly words?: SemiSyncNames;
   readonly enabled: boolean;
   readonly status: boolean;
@@ -126,9 +134,9 @@ export interface ReplicationFacts {
   readonly receiverErrorNumber: number;
   readonly applierError: string;
   readonly applierErrorNumber: number;
-  /** What the worker said that stopped it, where there are several; "" otherwise. */
+  /** The error of the parallel worker that stopped the applier; otherwise "". */
   readonly workerError: string;
-  /** Null while the server does not know. */
+  /** Null if unknown. */
   readonly secondsBehind: number | null;
   /** The delay that SOURCE_DELAY asks for. */
   readonly delaySeconds: number;
@@ -140,39 +148,39 @@ export interface ReplicationFacts {
   readonly relaySourceLogFile: string;
   /** The file that the applier reads. */
   readonly relayLogFile: string;
-  /** The bytes of all files; 0 when the server did not find the one that the applier read. */
+  /** Relay_Log_Space; 0 if the server did not find the file that the applier was reading. */
   readonly relayLogSpace: number | null;
 }
 
-/** What was received and not applied. Of a transaction that came only in part nothing counts as received. */
+/** Received but unapplied transactions. A partially received one does not count. */
 export function unapplied({ received, executed }: ServerFacts): GtidSet {
   return subtract(parse(received), parse(executed));
 }
 
-/** The coordinator stopped because a worker was ended from outside; a start clears it. */
-const workerEnded = 1756;
+/** The coordinator stopped because a worker was killed. A start clears the error. */
+const workerKilled = 1756;
 
 /**
- * Did the applier stop with an error of its own? One without a number was stopped by somebody; one that
- * a promotion ended in the middle of a half-received transaction starts again as if nothing had been.
+ * Whether the applier stopped on an error. A manual stop has no error number, and an applier that a
+ * promotion killed in a partial transaction restarts normally.
  */
 export function applierHasFailed(replication: ReplicationFacts): boolean {
   const { applier, applierErrorNumber } = replication;
-  return applier === "stopped" && applierErrorNumber !== 0 && applierErrorNumber !== workerEnded;
+  return applier === "stopped" && applierErrorNumber !== 0 && applierErrorNumber !== workerKilled;
 }
 
 /**
- * Errors of an applier that may be gone later: no space left (1021, 1026, 1030, 1114), no memory (1037,
- * 1041), or a lock that a local session held (1205, 1213). Numbers of the server's error reference.
+ * Transient applier errors: no disk space (1021, 1026, 1030, 1114), no memory (1037, 1041), or a
+ * lock held by a local session (1205, 1213).
  */
-const passing: readonly number[] = [1021, 1026, 1030, 1037, 1041, 1114, 1205, 1213];
+const transientErrors: readonly number[] = [1021, 1026, 1030, 1037, 1041, 1114, 1205, 1213];
 
-/** Did the applier stop for want of something that may be there later? */
+/** Whether the applier stopped on a transient error. */
 export function applierMayResume(replication: ReplicationFacts): boolean {
-  return applierHasFailed(replication) && passing.includes(replication.applierErrorNumber);
+  return applierHasFailed(replication) && transientErrors.includes(replication.applierErrorNumber);
 }
 
-/** Settings that decide what a crash leaves. */
+/** Settings that determine what survives a crash. */
 export interface DurabilityFacts {
   readonly syncBinlog: number;
   readonly flushLogAtTrxCommit: number;
@@ -182,13 +190,13 @@ export interface DurabilityFacts {
   readonly skipReplicaStart: boolean | null;
 }
 
-/** Rows of one look as the driver gave them. A binary log query refused (1381, log off) counts as no rows. */
+/** The raw rows of one poll. Error 1381 (binary logging is off) counts as no rows. */
 export type FactRows = Readonly<
   Record<"settings" | "semiSync" | "replication" | "binaryLog", unknown>
 >;
 
 /**
- * Decodes one look.
+ * Decodes one poll.
  *
  * @throws {SyntaxError} when a row lacks what every managed server has, or a GTID set cannot be read.
  */
@@ -248,7 +256,7 @@ export function readFacts(rows: FactRows): ServerFacts {
   };
 }
 
-/** Everything a server holds: executed joined with received. A leader's commits that wait are not in it. */
+/** The executed plus retrieved GTID set. It excludes a primary's waiting commits. */
 export function heldSet(facts: ServerFacts): GtidSet {
   return union(parse(facts.executed), parse(facts.received));
 }
@@ -281,8 +289,8 @@ function gtidsOf(settings: Row, channel: Row | undefined) {
 }
 
 /**
- * Reads `@@gtid_owned`: `uuid:5#11:6#12`, where #11 is the session. The server sets nothing between one
- * source and the next, so that the number of a session runs into the UUID that follows it.
+ * Parses `@@gtid_owned`: `uuid:5#11:6#12`, where #11 is the session. The server puts no separator
+ * between sources, so a session ID runs into the next UUID.
  */
 export function ownedOf(printed: string): string {
   const uuidBegins = /(?<=.)(?=[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:)/gi;
@@ -310,10 +318,10 @@ function filtersOf(settings: Row, channels: readonly Row[], binaryLog: Row | und
 
 function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
   const has = (word: string) => names.has(`rpl_semi_sync_${word}_enabled`);
-  const wordsOf = (older: string, newer: string): SemiSyncNames | undefined =>
+  const namesOf = (older: string, newer: string): SemiSyncNames | undefined =>
     has(older) ? "master" : has(newer) ? "source" : undefined;
-  const ofSource = wordsOf("master", "source");
-  const ofReplica = wordsOf("slave", "replica");
+  const ofSource = namesOf("master", "source");
+  const ofReplica = namesOf("slave", "replica");
   const dialect = dialectOf(version, ofSource ?? ofReplica, ofReplica ?? ofSource);
   const source = dialect.semiSyncSource;
   const replica = dialect.semiSyncReplica;
@@ -350,8 +358,8 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
     sourcePort: integer(row, columns.sourcePort),
     sourceUser: text(row, columns.sourceUser, ""),
     sourceUuid: text(row, columns.sourceUuid, "").toLowerCase(),
-    receiver: words(row, columns.receiverRunning, receiverWords),
-    applier: words(row, columns.applierRunning, applierWords),
+    receiver: words(row, columns.receiverRunning, receiverStates),
+    applier: words(row, columns.applierRunning, applierStates),
     receiverError: text(row, "Last_IO_Error", ""),
     receiverErrorNumber: integerOrNull(row, "Last_IO_Errno") ?? 0,
     applierError: text(row, "Last_SQL_Error", ""),
@@ -369,5 +377,5 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
   };
 }
 
-const receiverWords = { yes: "running", connecting: "connecting", no: "stopped" } as const;
-const applierWords = { yes: "running", no: "stopped" } as const;
+const receiverStates = { yes: "running", connecting: "connecting", no: "stopped" } as const;
+const applierStates = { yes: "running", no: "stopped" } as const;

@@ -82,7 +82,7 @@ const rows: FactRows = {
   binaryLog: [{ File: "binlog.000003", Position: 158, Binlog_Do_DB: "", Binlog_Ignore_DB: "" }],
 };
 
-Deno.test("readFacts() reads a whole look", () => {
+Deno.test("readFacts() decodes a complete poll", () => {
   const facts = readFacts(rows);
   assert.equal(facts.version.text, "9.7.4-2");
   assert.equal(facts.serverUuid, uuid);
@@ -116,7 +116,7 @@ Deno.test("readFacts() reads a whole look", () => {
   assert.equal(facts.uptimeSeconds, 77);
 });
 
-Deno.test("readFacts() takes apart what the server prints of held GTIDs without a separator", () => {
+Deno.test("readFacts() splits gtid_owned, which has no separator between sources", () => {
   const printed = `${other}:9#29${uuid}:4#11:5#12${uuid}:tag:7#8`;
   const facts = readFacts({ ...rows, settings: [{ ...settings, gtid_owned: printed }] });
   assert.equal(facts.owned, `${other}:9,${uuid}:4:5,${uuid}:tag:7`);
@@ -174,7 +174,7 @@ Deno.test("readFacts() finds the older semi-sync plugin on a newer server", () =
   assert.deepEqual(facts.semiSyncReplica, { installed: true, enabled: true, status: false });
 });
 
-Deno.test("readFacts() knows each half of semi-sync by the names of its own plugin", () => {
+Deno.test("readFacts() detects each semi-sync plugin's spelling separately", () => {
   const names = ["rpl_semi_sync_master_enabled", "rpl_semi_sync_replica_enabled"];
   const facts = readFacts({
     ...rows,
@@ -203,11 +203,11 @@ Deno.test("readFacts() names filters and other channels", () => {
 
 const broken: readonly (readonly [string, FactRows, RegExp])[] = [
   ["no rows", { ...rows, settings: [] }, /no row of settings/],
-  ["no list", { ...rows, semiSync: "text" }, /no list/],
-  ["a row that is no row", { ...rows, replication: [7] }, /no row/],
+  ["a result that is not a list", { ...rows, semiSync: "text" }, /not a list/],
+  ["an entry that is not a row", { ...rows, replication: [7] }, /not a row/],
   ["a missing column", { ...rows, settings: [{ version: "9.7.4" }] }, /"server_uuid"/],
   [
-    "a GTID set that is none",
+    "an invalid GTID set",
     { ...rows, settings: [{ ...settings, gtid_executed: "x" }] },
     /GTID set/,
   ],
@@ -217,7 +217,7 @@ const broken: readonly (readonly [string, FactRows, RegExp])[] = [
     /"Maybe"/,
   ],
   [
-    "a number that is none",
+    "an invalid number",
     { ...rows, settings: [{ ...settings, sync_binlog: "x" }] },
     /whole number/,
   ],
@@ -225,7 +225,7 @@ const broken: readonly (readonly [string, FactRows, RegExp])[] = [
 ];
 
 for (const [name, look, wanted] of broken) {
-  Deno.test(`readFacts() answers ${name} with a SyntaxError`, () => {
+  Deno.test(`readFacts() throws a SyntaxError for ${name}`, () => {
     assert.throws(
       () => readFacts(look),
       (error) => error instanceof SyntaxError && wanted.test(error.message),

@@ -1,4 +1,4 @@
-/** Statements that enforce_gtid_consistency=WARN warned of, and that ON would reject. */
+/** Finds statements that enforce_gtid_consistency=WARN warned about and that ON would reject. */
 import { integer, type Row, text } from "../sql/rows.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";

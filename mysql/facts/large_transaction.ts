@@ -1,27 +1,27 @@
 /**
- * A client's transaction that would stretch a switchover: a planned close waits for its statement, and the
- * next leader has to apply it while nobody can write.
+ * Finds client transactions that would lengthen a switchover. The demotion waits for their
+ * statements, and the new primary must apply them during the write downtime.
  */
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { plural } from "../../lib/plural.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 
-/** Some seconds' worth for whoever applies them. */
+/** Several seconds of work for an applier. */
 const rowsMax = 20_000;
-/** A statement that writes for so long already may go on for any time. */
+/** A write that has already run this long may run much longer. */
 const secondsMax = 2;
 
-const whose = "PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host";
+const sessionColumns = "PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host";
 
-const query = `SELECT ${whose}, ` +
+const query = `SELECT ${sessionColumns}, ` +
   "trx_rows_modified AS changed FROM information_schema.INNODB_TRX " +
   "JOIN performance_schema.threads ON PROCESSLIST_ID = trx_mysql_thread_id " +
   `WHERE trx_rows_modified > ${rowsMax} OR (trx_rows_modified > 0 AND trx_query IS NOT NULL ` +
   `AND PROCESSLIST_TIME > ${secondsMax}) ORDER BY trx_rows_modified DESC LIMIT 1`;
 
-/** What changes a table in place counts no rows. The text stays in the server: it may hold a secret. */
-const definitionQuery = `SELECT ${whose}, ` +
+/** In-place DDL counts no rows. The statement text is not read, since it may contain a secret. */
+const definitionQuery = `SELECT ${sessionColumns}, ` +
   "PROCESSLIST_TIME AS seconds FROM performance_schema.threads " +
   `WHERE PROCESSLIST_COMMAND = 'Query' AND PROCESSLIST_TIME > ${secondsMax} AND PROCESSLIST_INFO ` +
   "REGEXP '^[[:space:]]*(ALTER|CREATE|DROP|OPTIMIZE|RENAME|TRUNCATE)[[:space:]]' LIMIT 1";
@@ -37,14 +37,14 @@ export async function preparedXa(
   return `${pending} pending: run XA COMMIT or XA ROLLBACK for what XA RECOVER lists`;
 }
 
-/** Who has such a transaction or a long DDL under way, and what to do about it; null for nobody. */
+/** Describes a large transaction or long-running DDL, with the remedy; null if there is none. */
 export async function largeTransaction(
   connection: Pick<Connection, "query">,
   deadlineMs: number,
 ): Promise<string | null> {
   const ask = (sql: string) =>
     connection.query(sql, { deadlineMs }).then(rowsOf, (error) => {
-      // An account with few privileges may not ask; a planned close is possible all the same.
+      // An account without the privilege for this check can still demote.
       if (error instanceof DatabaseError && error.kind === "sql") return [];
       throw error;
     });
@@ -55,10 +55,10 @@ export async function largeTransaction(
   const what = large === undefined
     ? `a DDL statement of ${who} has run for ${
       integer(row, "seconds")
-    } s, and nobody could write until it ends`
+    } s, and writes would be blocked until it ends`
     : `a transaction of ${who} has changed ${
       plural(integer(row, "changed"), "row")
-    } and goes on, ` +
-      "and nobody could write while the next leader applies them";
-  return `${what}: wait for its end, or end it with KILL ${integer(row, "id")}`;
+    } and is still open, ` +
+      "and writes would be blocked while the new primary applies them";
+  return `${what}: wait for it to finish, or run KILL ${integer(row, "id")}`;
 }

@@ -5,14 +5,14 @@ import { largeTransaction } from "./large_transaction.ts";
 const asked = (answer: () => Promise<never[] | Record<string, unknown>[]>) =>
   largeTransaction({ query: answer } as never, 1_000);
 
-Deno.test("a large transaction is named with its session, its rows and what ends it", async () => {
+Deno.test("a large transaction is reported with its session, row count and KILL statement", async () => {
   const row = { id: 25, user: "app", host: "web1", changed: 300_000 };
   const said = await asked(() => Promise.resolve([row]));
   assert.match(said ?? "", /^a transaction of app@web1 has changed 300000 rows .* KILL 25$/);
   assert.equal(await asked(() => Promise.resolve([])), null);
 });
 
-Deno.test("an account that may not ask does not keep a server from being closed", async () => {
+Deno.test("a missing privilege for this check does not block a demotion", async () => {
   const refused = new DatabaseError("SELECT command denied", {
     kind: "sql",
     code: "",

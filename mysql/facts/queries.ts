@@ -1,13 +1,12 @@
-/** What a look asks a server. */
+/** The SQL of a poll. */
 
 import type { Dialect } from "../sql/dialect.ts";
 import { dialectOfFacts, type FactRows, type ServerFacts } from "./facts.ts";
 import { quoteString } from "../sql/quote.ts";
 
-/** SQL texts of one look. */
 type FactQueries = Readonly<Record<keyof FactRows, string>>;
 
-/** The queries of one look. They change nothing, and none fails where a plugin is missing. */
+/** The queries are read-only, and none fails if a plugin is missing. */
 export function factQueries(dialect: Dialect): FactQueries {
   const skip = dialect.variables.skipReplicaStart;
   const columns = [
@@ -63,7 +62,10 @@ const plainVariables = [
 const filterCount = "(SELECT COUNT(*) FROM performance_schema.replication_applier_filters) + " +
   "(SELECT COUNT(*) FROM performance_schema.replication_applier_global_filters)";
 
-/** The rows of semi-sync, asked for by name; null where a half is missing and may come. */
+/**
+ * Queries the semi-sync variables by name; null if a plugin is missing and might be installed
+ * later.
+ */
 export function namedSemiSyncQuery(
   facts: Pick<ServerFacts, "version" | "semiSyncSource" | "semiSyncReplica">,
 ): string | null {
@@ -80,7 +82,10 @@ export function namedSemiSyncQuery(
   ].join(" UNION ALL ");
 }
 
-/** What a freeze asks. Where the source half of semi-sync was not seen, it may be there and on by now. */
+/**
+ * The quick poll before a vote. If the source plugin was absent, it may be installed and enabled by
+ * now.
+ */
 export function shortPoll(base: ServerFacts): string {
   const { enabled } = dialectOfFacts(base).semiSyncSource;
   return "SELECT @@GLOBAL.super_read_only AS super_read_only, " +

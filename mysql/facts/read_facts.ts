@@ -1,4 +1,4 @@
-/** Looks at a server: the whole of its facts, and the few that a freeze is in a hurry for. */
+/** Polls a server: all facts, or only the few that are needed quickly before a vote. */
 
 import type { BinaryLogEnd } from "../binary_log/end.ts";
 import type { Connection, QueryOptions, Row } from "../client/client.ts";
@@ -11,20 +11,20 @@ import { parse } from "../gtid.ts";
 import { flag, rowsOf, text } from "../sql/rows.ts";
 import { parseVersion } from "../version.ts";
 
-/** A connection leads to one version of a server for as long as it lives. */
+/** A connection's server version never changes. */
 const dialects = new WeakMap<Connection, Dialect>();
-/** How the settings of semi-sync are asked for by name; only where both halves were seen. */
+/** The by-name semi-sync query, once both plugins were seen. */
 const namedQueries = new WeakMap<Connection, string>();
 
-/** Over what a look is taken. */
+/** The connections and trackers that a poll uses. */
 export interface PollContext {
   readonly connection: Connection;
   readonly log: BinaryLogEnd;
-  /** Left out where nobody asks how the applier is. */
+  /** Omitted if the applier's state is not of interest. */
   readonly sessions?: Pick<Sessions, "endedAppliers" | "threads">;
 }
 
-/** Reads all facts. The end of the binary log is null where the server is late with it or refuses it. */
+/** Reads all facts. The binary log position is null if its query is slow or fails. */
 export async function pollServer(
   { connection, log, sessions }: PollContext,
   deadlineMs: number,
@@ -33,7 +33,7 @@ export async function pollServer(
   const queries = factQueries(dialect);
   const limits = { deadlineMs };
   const mark = sessions?.threads?.mark ?? 0;
-  // The connection runs them one after the other, without a pause between them.
+  // The connection runs them back to back.
   const rest = Promise.all([
     connection.query(queries.settings, limits),
     askSemiSync(connection, { all: queries.semiSync, limits }),
@@ -55,7 +55,7 @@ export async function pollServer(
   return { ...facts, binlogHeld: await log.held(text(settings[0] ?? {}, "log_bin_basename", "")) };
 }
 
-/** To find them by a pattern, the server looks at all its variables, which takes longer than the rest of a look. */
+/** A LIKE pattern scans all variables, which takes longer than the rest of the poll. */
 async function askSemiSync(
   connection: Connection,
   { all, limits }: { readonly all: string; readonly limits: QueryOptions },
@@ -80,7 +80,7 @@ const workerQuery = "SELECT LAST_ERROR_MESSAGE AS message FROM " +
   "performance_schema.replication_applier_status_by_worker WHERE CHANNEL_NAME = '' AND " +
   "LAST_ERROR_NUMBER <> 0 ORDER BY LAST_ERROR_NUMBER LIMIT 1";
 
-/** The status of a stopped applier only says that a worker failed; the worker knows why. */
+/** The replica status only reports that a worker failed; the worker's row has the cause. */
 async function withWorker(
   facts: ServerFacts,
   query: (sql: string) => Promise<readonly unknown[]>,
@@ -92,13 +92,13 @@ async function withWorker(
   return { ...facts, replication: { ...replication, workerError } };
 }
 
-/** What a look that was given up is told as. */
+/** The error for a poll that timed out. */
 export function latePoll(deadlineMs: number): DatabaseError {
-  const sentence = `Cannot look at the server: no answer within ${deadlineMs} ms`;
-  return new DatabaseError(sentence, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
+  const message = `Cannot read the server status: no answer within ${deadlineMs} ms`;
+  return new DatabaseError(message, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
 }
 
-/** Reads all facts once, of a server that nobody manages yet. */
+/** Reads all facts once, from a server that xenon does not manage yet. */
 export async function firstPoll(connection: Connection, deadlineMs: number): Promise<ServerFacts> {
   const queries = factQueries(await askDialect(connection, deadlineMs));
   const ask = (sql: string) => connection.query(sql, { deadlineMs });
@@ -120,12 +120,12 @@ async function askDialect(connection: Connection, deadlineMs: number): Promise<D
   return dialect;
 }
 
-const receiverWords = { ON: "running", CONNECTING: "connecting", OFF: "stopped" } as const;
+const receiverStates = { ON: "running", CONNECTING: "connecting", OFF: "stopped" } as const;
 
 /**
- * Brings the parts of `base` up to date that a freeze decides by: closed, positions, receiver. It takes a
- * quarter of the time of a whole look. Where `base` does not fit, as the server was pointed at a source or
- * forgot it since, or commits may wait for acknowledgements, it looks anew.
+ * Refreshes only read-only state, GTID sets and the receiver, in a quarter of the time of a full
+ * poll. Falls back to a full poll if the channel was created or reset since `base`, or if commits
+ * may be waiting.
  */
 export async function refresh(
   from: PollContext,
@@ -140,9 +140,9 @@ export async function refresh(
   const [row] = rows;
   if (row === undefined) throw new SyntaxError("Cannot read facts: no row of positions");
   const owned = ownedOf(text(row, "gtid_owned"));
-  const state = receiverWords[text(row, "receiver", "OFF") as keyof typeof receiverWords];
+  const state = receiverStates[text(row, "receiver", "OFF") as keyof typeof receiverStates];
   const fits = flag(row, "configured") === (base.replication !== null);
-  // The applier of a busy follower always has commits under way, and none of them waits.
+  // A busy replica's applier always owns GTIDs, but its commits never wait for acknowledgements.
   const mayWait = owned !== "" && flag(row, "commits_may_wait");
   if (mayWait || state === undefined || !fits) return await pollServer(from, deadlineMs);
   const received = text(row, "received", "");
@@ -161,8 +161,8 @@ export async function refresh(
 }
 
 /**
- * What a look at a server shows while its agent itself changes something there: plugins and accounts need
- * super_read_only off for a moment. With read_only on clients stay out, and nobody has to close the server.
+ * The facts to report while the agent itself has turned super_read_only off for a plugin or an
+ * account. read_only still blocks clients, so no fence is needed.
  */
 export function isReadOnlyForClients(facts: ServerFacts): ServerFacts {
   return facts.readOnly && !facts.superReadOnly ? { ...facts, superReadOnly: true } : facts;

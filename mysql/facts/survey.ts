@@ -1,4 +1,4 @@
-/** Everything that is worth knowing of a server before it becomes a member: one login, a few queries. */
+/** Inspects a server before it joins a cluster, with one login and a few queries. */
 
 import type { Connection } from "../client/client.ts";
 import { type ListenAddress, readListenAddress } from "../client/listen_address.ts";
@@ -16,28 +16,28 @@ export interface Survey {
   /** As SHOW GLOBAL VARIABLES has them. */
   readonly variables: ServerVariables;
   readonly door: ListenAddress;
-  /** Variables that nobody ever set; empty where the version does not tell. */
+  /** Variables at their compiled-in default; empty if the version does not report that. */
   readonly untouched: ReadonlySet<string>;
-  /** Variables that the server remembers by itself. */
+  /** Variables set by SET PERSIST. */
   readonly persisted: ReadonlySet<string>;
-  /** Accounts that are known by the name of their host, such as 'app'@'web1.example'. */
+  /** Accounts with a DNS host name, such as 'app'@'web1.example'. */
   readonly namedAccounts: readonly string[];
   /** Some tables without a primary or unique key, such as shop.log. */
   readonly keylessTables: readonly string[];
-  /** Some tables of applications outside InnoDB. */
+  /** Some non-InnoDB application tables. */
   readonly otherEngines: readonly EngineTable[];
-  /** Who we are there, as user@host. */
+  /** CURRENT_USER(). */
   readonly account: string;
 }
 
 const accountsMax = 5;
-/** Names have letters, and addresses of IPv6 have colons beside them. */
+/** Host names contain letters; IPv6 addresses also contain colons. */
 const namedAccountsQuery =
   "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user WHERE " +
   `Host REGEXP '[a-z]' AND Host NOT LIKE '%:%' AND Host <> 'localhost' LIMIT ${accountsMax}`;
 
 const tablesMax = 5;
-/** Of the applications. */
+/** Application tables only. */
 const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name " +
   "FROM information_schema.TABLES t LEFT JOIN information_schema.TABLE_CONSTRAINTS c " +
   "ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME " +
@@ -49,7 +49,7 @@ const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS 
 const otherEnginesQuery = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +
   `FROM information_schema.TABLES WHERE TABLE_SCHEMA <> 'mysql' AND ${outsideInnodb} LIMIT ${tablesMax}`;
 
-/** Null where the server does not tell how its variables were set. */
+/** Null if the server does not report how its variables were set. */
 export function originsQuery(version: Version): string | null {
   if (!has(version, "the table variables_info")) return null;
   return "SELECT VARIABLE_NAME AS name, VARIABLE_SOURCE AS source FROM " +
@@ -77,7 +77,7 @@ export async function survey(connection: Connection, deadlineMs: number): Promis
     door: await readListenAddress(ask),
     untouched: from("COMPILED"),
     persisted: from("PERSISTED"),
-    // An account without the right to see others has other troubles first.
+    // A missing privilege is reported separately.
     namedAccounts: (await ask(namedAccountsQuery).catch(() => [])).map((row) =>
       text(row, "account")
     ),

@@ -154,7 +154,7 @@ Deno.test("promote() orders its steps: relay log, accounts, semi-sync, settings,
     "turn super_read_only off, keeping read_only on",
     "create replication account repl_a, repl_b",
     "set up replication account repl_a, repl_b",
-    "let replication account repl_a, repl_b read",
+    "grant privileges to replication account repl_a, repl_b",
     "remove the semi-sync timeout",
     "turn source semi-sync on",
     "set sync_binlog",
@@ -181,7 +181,7 @@ Deno.test("promote() sets the password of existing accounts once, without binary
   const { server, ran } = runPromotion(start, goal);
   assertLeads(server, 1);
   const words = ran.map(({ what }) => what);
-  const at = words.indexOf("give replication account repl_a, repl_b the configured password");
+  const at = words.indexOf("set the password of replication account repl_a, repl_b");
   assert.ok(at >= 0 && at < words.indexOf("turn source semi-sync on"), words.join("; "));
   const keep = "IDENTIFIED BY 'pass''word' RETAIN CURRENT PASSWORD";
   assert.equal(ran[at]?.sql, `ALTER USER 'repl_a'@'%' ${keep}, 'repl_b'@'%' ${keep}`);

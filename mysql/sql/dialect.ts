@@ -1,8 +1,8 @@
 /**
- * The words of each MySQL version as one table: the same verbs in every column, other spellings.
+ * The replication statements and variable names of each MySQL version.
  *
- * 5.7 knows only master and slave; 8.0.22, 8.0.23, 8.0.26 and 8.2 brought the new words one by one, and
- * 8.4 took the old ones away. Plans ask the dialect and never look at a version number.
+ * 5.7 has only MASTER and SLAVE. 8.0.22, 8.0.23, 8.0.26 and 8.2 added the new keywords in stages,
+ * and 8.4 removed the old ones. Plans use the dialect and never check a version number.
  * Manual: https://dev.mysql.com/doc/refman/9.7/en/sql-replication-statements.html
  */
 
@@ -10,7 +10,7 @@ import { has } from "../capabilities.ts";
 import { quoteString } from "./quote.ts";
 import type { Version } from "../version.ts";
 
-/** Names of one half of semi-synchronous replication. */
+/** The names of one semi-sync plugin. */
 export interface SemiSyncHalf {
   readonly plugin: string;
   readonly library: string;
@@ -18,7 +18,7 @@ export interface SemiSyncHalf {
   readonly status: string;
 }
 
-/** Names of the source half, which also has a wait and counters. */
+/** The source plugin also has wait settings and counters. */
 export interface SemiSyncSourceNames extends SemiSyncHalf {
   readonly timeout: string;
   readonly waitCount: string;
@@ -28,7 +28,7 @@ export interface SemiSyncSourceNames extends SemiSyncHalf {
   readonly waitSessions: string;
 }
 
-/** Which family of semi-sync names a server has: it goes by the installed plugin, not by the version. */
+/** The spelling of the semi-sync names. It depends on the installed plugin, not on the version. */
 export type SemiSyncNames = "source" | "master";
 
 /** Columns of SHOW REPLICA STATUS that changed their name. */
@@ -45,7 +45,7 @@ export interface ReplicaColumns {
   readonly relaySourceLogFile: string;
 }
 
-/** Where a replica should read from. */
+/** The settings of a replication channel. */
 export interface SourceAddress {
   readonly host: string;
   readonly port: number;
@@ -56,19 +56,19 @@ export interface SourceAddress {
   /** Seconds of silence after which the source sends a heartbeat; half of the network timeout unless given. */
   readonly heartbeatPeriodSeconds?: number;
   /**
-   * True writes AUTO_POSITION = 1. Leave it out while the applier runs: the server refuses the word then,
-   * and keeps the setting that it has.
+   * True sets AUTO_POSITION = 1. Omit it while the applier runs: the server rejects the clause
+   * then, and keeps its setting.
    */
   readonly autoPosition?: boolean;
-  /** Left out, the channel keeps its delay. The server refuses it while the applier runs. */
+  /** If omitted, the channel keeps its delay. The server rejects it while the applier runs. */
   readonly delaySeconds?: number;
   /** Asks the source for its RSA key, which caching_sha2_password needs without TLS: true unless given. */
   readonly getPublicKey?: boolean;
-  /** True demands TLS, false forbids it; left out, the server keeps what it has. */
+  /** True requires TLS and false disables it. If omitted, the channel keeps its setting. */
   readonly ssl?: boolean;
-  /** File with the authorities whose certificates are believed; "" believes every certificate. */
+  /** The trusted CA file; "" accepts any certificate. */
   readonly sslCa?: string;
-  /** The certificate must be made out to the source's name. */
+  /** The certificate must match the source's host name. */
   readonly sslVerifyName?: boolean;
 }
 
@@ -83,13 +83,15 @@ export interface Dialect {
   readonly stopApplier: string;
   readonly stopReplica: string;
   readonly startReplica: string;
-  /** Throws the relay log away; where the source is stays known. */
+  /** Deletes the relay log and keeps the source settings. */
   readonly resetReplica: string;
-  /** Forgets the source and throws the relay log away, together with what was not applied. */
+  /** Deletes the source settings and the relay log, including unapplied transactions. */
   readonly resetReplicaAll: string;
   /** Deletes all binary logs and the GTID history. */
   readonly resetBinaryLogs: string;
-  /** Statements that make the next start closed, and quiet from 8.0.24 on; in 5.7 my.cnf must say both. */
+  /**
+   * Makes the next start read-only and, from 8.0.24 on, skip replication. 5.7 needs both in my.cnf.
+   */
   readonly persistClosed: readonly string[];
   readonly semiSyncWords: SemiSyncNames;
   readonly semiSyncSource: SemiSyncSourceNames;
@@ -101,29 +103,29 @@ export interface Dialect {
     readonly skipReplicaStart: string | undefined;
     readonly replicaNetTimeout: string;
   };
-  /** Whether performance_schema has tables of the replication filters, seen also without a source. */
+  /** Whether performance_schema lists replication filters, even without a channel. */
   readonly hasFilterTables: boolean;
 }
 
 /**
- * The dialect of a server. `words` overrule the version where older semi-sync plugins are installed; each
- * half has its own.
+ * The dialect of a server. The optional arguments override the version's semi-sync spelling if an
+ * older source or replica plugin is installed.
  */
 export function dialectOf(
   version: Version,
-  words?: SemiSyncNames,
-  replicaHalfWords = words,
+  names?: SemiSyncNames,
+  replicaNames = names,
 ): Dialect {
-  const replicaWords = has(version, "SHOW REPLICA STATUS");
+  const hasReplicaKeyword = has(version, "SHOW REPLICA STATUS");
   const newNames = has(version, "variables with replica and source");
-  const binaryLogWords = has(version, "SHOW BINARY LOG STATUS");
-  const replica = replicaWords ? "REPLICA" : "SLAVE";
-  const usualWords = newNames ? "source" : "master";
-  const semiSyncWords = words ?? usualWords;
+  const hasBinaryLogKeyword = has(version, "SHOW BINARY LOG STATUS");
+  const replica = hasReplicaKeyword ? "REPLICA" : "SLAVE";
+  const defaultNames = newNames ? "source" : "master";
+  const semiSyncWords = names ?? defaultNames;
   return {
     version,
     showReplicaStatus: `SHOW ${replica} STATUS`,
-    showBinaryLogStatus: binaryLogWords ? "SHOW BINARY LOG STATUS" : "SHOW MASTER STATUS",
+    showBinaryLogStatus: hasBinaryLogKeyword ? "SHOW BINARY LOG STATUS" : "SHOW MASTER STATUS",
     stopReceiver: `STOP ${replica} IO_THREAD FOR CHANNEL ''`,
     startReceiver: `START ${replica} IO_THREAD FOR CHANNEL ''`,
     startApplier: `START ${replica} SQL_THREAD FOR CHANNEL ''`,
@@ -132,12 +134,12 @@ export function dialectOf(
     startReplica: `START ${replica} FOR CHANNEL ''`,
     resetReplica: `RESET ${replica} FOR CHANNEL ''`,
     resetReplicaAll: `RESET ${replica} ALL FOR CHANNEL ''`,
-    resetBinaryLogs: binaryLogWords ? "RESET BINARY LOGS AND GTIDS" : "RESET MASTER",
+    resetBinaryLogs: hasBinaryLogKeyword ? "RESET BINARY LOGS AND GTIDS" : "RESET MASTER",
     persistClosed: persistClosed(version),
     semiSyncWords,
     semiSyncSource: semiSyncSourceNames(semiSyncWords),
-    semiSyncReplica: semiSyncReplicaNames(replicaHalfWords ?? usualWords),
-    columns: replicaWords ? newColumns : oldColumns,
+    semiSyncReplica: semiSyncReplicaNames(replicaNames ?? defaultNames),
+    columns: hasReplicaKeyword ? newColumns : oldColumns,
     variables: {
       logReplicaUpdates: newNames ? "log_replica_updates" : "log_slave_updates",
       skipReplicaStart: skipReplicaStart(version),
@@ -147,7 +149,7 @@ export function dialectOf(
   };
 }
 
-/** What the options of that statement begin with. */
+/** The prefix of the options of CHANGE REPLICATION SOURCE TO. */
 export function sourceKeyword(version: Version): "SOURCE" | "MASTER" {
   return has(version, "CHANGE REPLICATION SOURCE TO") ? "SOURCE" : "MASTER";
 }
@@ -158,47 +160,47 @@ const retriesMax = 4_294_967_295;
 /**
  * The statement that points the default channel at a source.
  *
- * It never gives up reconnecting: since 8.4 a server would stop after ten attempts by itself, and every one
- * takes 0 for none after the first.
+ * The receiver retries forever. Since 8.4 the default is ten attempts, and 0 means no retry in
+ * every version.
  *
  * @throws {RangeError} when a value does not fit; the password is never part of the message.
  */
 export function changeSource(dialect: Dialect, to: SourceAddress): string {
   const problem = addressProblem(dialect.version, to);
   if (problem !== null) throw new RangeError(`Cannot point replica at source: ${problem}`);
-  const word = sourceKeyword(dialect.version);
+  const keyword = sourceKeyword(dialect.version);
   const options = [
-    `${word}_HOST = ${quoteString(to.host)}`,
-    `${word}_PORT = ${to.port}`,
-    `${word}_USER = ${quoteString(to.user)}`,
-    `${word}_PASSWORD = ${quoteString(to.password)}`,
-    `${word}_CONNECT_RETRY = ${to.connectRetry ?? 1}`,
-    `${word}_RETRY_COUNT = ${retriesMax}`,
+    `${keyword}_HOST = ${quoteString(to.host)}`,
+    `${keyword}_PORT = ${to.port}`,
+    `${keyword}_USER = ${quoteString(to.user)}`,
+    `${keyword}_PASSWORD = ${quoteString(to.password)}`,
+    `${keyword}_CONNECT_RETRY = ${to.connectRetry ?? 1}`,
+    `${keyword}_RETRY_COUNT = ${retriesMax}`,
   ];
   if (to.heartbeatPeriodSeconds !== undefined) {
-    options.push(`${word}_HEARTBEAT_PERIOD = ${to.heartbeatPeriodSeconds}`);
+    options.push(`${keyword}_HEARTBEAT_PERIOD = ${to.heartbeatPeriodSeconds}`);
   }
-  if (to.autoPosition === true) options.push(`${word}_AUTO_POSITION = 1`);
-  if (to.ssl !== undefined) options.push(`${word}_SSL = ${to.ssl ? 1 : 0}`);
-  if (to.sslCa !== undefined) options.push(`${word}_SSL_CA = ${quoteString(to.sslCa)}`);
+  if (to.autoPosition === true) options.push(`${keyword}_AUTO_POSITION = 1`);
+  if (to.ssl !== undefined) options.push(`${keyword}_SSL = ${to.ssl ? 1 : 0}`);
+  if (to.sslCa !== undefined) options.push(`${keyword}_SSL_CA = ${quoteString(to.sslCa)}`);
   if (to.sslVerifyName !== undefined) {
-    options.push(`${word}_SSL_VERIFY_SERVER_CERT = ${to.sslVerifyName ? 1 : 0}`);
+    options.push(`${keyword}_SSL_VERIFY_SERVER_CERT = ${to.sslVerifyName ? 1 : 0}`);
   }
   if (has(dialect.version, "GET_SOURCE_PUBLIC_KEY")) {
-    options.push(`GET_${word}_PUBLIC_KEY = ${to.getPublicKey ?? true ? 1 : 0}`);
+    options.push(`GET_${keyword}_PUBLIC_KEY = ${to.getPublicKey ?? true ? 1 : 0}`);
   }
-  if (to.delaySeconds) options.push(`${word}_DELAY = ${to.delaySeconds}`);
-  return changeStatement(word, options);
+  if (to.delaySeconds) options.push(`${keyword}_DELAY = ${to.delaySeconds}`);
+  return changeStatement(keyword, options);
 }
 
 /** The statement that changes one option of the default channel; `value` is SQL. */
 export function changeOption(version: Version, option: "DELAY" | "USER", value: string): string {
-  const word = sourceKeyword(version);
-  return changeStatement(word, [`${word}_${option} = ${value}`]);
+  const keyword = sourceKeyword(version);
+  return changeStatement(keyword, [`${keyword}_${option} = ${value}`]);
 }
 
-function changeStatement(word: "SOURCE" | "MASTER", options: readonly string[]): string {
-  const verb = word === "SOURCE" ? "CHANGE REPLICATION SOURCE TO" : "CHANGE MASTER TO";
+function changeStatement(keyword: "SOURCE" | "MASTER", options: readonly string[]): string {
+  const verb = keyword === "SOURCE" ? "CHANGE REPLICATION SOURCE TO" : "CHANGE MASTER TO";
   return `${verb} ${options.join(", ")} FOR CHANNEL ''`;
 }
 
@@ -213,7 +215,7 @@ export function waitForExecuted(gtidSet: string, seconds: number): string {
 function persistClosed(version: Version): readonly string[] {
   if (!has(version, "SET PERSIST")) return [];
   const skip = skipReplicaStart(version);
-  // Only my.cnf can keep such a server from replicating. PERSIST asks for no further privilege.
+  // Only my.cnf can skip replication on this version. PERSIST needs no extra privilege.
   if (skip === undefined) return ["SET PERSIST super_read_only = ON"];
   return [`SET PERSIST_ONLY ${skip} = ON`, "SET PERSIST_ONLY super_read_only = ON"];
 }
@@ -223,29 +225,29 @@ function skipReplicaStart(version: Version): string | undefined {
   return has(version, "the variable skip_slave_start") ? "skip_slave_start" : undefined;
 }
 
-function semiSyncSourceNames(words: SemiSyncNames): SemiSyncSourceNames {
-  const other = words === "source" ? "replica" : "slave";
+function semiSyncSourceNames(names: SemiSyncNames): SemiSyncSourceNames {
+  const other = names === "source" ? "replica" : "slave";
   return {
-    plugin: `rpl_semi_sync_${words}`,
-    library: `semisync_${words}.so`,
-    enabled: `rpl_semi_sync_${words}_enabled`,
-    timeout: `rpl_semi_sync_${words}_timeout`,
-    waitCount: `rpl_semi_sync_${words}_wait_for_${other}_count`,
-    waitNoReplica: `rpl_semi_sync_${words}_wait_no_${other}`,
-    waitPoint: `rpl_semi_sync_${words}_wait_point`,
-    status: `Rpl_semi_sync_${words}_status`,
-    clients: `Rpl_semi_sync_${words}_clients`,
-    waitSessions: `Rpl_semi_sync_${words}_wait_sessions`,
+    plugin: `rpl_semi_sync_${names}`,
+    library: `semisync_${names}.so`,
+    enabled: `rpl_semi_sync_${names}_enabled`,
+    timeout: `rpl_semi_sync_${names}_timeout`,
+    waitCount: `rpl_semi_sync_${names}_wait_for_${other}_count`,
+    waitNoReplica: `rpl_semi_sync_${names}_wait_no_${other}`,
+    waitPoint: `rpl_semi_sync_${names}_wait_point`,
+    status: `Rpl_semi_sync_${names}_status`,
+    clients: `Rpl_semi_sync_${names}_clients`,
+    waitSessions: `Rpl_semi_sync_${names}_wait_sessions`,
   };
 }
 
-function semiSyncReplicaNames(words: SemiSyncNames): SemiSyncHalf {
-  const half = words === "source" ? "replica" : "slave";
+function semiSyncReplicaNames(names: SemiSyncNames): SemiSyncHalf {
+  const role = names === "source" ? "replica" : "slave";
   return {
-    plugin: `rpl_semi_sync_${half}`,
-    library: `semisync_${half}.so`,
-    enabled: `rpl_semi_sync_${half}_enabled`,
-    status: `Rpl_semi_sync_${half}_status`,
+    plugin: `rpl_semi_sync_${role}`,
+    library: `semisync_${role}.so`,
+    enabled: `rpl_semi_sync_${role}_enabled`,
+    status: `Rpl_semi_sync_${role}_status`,
   };
 }
 
@@ -275,11 +277,11 @@ const oldColumns: ReplicaColumns = {
   relaySourceLogFile: "Relay_Master_Log_File",
 };
 
-/** The server cuts longer values or answers with an error that quotes them; the limits are the manual's. */
+/** The manual's limits. The server truncates longer values, or quotes them in an error. */
 const passwordBytesMax = 32;
 const userBytesMax = 96;
 
-/** What does not fit into the server's record of its source; null when all does. Never names the password. */
+/** Which value the server cannot store for a channel, or null. Never includes the password. */
 export function addressProblem(version: Version, to: SourceAddress): string | null {
   const bytes = (text: string) => new TextEncoder().encode(text).length;
   const hostBytesMax = has(version, "host names of 255 bytes") ? 255 : 60;

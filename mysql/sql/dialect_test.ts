@@ -10,7 +10,7 @@ function dialect(text: string, words?: "master" | "source"): Dialect {
 
 const source = { host: "10.0.0.2", port: 3306, user: "repl", password: "it's" } as const;
 
-/** All words of a version on a few lines, so that a change shows as a change of text. */
+/** A version's whole dialect as text, so that any change shows in a diff. */
 function spell(it: Dialect): readonly string[] {
   return [
     `${it.showReplicaStatus} | ${it.showBinaryLogStatus} | ${it.resetBinaryLogs}`,
@@ -117,7 +117,7 @@ for (const [version, wanted] of Object.entries(golden)) {
   });
 }
 
-Deno.test("dialectOf() uses the old semi-sync names where the old plugin is installed", () => {
+Deno.test("dialectOf() uses the old semi-sync names if the old plugin is installed", () => {
   const it = dialect("8.0.36", "master");
   assert.equal(it.semiSyncSource.enabled, "rpl_semi_sync_master_enabled");
   assert.equal(it.showReplicaStatus, "SHOW REPLICA STATUS");
@@ -134,7 +134,7 @@ const misfits = [
 ];
 
 for (const [at, misfit] of misfits.entries()) {
-  Deno.test(`changeSource() refuses misfit ${at} and never names the password`, () => {
+  Deno.test(`changeSource() refuses invalid value ${at} without revealing the password`, () => {
     assert.throws(
       () => changeSource(dialect("9.7.4"), misfit),
       (error) => error instanceof RangeError && !error.message.includes(misfit.password),

@@ -1,6 +1,6 @@
 /**
- * Empty transactions with a GTID of our choice: term markers, markers of membership changes, and the
- * nudge that releases commits whose acknowledgement was lost on the way.
+ * Empty transactions with a chosen GTID: term markers, membership markers, and the no-op commit
+ * that releases commits whose acknowledgement was lost.
  */
 
 import { count, fromInterval, lastOf, ofSource, parse, union } from "../gtid.ts";
@@ -9,11 +9,12 @@ import { done, type Plan, refuse, run, type Statement, statement } from "../plan
 import { quoteString } from "./quote.ts";
 
 /**
- * The statements that commit an empty transaction with this GTID. Their connection is closed after that,
- * so `gtid_next` need not return to automatic. The commit waits for its acknowledgements where semi-sync
- * is on; super_read_only must be off, read_only may be on.
+ * The statements that commit an empty transaction with this GTID. Their connection is closed
+ * afterwards, so `gtid_next` need not be reset. With semi-sync on, the commit waits for
+ * acknowledgements. super_read_only must be off; read_only may be on.
  *
- * @throws {SyntaxError} when the source is no UUID (with or without tag) or the number is not from 1 up.
+ * @throws {SyntaxError} if the source is not a UUID (with or without a tag) or the number is below
+ * 1.
  */
 export function emptyTransaction(
   source: string,
@@ -30,23 +31,24 @@ export function emptyTransaction(
   ];
 }
 
-/** Each of them that waits is a session of the server that nothing but an acknowledgement ends. */
-const nudgesMax = 2;
+/** Each waiting no-op commit occupies a session until it is acknowledged. */
+const noopCommitsMax = 2;
 
-/** Do as many of these transactions wait as may? The source is that of `nudge`. */
+/** Whether the maximum number of no-op commits is already waiting. */
 export function enoughNoopCommits({ owned }: Pick<ServerFacts, "owned">, source: string): boolean {
-  return count(ofSource(parse(owned), source)) >= BigInt(nudgesMax);
+  return count(ofSource(parse(owned), source)) >= BigInt(noopCommitsMax);
 }
 
 /**
- * Commits one more empty transaction of `source`, a UUID kept for this purpose and never the cluster's own,
- * whose numbers are terms. A lost acknowledgement is not sent again, but the acknowledgement of a later
- * transaction covers all before it, so this releases commits that wait although replicas have them.
- * Ask only on an open leader, when k voters report to have received what waits. While two of them wait
- * there is nothing to do: where nobody acknowledges, more would only use up the server's connections.
+ * Commits an empty transaction under `source`, a UUID reserved for this (never the cluster's, whose
+ * numbers are terms). A lost acknowledgement is not resent, but acknowledging a later transaction
+ * covers all earlier ones, so this releases waiting commits that the replicas already have.
+ *
+ * Call it only on the primary, when k voters report having the waiting transactions. It does
+ * nothing while two no-op commits are waiting, since more would only use up connections.
  */
 export function noopCommit(facts: ServerFacts, source: string): Plan {
-  if (facts.superReadOnly) return refuse("the server is closed: only an open leader may be nudged");
+  if (facts.superReadOnly) return refuse("super_read_only is ON, so the server is not the primary");
   if (enoughNoopCommits(facts, source)) return done;
   const taken = union(parse(facts.executed), parse(facts.owned));
   const next = lastOf(taken, source) + 1n;

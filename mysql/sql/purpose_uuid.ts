@@ -1,9 +1,10 @@
-/** Where the version digit of a UUID stands. */
+/** The index of a UUID's version digit. */
 const versionAt = 14;
 
 /**
- * The UUID under which a server commits empty transactions that are no term markers: its own, with the high
- * bit of the version digit turned over. Numbers of the own UUID are given out by the server meanwhile.
+ * The UUID for a server's empty transactions other than term markers: its server_uuid with the high
+ * bit of the version digit flipped. Using server_uuid itself would race with the server's own
+ * numbering.
  */
 export function purposeUuid(serverUuid: string): string {
   const digit = Number.parseInt(serverUuid.charAt(versionAt), 16) ^ 8;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { purposeUuid } from "./purpose_uuid.ts";
 
-Deno.test("purposeUuid() is another UUID, and another one for each server", () => {
+Deno.test("purposeUuid() differs from server_uuid and between servers", () => {
   const uuid = "5f3c1c4e-c867-11f0-9d3e-0242ac110002";
   assert.equal(purposeUuid(uuid), "5f3c1c4e-c867-91f0-9d3e-0242ac110002");
   assert.equal(purposeUuid(purposeUuid(uuid)), uuid);

@@ -1,25 +1,25 @@
 /**
- * Text that goes into SQL: strings and names quoted so that no value can end its quotes.
+ * Quotes strings and identifiers for SQL, so that no value can escape its quotes.
  *
- * Quotes are doubled, never escaped with a backslash, so the quoting holds with and without
- * NO_BACKSLASH_ESCAPES. Statements that cannot be prepared (CHANGE REPLICATION SOURCE, CREATE USER,
- * SET GLOBAL) need this.
+ * Quotes are doubled, never backslash-escaped, which is safe with and without NO_BACKSLASH_ESCAPES.
+ * Statements that cannot be prepared (CHANGE REPLICATION SOURCE, CREATE USER, SET GLOBAL) need
+ * this.
  */
 
 /**
  * Quotes a string literal: `it's` becomes `'it''s'`.
  *
- * A backslash is doubled as the default sql_mode wants it. Under NO_BACKSLASH_ESCAPES it would be read as
- * two, which changes the value but cannot end the literal: our connections keep the default there.
+ * A backslash is doubled, as the default sql_mode requires. Under NO_BACKSLASH_ESCAPES that would
+ * change the value but not end the literal; the agent's sessions never use that mode.
  *
- * @throws {RangeError} when the text holds a NUL character, which no setting of ours needs.
+ * @throws {RangeError} if the text contains a NUL character.
  */
 export function quoteString(text: string): string {
   refuseNul(text);
   return `'${text.replaceAll("\\", "\\\\").replaceAll("'", "''")}'`;
 }
 
-/** What stands behind LIKE for texts that begin with this one. */
+/** A LIKE pattern that matches this prefix. */
 export function quotePrefix(text: string): string {
   return `${quoteString(`${text.replaceAll(/[%_|]/g, "|$&")}%`)} ESCAPE '|'`;
 }
@@ -27,7 +27,7 @@ export function quotePrefix(text: string): string {
 /**
  * Quotes a name of a column, table, variable or plugin with backticks.
  *
- * @throws {RangeError} when the name is empty or holds a NUL character.
+ * @throws {RangeError} if the name is empty or contains a NUL character.
  */
 export function quoteIdentifier(name: string): string {
   if (name === "") throw new RangeError("Cannot quote identifier: the name is empty");
@@ -43,11 +43,11 @@ export function quoteAccount(user: string, host: string): string {
 /** The value itself is left out of the error: it may be a password. */
 function refuseNul(text: string): void {
   if (text.includes("\0")) {
-    throw new RangeError("Cannot quote text for SQL: it holds a NUL character");
+    throw new RangeError("Cannot quote text for SQL: it contains a NUL character");
   }
 }
 
-/** Does the text hold a control character, such as the end of a line? */
+/** Whether the text contains a control character, such as a newline. */
 export function hasControl(text: string): boolean {
   return /\p{Cc}/u.test(text);
 }

@@ -37,7 +37,7 @@ function readLiteral(literal: string, backslashEscapes: boolean): string | undef
   return undefined;
 }
 
-Deno.test("no text ends its own quotes, with and without NO_BACKSLASH_ESCAPES", () => {
+Deno.test("no text can escape its quotes, with or without NO_BACKSLASH_ESCAPES", () => {
   const nasty = fc.string({ unit: fc.constantFrom("'", "\\", '"', "`", ";", "a", " ") });
   fc.assert(fc.property(nasty, (text) => {
     assert.equal(readLiteral(quoteString(text), true), text);

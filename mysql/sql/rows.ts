@@ -1,15 +1,14 @@
-/** Columns of rows that a driver gave: nothing is believed, every wrong shape is a SyntaxError. */
+/** Typed access to result columns. Any unexpected shape throws a SyntaxError. */
 
-/** One row as the driver gave it. */
 export type Row = Readonly<Record<string, unknown>>;
 
 /** The rows of a result; null and undefined are no rows. */
 export function rowsOf(value: unknown): readonly Row[] {
   if (value === null || value === undefined) return [];
-  if (!Array.isArray(value)) throw new SyntaxError("Cannot read rows: the result is no list");
+  if (!Array.isArray(value)) throw new SyntaxError("Cannot read rows: the result is not a list");
   for (const row of value) {
     if (typeof row !== "object" || row === null) {
-      throw new SyntaxError("Cannot read rows: an entry is no row");
+      throw new SyntaxError("Cannot read rows: an entry is not a row");
     }
   }
   return value;
@@ -42,7 +41,7 @@ export function integerOrNull(row: Row, name: string): number | null {
   return text(row, name, "").trim() === "" ? null : integer(row, name);
 }
 
-/** A column as a switch: 1, ON, YES and TRUE are on; 0, OFF, NO and FALSE are off. */
+/** A column as a boolean: 1, ON, YES or TRUE; 0, OFF, NO or FALSE. */
 export function flag(row: Row, name: string): boolean {
   const value = text(row, name);
   if (flagOf(value)) return true;
@@ -52,17 +51,17 @@ export function flag(row: Row, name: string): boolean {
   );
 }
 
-/** Whether a text means on; anything else, also nothing, is off. */
+/** Whether a value means on. Anything else, including "", is off. */
 export function flagOf(value: string): boolean {
   return /^(1|on|yes|true)$/i.test(value);
 }
 
-/** A column whose text must be one of a few words. */
+/** Maps a column with a fixed set of values. */
 export function words<T>(row: Row, name: string, known: Readonly<Record<string, T>>): T {
   const value = text(row, name);
   const found = known[value.toLowerCase()];
   if (found !== undefined) return found;
-  throw new SyntaxError(`Cannot read column "${name}": unknown word "${value.slice(0, 40)}"`);
+  throw new SyntaxError(`Cannot read column "${name}": unexpected value "${value.slice(0, 40)}"`);
 }
 
 function kindOf(value: unknown): string {

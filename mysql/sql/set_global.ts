@@ -1,22 +1,20 @@
 /**
- * `SET GLOBAL x=y` as an operator types it, turned into settings: the text itself never reaches the server.
- *
- * Variables that the agent decides are refused, and so is what would take a promise away from an open
- * leader. Everything else is the operator's.
+ * Parses an operator's `SET GLOBAL x=y` and rebuilds the statement, so the input never reaches the
+ * server as typed. Variables that the agent manages are refused, as are values that would break
+ * durability.
  */
 
 import { type Statement, statement } from "../plans/plan.ts";
 import { isReserved, leavesGap, parseSetting, quoteVariable, type Setting } from "./sysvars.ts";
 
-/** More in one statement is a mistake. */
 const lengthMax = 4_096;
 
 /** Variables that every managed server must keep, with the reason. */
 const fixed: Readonly<Record<string, string>> = {
-  server_id: "every server keeps its own number, and replicas know it by that",
+  server_id: "replicas identify each server by it",
   enforce_gtid_consistency: "the cluster needs it ON",
-  transaction_read_only: "the agent could not commit any more",
-  tx_read_only: "the agent could not commit any more",
+  transaction_read_only: "the agent could no longer commit",
+  tx_read_only: "the agent could no longer commit",
 };
 
 export type SetGlobalPlan =
@@ -36,7 +34,7 @@ export function planSetGlobal(text: string, server: { readonly leads: boolean })
   }
   const names = settings.map(({ name }) => name);
   const list = settings.map(({ name, value }) => `${quoteVariable(name)} = ${value}`);
-  // Every name after the first needs the word again, else it would be a variable of the session.
+  // Each name needs its own GLOBAL keyword, or it would be a session variable.
   const sql = `SET ${list.map((one) => `GLOBAL ${one}`).join(", ")}`;
   return { kind: "run", names, statement: statement(sql, `set ${names.join(", ")}`) };
 }
@@ -44,7 +42,7 @@ export function planSetGlobal(text: string, server: { readonly leads: boolean })
 function parse(text: string): readonly Setting[] {
   if (text.length > lengthMax) {
     throw new SyntaxError(
-      `Cannot read the statement: it has ${text.length} characters, the most is ${lengthMax}`,
+      `Cannot read the statement: it has ${text.length} characters; the maximum is ${lengthMax}`,
     );
   }
   const body = /^\s*SET\s+GLOBAL\s+(.*?)\s*;?\s*$/is.exec(text)?.[1];
@@ -71,12 +69,12 @@ function splitAtCommas(text: string): readonly string[] {
 }
 
 function refusal({ name, value }: Setting, leads: boolean): string | undefined {
-  if (isReserved(name)) return `the agent alone decides ${name}: promotion and fencing set it`;
+  if (isReserved(name)) return `${name} is managed by the agent: promotion and fencing set it`;
   const reason = fixed[name];
-  if (reason !== undefined) return `${name} is not to be changed: ${reason}`;
-  // An open leader that loses its last commits in a power cut would give their numbers out twice.
+  if (reason !== undefined) return `${name} must not be changed: ${reason}`;
+  // A primary that lost its last commits in a power failure would reuse their GTIDs.
   if (leads && name === "sync_binlog" && value !== "1" && value !== "DEFAULT") {
-    return `${name} must be 1 on the leader: set it on followers, or in mysql.slave-sysvars`;
+    return `${name} must be 1 on the primary: set it on replicas, or in mysql.slave-sysvars`;
   }
   const gap = leavesGap({ name, value });
   return gap === null ? undefined : `${name} must be 1: ${gap}`;

@@ -72,7 +72,7 @@ for (const text of owned) {
   });
 }
 
-Deno.test("planSetGlobal() keeps a leader durable, and lets a follower be fast", () => {
+Deno.test("planSetGlobal() allows a relaxed sync_binlog only on a replica", () => {
   const kindOf = (setting: string, server: { readonly leads: boolean }) =>
     planSetGlobal(`SET GLOBAL ${setting}`, server).kind;
   for (const name of ["sync_binlog", "innodb_flush_log_at_trx_commit"]) {
@@ -81,11 +81,11 @@ Deno.test("planSetGlobal() keeps a leader durable, and lets a follower be fast",
     assert.equal(kindOf(`${name}=default`, leader), "run");
   }
   assert.equal(kindOf("sync_binlog=1000", follower), "run");
-  // A crash of its host would leave a gap that nothing shows.
+  // A host crash would leave an undetectable gap.
   assert.equal(kindOf("innodb_flush_log_at_trx_commit=2", follower), "refuse");
 });
 
-Deno.test("planSetGlobal() never writes more than settings, whatever is typed", () => {
+Deno.test("planSetGlobal() produces only variable assignments, whatever the input", () => {
   const nasty = fc.string({ unit: fc.constantFrom(..."ab=,'\"\\`; 1@()GLOBAL") });
   let accepted = 0;
   fc.assert(

@@ -1,8 +1,9 @@
 /**
- * The operator's setting strings, `sync_binlog=default; innodb_flush_log_at_trx_commit=1`, as statements.
+ * Turns a configured list such as `sync_binlog=default; innodb_flush_log_at_trx_commit=1` into
+ * statements.
  *
- * Nothing of the text reaches SQL unread: names are checked, values are a number, a word or a quoted
- * string. Settings that xenon decides itself are dropped, each with its reason.
+ * Nothing reaches SQL unchecked: names are validated, and a value is a number, a word or a quoted
+ * string. Variables that xenon manages are dropped, each with a message.
  */
 
 import { type Statement, statement } from "../plans/plan.ts";
@@ -12,16 +13,15 @@ import { quoteIdentifier, quoteString } from "./quote.ts";
 export interface Sysvars {
   readonly settings: readonly Setting[];
   readonly statements: readonly Statement[];
-  /** One sentence for each entry that was left out. */
+  /** One message per dropped entry. */
   readonly dropped: readonly string[];
 }
 
-/** All statements as one text, to tell one list from another. */
+/** All statements as one string, for comparing lists. */
 export function sqlOf({ statements }: Sysvars): string {
   return statements.map(({ sql }) => sql).join("; ");
 }
 
-/** More than anybody needs; a longer text is a mistake. */
 const lengthMax = 16_384;
 
 const namePattern = /^[A-Za-z][A-Za-z0-9_]{0,63}(?:\.[A-Za-z][A-Za-z0-9_]{0,63})?$/;
@@ -38,7 +38,7 @@ const reservedPattern = /^(?:read_only|super_read_only|offline_mode|rpl_semi_syn
 export function parseSysvars(text: string): Sysvars {
   if (text.length > lengthMax) {
     throw new SyntaxError(
-      `Cannot read settings: the text has ${text.length} characters, the most is ${lengthMax}`,
+      `Cannot read settings: the text has ${text.length} characters; the maximum is ${lengthMax}`,
     );
   }
   const settings: Setting[] = [];
@@ -50,7 +50,7 @@ export function parseSysvars(text: string): Sysvars {
     const { name, value } = setting;
     const because = refusal(setting);
     if (because !== null) {
-      dropped.push(`Setting "${name}" is left out: ${because}`);
+      dropped.push(`Setting "${name}" is ignored: ${because}`);
     } else {
       settings.push(setting);
       const sql = `SET GLOBAL ${quoteVariable(name)} = ${value}`;
@@ -60,25 +60,25 @@ export function parseSysvars(text: string): Sysvars {
   return { settings, statements, dropped };
 }
 
-/** Why no list may have this setting; null when it may. */
+/** Why this setting is not allowed in a list, or null. */
 function refusal({ name, value }: Setting): string | null {
-  return isReserved(name) ? "promotion and fencing decide it" : leavesGap({ name, value });
+  return isReserved(name) ? "promotion and fencing set it" : leavesGap({ name, value });
 }
 
-/** What is wrong with a setting after which a crash of the host leaves a gap in the data; null where it is not. */
+/** A message if a host crash under this setting could leave a gap in the data; otherwise null. */
 export function leavesGap({ name, value }: Setting): string | null {
   return name === "innodb_flush_log_at_trx_commit" && value !== "1" && value !== "DEFAULT"
-    ? `with ${value} a crash of the host takes rows whose transactions stay in the binary log, and no ` +
-      "GTID shows the gap; on followers sync_binlog=1000 saves time without that"
+    ? `with ${value}, a host crash can lose rows whose transactions remain in the binary log, and no ` +
+      "GTID set shows the gap; on replicas, sync_binlog=1000 is a safe way to save time"
     : null;
 }
 
-/** Does promotion or fencing decide this variable, so that nobody else may set it? */
+/** Whether only promotion and fencing may set this variable. */
 export function isReserved(name: string): boolean {
   return reservedPattern.test(name.split(".").at(-1) ?? "");
 }
 
-/** A variable's name for SQL; one of a component has a dot in it. */
+/** Quotes a variable name. A component's variable contains a dot. */
 export function quoteVariable(name: string): string {
   return name.split(".").map(quoteIdentifier).join(".");
 }
@@ -87,7 +87,7 @@ function splitOutsideQuotes(text: string): readonly string[] {
   return text.match(/(?:[^;'"]|'[^']*'|"[^"]*"|['"])+/g) ?? [];
 }
 
-/** One setting, its name in small letters and its value as SQL text. */
+/** A lower-case name and its value as SQL. */
 export interface Setting {
   readonly name: string;
   readonly value: string;
@@ -119,7 +119,7 @@ function parseValue(value: string): string | undefined {
   const quoted = quotedPattern.exec(value);
   if (quoted?.[1] !== undefined) return quoteString(quoted[1].replaceAll("''", "'"));
   if (quoted?.[2] !== undefined) return quoteString(quoted[2].replaceAll('""', '"'));
-  // Quoted, a word means the same to the server, and cannot be taken for a name or a function.
+  // A quoted word means the same to the server, and cannot be read as an identifier or function.
   if (wordPattern.test(value)) return quoteString(value);
   return undefined;
 }

@@ -28,7 +28,7 @@ for (const [text, wanted] of read) {
   });
 }
 
-Deno.test("parseSysvars() drops what promotion and fencing decide, and says so", () => {
+Deno.test("parseSysvars() drops and reports variables that the agent manages", () => {
   const names = [
     "read_only",
     "SUPER_READ_ONLY",
@@ -40,7 +40,7 @@ Deno.test("parseSysvars() drops what promotion and fencing decide, and says so",
   const result = parseSysvars(names.map((name) => `${name}=1`).join(";"));
   assert.deepEqual(result.statements, []);
   assert.equal(result.dropped.length, names.length);
-  assert.match(result.dropped[1] ?? "", /"super_read_only" is left out/);
+  assert.match(result.dropped[1] ?? "", /"super_read_only" is ignored/);
 });
 
 const refused = [
@@ -63,7 +63,7 @@ for (const text of refused) {
   });
 }
 
-Deno.test("parseSysvars() makes no statement whose text could hold a second one", () => {
+Deno.test("parseSysvars() cannot be used to inject a second statement", () => {
   const nasty = fc.string({ unit: fc.constantFrom(..."ab='\"\\`;, 1@()") });
   fc.assert(fc.property(nasty, (text) => {
     let statements: readonly { readonly sql: string }[] = [];

@@ -1,4 +1,4 @@
-/** Binary log files as a server writes them, for tests: built of the events that matter to xenon. */
+/** Builds binary log files for tests, with only the events that xenon parses. */
 import { eventType, headerBytes, magic, readHeader } from "../../mysql/binary_log/events.ts";
 import { LogScan } from "../../mysql/binary_log/scan.ts";
 import { type LogEnd, TailReader } from "../../mysql/binary_log/tail.ts";
@@ -7,8 +7,8 @@ export interface FakeTransaction {
   /** `uuid:number`. */
   readonly gtid: string;
   /**
-   * How it ends: by InnoDB, by an engine that cannot undo, with nothing changed, as a statement of either
-   * kind, or not at all.
+   * An InnoDB commit, a non-transactional change, an empty transaction, atomic DDL, non-atomic DDL,
+   * or a truncated transaction.
    */
   readonly ends: "innodb" | "firm" | "empty" | "ddl" | "firmDdl" | "torn";
 }
@@ -44,7 +44,7 @@ export function fakeBinaryLog(
   return Uint8Array.from(parts.flatMap((part) => [...part]));
 }
 
-/** How such a file ends, as the agent reads it. */
+/** The tail of such a file, as the agent reads it. */
 export function endOfLog(bytes: Uint8Array, transactions = Infinity): LogEnd {
   const scan = new LogScan();
   while (scan.read(bytes.subarray(scan.at), bytes.length));

@@ -1,6 +1,5 @@
-/** A clock for tests: time passes only when a test says so. */
+/** A `Clock` for tests. Time passes only in `advance`. */
 
-/** Implements the port of the same shape. */
 export class FakeClock {
   #now = 1_000;
   #timers: { readonly at: number; readonly call: () => void }[] = [];
@@ -31,13 +30,13 @@ export class FakeClock {
     this.#now = until;
   }
 
-  /** Time goes on and nothing runs, as for a suspended host. */
+  /** Advances the time without running timers, like a suspended host. */
   freeze(ms: number): void {
     this.#now += ms;
   }
 }
 
-/** Lets everything run that waits for no timer; what takes longer steps needs more rounds. */
+/** Drains pending promises. Long promise chains need more rounds. */
 export async function settle(rounds = 50): Promise<void> {
   for (let round = 0; round < rounds; round++) await Promise.resolve();
 }

@@ -1,21 +1,21 @@
 /**
- * A server small enough to read, for the tests of plans: its state is its facts, its SQL is what plans say.
+ * A small model of a MySQL server for testing plans. Its state is its facts, and it executes the
+ * plans' SQL.
  *
- * It keeps the rules that plans must respect and that were measured on a real server: what is refused
- * while super_read_only is on, what a change of the source throws away, which switch needs which plugin,
- * and that a commit waits for its acknowledgement. A statement it does not know is an error.
+ * It enforces rules observed on a real server: what super_read_only rejects, what a source change
+ * deletes, which variable needs which plugin, and that a commit waits for its acknowledgement. An
+ * unknown statement is an error.
  */
 
 import type { ReplicationFacts, ServerFacts } from "../../mysql/facts/facts.ts";
 import { contains, format, parse, union } from "../../mysql/gtid.ts";
 import type { Plan, Statement } from "../../mysql/plans/plan.ts";
 
-/** UUIDs of the model world. */
 export const ownUuid = "00000000-0000-0000-0000-00000000000a";
 export const sourceUuid = "00000000-0000-0000-0000-00000000000b";
 export const clusterUuid = "00000000-0000-0000-0000-0000000000cc";
 
-/** A server state: its facts, and what lies around them. */
+/** The facts, and the state that a poll does not show. */
 export interface ModelServer {
   readonly facts: ServerFacts;
   /** How many replicas acknowledge at once. */
@@ -26,11 +26,11 @@ export interface ModelServer {
   readonly passwordsGiven: boolean;
   /** Prepared XA transactions, which clients that may log in could commit under read_only. */
   readonly xaPending: number;
-  /** The marker connection leaves the binary log out. */
+  /** The marker connection has sql_log_bin = 0. */
   readonly unlogged: boolean;
   /** The GTID that the marker connection chose, "" for automatic ones. */
   readonly gtidNext: string;
-  /** Everything that was ever received and then thrown away unapplied: must stay empty. */
+  /** Transactions that were received and deleted unapplied. Must stay empty. */
   readonly lost: string;
 }
 
@@ -42,7 +42,7 @@ export class ModelError extends Error {
   }
 }
 
-/** A closed follower of `sourceUuid` on 9.7, in step, with both plugins. */
+/** A caught-up, read-only 9.7 replica of `sourceUuid`, with both plugins. */
 export const followerFacts: ServerFacts = {
   version: { major: 9, minor: 7, patch: 4, text: "9.7.4" },
   serverUuid: ownUuid,
@@ -115,7 +115,7 @@ export const followerFacts: ServerFacts = {
   uptimeSeconds: 60,
 };
 
-/** A server with these facts; two replicas acknowledge unless said otherwise. */
+/** A server with these facts. By default two replicas acknowledge. */
 export function modelServer(
   facts: ServerFacts,
   around: Partial<Omit<ModelServer, "facts">> = {},
@@ -219,7 +219,7 @@ function missing(server: ModelServer): string {
   return contains(executed, parse(server.facts.received)) ? "" : server.facts.received;
 }
 
-/** The source stays known; an error of the applier is forgotten with what it could not read. */
+/** Keeps the source settings, and clears the applier error with the relay log. */
 function forgetReceived(server: ModelServer): ModelServer {
   const { replication } = server.facts;
   const reset = resetReplica(server);
@@ -291,7 +291,7 @@ function changeUser(server: ModelServer, match: RegExpExecArray): ModelServer {
   return written(open(server), `${ownUuid}:${match[0].startsWith("CREATE") ? 1 : 2}`);
 }
 
-/** Logged, it would be a transaction that the others lack if this promotion fails. */
+/** If logged, this would be an errant transaction after a failed promotion. */
 function give(server: ModelServer): ModelServer {
   if (!open(server).unlogged) throw new ModelError(0, "a password in the binary log");
   return { ...server, unlogged: false, passwordsGiven: true };
@@ -314,7 +314,7 @@ function setSuperReadOnly(server: ModelServer, match: RegExpExecArray): ModelSer
   return { ...server, facts: { ...server.facts, superReadOnly: on, readOnly } };
 }
 
-/** Opening is the dangerous act, so the model refuses it where a promise would break. */
+/** The model refuses to become writable if that would be unsafe. */
 function setWritable(server: ModelServer): ModelServer {
   const { facts } = server;
   if (!facts.executed.includes(clusterUuid)) throw new ModelError(0, "opened without a marker");
@@ -391,7 +391,7 @@ function commit(server: ModelServer): ModelServer {
   return { ...server, facts: { ...facts, owned: gtidNext, semiSyncSource: waiting } };
 }
 
-/** What waits for acknowledgements ends once enough replicas are there. */
+/** Completes a waiting commit once enough replicas are connected. */
 function acknowledge(server: ModelServer): ModelServer {
   const { facts } = server;
   if (facts.owned === "" || ackersOf(server) < facts.semiSyncSource.waitForCount) return server;
