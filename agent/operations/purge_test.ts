@@ -102,7 +102,7 @@ Deno.test("an unreachable member blocks the purge, with one warning", async () =
   await world.rounds.round();
   await world.rounds.round();
   assert.deepEqual(world.names, ["1", "2", "3", "4", "5"]);
-  assert.equal(world.rounds.held, "nobody knows what c has: no answer");
+  assert.equal(world.rounds.held, "the position of c is unknown: no answer");
   assert.equal(world.logged.length, 1);
   world.executed.c = 45;
   // The interval starts again.
@@ -201,7 +201,7 @@ Deno.test("the warning is cleared when the unreachable member is back or removed
     await world.rounds.round();
     world.rounds.start();
     await world.clock.advance(6_000);
-    assert.match(world.rounds.held ?? "", /nobody knows what c has/);
+    assert.match(world.rounds.held ?? "", /the position of c is unknown/);
     comesBack(world);
     await world.clock.advance(6_000);
     assert.deepEqual([world.rounds.held, world.names.length], [null, 5]);

@@ -20,7 +20,7 @@ Deno.test("any server error during login counts as denied, not as unreachable", 
 Deno.test("a refused login comes with a remedy", () => {
   assert.match(
     loginAdvice(answered(3955)),
-    /correct mysql\.passwd, then ALTER USER .* ACCOUNT UNLOCK/,
+    /correct mysql\.passwd, then run ALTER USER .* ACCOUNT UNLOCK/,
   );
   assert.match(loginAdvice(answered(1045)), /check mysql\.admin and mysql\.passwd/);
   const denied = (host: string) => {

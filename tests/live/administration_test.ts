@@ -37,7 +37,7 @@ Deno.test("a server's accounts, settings and binary logs are administered", asyn
 
 async function refusesClosed(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
   await test.step("a closed server refuses to change accounts, with the reason", async () => {
-    const because = /Cannot change "app"@"%": the server is not open for writes/;
+    const because = /Cannot change "app"@"%": the server is read-only/;
     await assert.rejects(node.database.administration.changeAccount(create("app", "%")), because);
   });
 }
@@ -107,7 +107,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
     const ofReplica = replicationAccount("repl", node.replica);
     await assert.rejects(change({ kind: "drop", user: ofReplica, host: "%" }), /cluster itself/);
     await assert.rejects(change(create("root", "10.%")), /cluster itself/);
-    await assert.rejects(change(create("boss", "%")), /exists already/);
+    await assert.rejects(change(create("boss", "%")), /already exists/);
     await assert.rejects(
       change({ kind: "drop", user: "nobody", host: "%" }),
       /there is no account/,

@@ -67,7 +67,7 @@ async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
     await b.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 1);
     await b.database.settle(wish, await b.facts());
     assert.ok((await b.database.settle(wish, await b.facts())).settled);
-    assert.equal(b.costs.filter((cost) => cost.includes("to all servers")).length, 1);
+    assert.equal(b.costs.filter((cost) => cost.includes("replicate the password")).length, 1);
     await endReaders(b);
     await b.until("the former password still gets in", (seen) => seen.semiSyncSource.clients === 1);
   });
@@ -270,7 +270,7 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
     await root.query("UNINSTALL PLUGIN rpl_semi_sync_source", quick);
     await backup.query("LOCK INSTANCE FOR BACKUP", quick);
     const { mended } = await b.database.settle(upkeep([b, a]), await b.facts());
-    assert.match(mended ?? "", /^I close my open server.*install the source half/);
+    assert.match(mended ?? "", /^Fencing the primary.*install the semi-sync source plugin/);
     const facts = await b.facts();
     assert.ok(facts.superReadOnly && facts.readOnly);
   });

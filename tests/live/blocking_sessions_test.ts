@@ -39,8 +39,7 @@ const holding: readonly Holding[] = [
     name: "FLUSH TABLES WITH READ LOCK before transactions that are not applied",
     locks: ["FLUSH TABLES WITH READ LOCK"],
     writes: ["INSERT INTO lab.t VALUES (1, 1)", "INSERT INTO lab.t VALUES (2, 1)"],
-    sentence:
-      /ended \d client sessions?: (it|they) held the promotion up by a lock \("Waiting for /,
+    sentence: /killed \d client sessions? that blocked the promotion with a lock \("Waiting for /,
   },
   {
     name: "FLUSH TABLES WITH READ LOCK where nothing is left to apply",

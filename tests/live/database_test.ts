@@ -139,7 +139,10 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     await c.until("its account is locked", refused);
     assert.equal((await a.facts()).semiSyncSource.clients, 1);
     await timed("arrange again", () => a.database.arrange({ k: 1, cutOff }, endless));
-    await assert.rejects(c.database.nudge(20_000), /Cannot nudge: the server is closed/);
+    await assert.rejects(
+      c.database.nudge(20_000),
+      /Cannot run a no-op commit: super_read_only is ON/,
+    );
   });
 
   await test.step("a replica that is added again gets in as another member", async () => {
@@ -229,7 +232,10 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
     await c.database.freeze({ until: "", untilMs: 0 });
     const waiting = settledAs(writer.query("INSERT INTO lab.t VALUES (4)", quick));
     await b.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
-    await assert.rejects(b.database.close(200, endless), /hold the close up; it is open again/);
+    await assert.rejects(
+      b.database.close(200, endless),
+      /a replica's acknowledgement; it is writable again/,
+    );
     const facts = await b.facts();
     assert.ok(!facts.readOnly && !facts.superReadOnly);
     await c.followUntilSettled(b);
@@ -393,7 +399,7 @@ async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
     node.onStatement = silent;
     const facts = await node.facts();
     finished = error === null;
-    if (error !== null) assert.match(error, /what it belongs to is over/);
+    if (error !== null) assert.match(error, /the operation was canceled/);
     if (error !== null && facts.readOnly) continue;
     assert.ok(holds(facts, `${clusterUuid}:${wish.term}`), "open without its marker");
     if (!finished) assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });

@@ -209,7 +209,7 @@ async function refusesLarge(lab: Lab): Promise<void> {
   await client.query("BEGIN", limits);
   const rows = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 25000)";
   await client.query(`INSERT INTO large.one ${rows} SELECT n FROM r`, limits);
-  await refused(/has changed 25000 rows and goes on.* KILL \d+/);
+  await refused(/has changed 25000 rows and is still open.* KILL \d+/);
   await client.query("ROLLBACK", limits);
   await client.query("DROP DATABASE large", limits);
 }

@@ -44,7 +44,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.match(made, /^The account "app'`\\"@"127\.0\.0\.1" was created on 127\.0\.0\.1:\d+ and/);
     await logIn(await leaderOf(lab), "app'`\\", one);
     const again = await xenon(first, words);
-    assert.match(failureOf(again), /exists already; next: /);
+    assert.match(failureOf(again), /already exists; next: /);
   });
 
   await test.step("passwords come from standard input and from words", async () => {
@@ -108,7 +108,7 @@ async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.equal(Number(row?.t), 0.75);
     for (
       const [statement, because] of [
-        ["SET GLOBAL read_only=0", /the agent alone decides read_only/],
+        ["SET GLOBAL read_only=0", /read_only is managed by the agent/],
         ["SET GLOBAL a=1; DROP TABLE t", /expected a number, a word/],
         ["DROP TABLE t", /expected "SET GLOBAL name=value"/],
         ["SET GLOBAL no_such_variable=1", /Unknown system variable/],
@@ -119,7 +119,7 @@ async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
     }
     const leader = await leaderOf(lab);
     const loose = await xenon(leader, ["mysql", "sysvar", "SET GLOBAL sync_binlog=0"]);
-    assert.match(failureOf(loose), /sync_binlog must be 1 on the leader/);
+    assert.match(failureOf(loose), /sync_binlog must be 1 on the primary/);
   });
 }
 
@@ -264,7 +264,7 @@ async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
     await succeed(away, ["mysql", "shutdown"]);
     const leader = await leaderOf(lab);
     await rotate(leader, 4);
-    const because = new RegExp(`binary logs are kept: nobody knows what ${away.id} has`);
+    const because = new RegExp(`binary logs are kept: the position of ${away.id} is unknown`);
     await settled(leader, ({ sentence }) => because.test(sentence));
     const before = await countLogs(leader);
     assert.ok(before >= 6, `${before} binary logs are there`);

@@ -53,7 +53,7 @@ Deno.test("replicas go over from the shared account to their own, and none is le
     const stranger = { replica: b.replica, staying: [c.replica] };
     await assert.rejects(
       a.database.arrange({ k: 1, cutOff: stranger }, endless),
-      /Cannot remove .* the others with "repl": run this version on all of them/,
+      /Cannot remove .* the others use "repl": upgrade xenon on all of them/,
     );
     await a.database.arrange({ k: 1, cutOff }, endless);
     await c.until("it is refused", (seen) => seen.replication?.receiverErrorNumber === 3118);

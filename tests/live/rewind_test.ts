@@ -128,7 +128,7 @@ Deno.test("nothing is rewound once another start may have committed it", async (
         return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
       });
       assert.deepEqual(keptOf(lab, former), []);
-      assert.match(status?.sentence ?? "", /recovered it|a start after the crash/);
+      assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
       await former.replaceCopy();
       await sameEverywhere(lab);
     });

@@ -130,6 +130,6 @@ async function refuseCopies(ward: RebuildLab): Promise<void> {
   const { joiner } = await ward.cast();
   const before = await uuidOf(joiner);
   const refused = await ward.lab.xenon(joiner, ["mysql", "rebuildme"], long);
-  assert.match(refused.stderrTail, /MySQL can be cloned from 8\.0\.17 on/);
+  assert.match(refused.stderrTail, /cloning requires MySQL 8\.0\.17 or later/);
   assert.equal(await uuidOf(joiner), before);
 }

@@ -179,7 +179,7 @@ async function leavesAlone(
   const settings = { mysqld, defaultsFile, pidFile, errorLog, ask };
   const server = new MysqlServer({ kind: "direct", ...settings });
   assert.equal(await server.identify(), null);
-  const said = new RegExp(`answers at .*:${container.port} is none of this host's processes`);
+  const said = new RegExp(`server at .*:${container.port} is not a process on this host`);
   assert.match(server.stranger ?? "", said);
   await assert.rejects(() => server.start(), said);
   assert.deepEqual(await server.shutdown({ termMs: 0 }), { kind: "notRunning" });
@@ -382,7 +382,7 @@ Deno.test("a server that is a service is managed by systemctl and killed by its 
 
   await test.step("a service that fails to start is an error that says where to look", async () => {
     Deno.renameSync(sandbox.myCnfPath, `${sandbox.myCnfPath}.away`);
-    await assert.rejects(() => server.start(), /it is "failed" after its start: see "systemctl st/);
+    await assert.rejects(() => server.start(), /it is "failed" after the start; see "systemctl st/);
   });
 
   await test.step("a service manager that refuses is quoted", async () => {

@@ -86,7 +86,7 @@ Deno.test("a connection takes the way that the server offers and the user allows
     await root.query("SET GLOBAL ssl_cert = 'nowhere'", quick);
     await root.query("ALTER INSTANCE RELOAD TLS NO ROLLBACK ON ERROR", quick);
     assert.equal(await cipherOf(tcp), "");
-    await refused({ ...tcp, ...by("REQUIRED") }, "denied", /the server offers no TLS/);
+    await refused({ ...tcp, ...by("REQUIRED") }, "denied", /the server does not support TLS/);
   });
 });
 

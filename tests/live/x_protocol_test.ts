@@ -38,7 +38,7 @@ Deno.test("a fence spares a server with idle X sessions, and gives up where one 
   await node.until("it waits", ({ semiSyncSource }) => semiSyncSource.waitSessions > 0);
   const fenced = await database.fence(fenceMs);
   assert.equal(fenced.kind, "mustKill");
-  assert.match(fenced.kind === "mustKill" ? fenced.because : "", /over the X Protocol waits/);
+  assert.match(fenced.kind === "mustKill" ? fenced.because : "", /X Protocol client is waiting/);
   assert.equal(await Promise.race([heard, pause(500)]), undefined);
   const pid = Number(await Deno.readTextFile(node.lab.sandbox.pidFile));
   Deno.kill(pid, "SIGKILL");
