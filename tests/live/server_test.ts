@@ -330,7 +330,7 @@ Deno.test("a server that cannot start explains itself by its error log", async (
   const sandbox = await createSandbox(created);
   await assert.rejects(
     () => startSandbox(sandbox, { deadlineMs: startMs }),
-    /as it ended; the last lines of its error log[^]*no_such_option_at_all/,
+    /it exited; the last lines of its error log[^]*no_such_option_at_all/,
   );
 });
 
