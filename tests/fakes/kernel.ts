@@ -1,6 +1,6 @@
 /**
- * A kernel for the tests of the virtual address: addresses are leases there, and commands can be slow,
- * missing or forbidden.
+ * A fake kernel for virtual IP tests. Addresses have lifetimes, and commands can be slow, missing
+ * or forbidden.
  */
 import type { ProcessEnd, ProcessResult, RunOptions } from "../../lib/process.ts";
 import type { VipConfig } from "../../agent/config/config_shape.ts";
@@ -12,7 +12,7 @@ export const otherHardware = "02:00:00:00:00:01";
 
 type Exit = { readonly code: number; readonly stdout?: string; readonly stderr?: string };
 
-/** What ip(8) and arping(8) do to a kernel that holds leases. */
+/** Simulates ip(8) and arping(8). */
 export class FakeKernel {
   readonly clock: FakeClock;
   readonly #vip: VipConfig;
@@ -24,19 +24,22 @@ export class FakeKernel {
   missing = new Set<string>();
   permitted = true;
   removable = true;
-  /** Is the address in a network of this host? Otherwise the kernel finds no way to it, and asks nobody. */
+  /**
+   * Whether the address is on a local network. Otherwise the kernel has no route and sends no ARP
+   * request.
+   */
   onLink = true;
   /** A client is connected through the address until then. */
   connectedUntil = -Infinity;
-  /** Does it end connections on request? */
+  /** Whether it supports closing connections on request. */
   resets = true;
-  /** How often the kernel was made to ask. */
+  /** How many ARP requests the kernel was made to send. */
   looks = 0;
-  /** How long arping(8) takes until it has sent its question. */
+  /** How long arping(8) takes to send its request. */
   slowMs = 0;
-  /** What the kernel noted when it was last told to send something to the address. */
+  /** The neighbor entry after the last datagram to the address. */
   #heard = "";
-  /** Commands that add wait for this before they act, and cannot be killed: a frozen host's. */
+  /** Commands that add the address block on this and cannot be killed, as on a frozen host. */
   gate: Promise<void> | null = null;
 
   constructor(clock: FakeClock, vip: VipConfig) {
@@ -69,7 +72,7 @@ export class FakeKernel {
 
   readonly neighbours = (): Promise<string> => Promise.resolve(this.#heard);
 
-  /** A datagram to the address: the kernel begins to ask for it, and hears an answer at once. */
+  /** A datagram to the address triggers an ARP request, which is answered immediately. */
   readonly send = (): Promise<void> => {
     this.looks++;
     if (!this.onLink) return Promise.reject(new Error("Network is unreachable"));
@@ -86,7 +89,7 @@ export class FakeKernel {
     return this.clock.now() < this.otherUntil;
   }
 
-  /** arping(8) asks once and listens for a second. */
+  /** arping(8) sends one request and listens for a second. */
   async #probe(command: readonly string[], deadlineMs: number): Promise<ProcessResult> {
     const wait = (ms: number) => new Promise<void>((resolve) => this.clock.after(ms, resolve));
     await wait(Math.min(this.slowMs, deadlineMs));

@@ -1,4 +1,4 @@
-/** A host with the virtual address, its quorum and its kernel, for tests. */
+/** A fake host with a virtual IP, a quorum and a kernel. */
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "./clock.ts";
 import type { Claim } from "../../agent/vip/vip.ts";
@@ -50,7 +50,7 @@ export class VipTestHost {
     };
   }
 
-  /** Time in which the quorum answers every 100 ms. */
+  /** Advances the time, with a quorum confirmation every 100 ms. */
   async lead(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 100) {
       await this.clock.advance(100);
@@ -64,7 +64,7 @@ export class VipTestHost {
     assert.ok(this.kernel.present && this.address.holds());
   }
 
-  /** The address is held, and its renewal is under way until the result is called. */
+  /** Holds the address, with a renewal pending until the returned function is called. */
   async renewing(): Promise<() => void> {
     await this.taken();
     const gate = Promise.withResolvers<void>();

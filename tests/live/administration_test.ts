@@ -1,4 +1,7 @@
-/** Accounts, settings and binary logs on a real server: with hostile names, and without secrets in errors. */
+/**
+ * Account, variable and binary log administration on a real server, with hostile names and no
+ * secrets in errors.
+ */
 
 import assert from "node:assert/strict";
 import type { AccountRequest } from "../../mysql/accounts/users.ts";
@@ -36,7 +39,7 @@ Deno.test("a server's accounts, settings and binary logs are administered", asyn
 });
 
 async function refusesClosed(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
-  await test.step("a closed server refuses to change accounts, with the reason", async () => {
+  await test.step("a read-only server refuses account changes, with the reason", async () => {
     const because = /Cannot change "app"@"%": the server is read-only/;
     await assert.rejects(node.database.administration.changeAccount(create("app", "%")), because);
   });
@@ -78,7 +81,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
     });
   }
 
-  await test.step("the normal privileges, and the super user's", async () => {
+  await test.step("normal and superuser privileges", async () => {
     const grants = { kind: "some", privileges: normalPrivileges, database: "*", table: "*" };
     await administration.changeAccount({ ...create("normal", "10.%"), grants } as AccountRequest);
     await administration.changeAccount({ ...create("boss", "%"), requireX509: true });
@@ -94,14 +97,14 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
     assert.equal(String(row?.kind), "X509");
   });
 
-  await test.step("an account whose privileges fail is not left behind", async () => {
+  await test.step("an account whose GRANT fails is dropped again", async () => {
     const grants = { kind: "some", privileges: ["SELECT"], database: "no_db", table: "no_table" };
     const wish = { ...create("half", "%"), grants } as AccountRequest;
     await assert.rejects(administration.changeAccount(wish), /Cannot grant privileges to "half"/);
     assert.ok(!(await administration.accounts()).some(({ user }) => user === "half"));
   });
 
-  await test.step("accounts of the cluster, and what is there already, are left alone", async () => {
+  await test.step("the cluster's accounts and existing accounts are left alone", async () => {
     const change = (wish: AccountRequest) => administration.changeAccount(wish);
     await assert.rejects(change({ kind: "drop", user: "repl", host: "%" }), /cluster itself/);
     const ofReplica = replicationAccount("repl", node.replica);
@@ -116,7 +119,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
 }
 
 async function keepsSecrets(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
-  await test.step("an error of the server does not repeat the password", async () => {
+  await test.step("a server error does not reveal the password", async () => {
     await using root = await node.client();
     const strict = await loadPasswordPolicy(root);
     const wish = create("weak", "%", "simple word");
@@ -155,7 +158,7 @@ async function setsGlobals(test: Deno.TestContext, node: DatabaseNode): Promise<
 }
 
 async function purgesLogs(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
-  await test.step("binary logs tell what was before them, and are purged by that", async () => {
+  await test.step("binary logs are listed with Previous_gtids and purged accordingly", async () => {
     const { administration } = node.database;
     await using root = await node.client();
     await root.query("CREATE DATABASE growth", quick);
@@ -180,7 +183,7 @@ async function purgesLogs(test: Deno.TestContext, node: DatabaseNode): Promise<v
     assert.notEqual((await node.facts()).purged, "");
   });
 
-  await test.step("a closed server is purged too, as a follower's logs grow like a leader's", async () => {
+  await test.step("a replica's binary logs can be purged too", async () => {
     await using root = await node.client();
     for (let count = 0; count < 3; count++) await root.query("FLUSH BINARY LOGS", quick);
     assert.deepEqual(await node.database.fence(5_000), { kind: "closed" });

@@ -1,6 +1,6 @@
 /**
- * What keeps the replicas of a leader out on real servers, and how it lets them in; and what happens to
- * settings that somebody takes away from a leader by hand.
+ * Conditions that lock replicas out of a real primary and how the agent resolves them, and the
+ * repair of primary settings that were changed by hand.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -21,8 +21,8 @@ const giving = "configured password";
 type Pair = readonly [DatabaseNode, DatabaseNode];
 type Step = (name: string, work: () => Promise<void>) => Promise<void>;
 
-Deno.test("replicas get in after a change of their password, and a leader keeps its settings", async (test) => {
-  // What follows a step that failed might wait for ever.
+Deno.test("replicas reconnect after a password change, and a primary keeps its settings", async (test) => {
+  // After a failed step, later ones might hang.
   const step: Step = async (name, work) => assert.ok(await test.step(name, work), name);
   const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
@@ -41,7 +41,7 @@ function promotion(nodes: Pair, term: number, k = 1) {
   return { clusterUuid, term, k, held: "", replicas, progress: () => {} };
 }
 
-/** The first of them leads, and the other one acknowledges its marker. */
+/** Promotes the first node; the second acknowledges its marker. */
 async function lead(nodes: Pair, term: number): Promise<void> {
   const [leader, follower] = nodes;
   await leader.database.freeze({ until: "", untilMs: 0 });
@@ -56,28 +56,35 @@ async function reads(node: DatabaseNode): Promise<void> {
 }
 
 async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
-  await step("the next leader has the new password, the others still the former one", async () => {
-    await b.restartAgent("neu");
-    await b.until("it has applied the marker", (seen) => seen.executed.length > 0);
-    await lead([b, a], 2);
-    assert.equal(b.costs.filter((cost) => cost.includes(giving)).length, 1);
-    const facts = await b.facts();
-    assert.ok(!facts.executed.includes(facts.serverUuid), "it is no transaction");
-    const wish = { clusterUuid, term: 2, k: 1, replicas: promotion([b, a], 2).replicas };
-    await b.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 1);
-    await b.database.settle(wish, await b.facts());
-    assert.ok((await b.database.settle(wish, await b.facts())).settled);
-    assert.equal(b.costs.filter((cost) => cost.includes("replicate the password")).length, 1);
-    await endReaders(b);
-    await b.until("the former password still gets in", (seen) => seen.semiSyncSource.clients === 1);
-  });
+  await step(
+    "the new primary has the new password while the others still have the old one",
+    async () => {
+      await b.restartAgent("neu");
+      await b.until("it has applied the marker", (seen) => seen.executed.length > 0);
+      await lead([b, a], 2);
+      assert.equal(b.costs.filter((cost) => cost.includes(giving)).length, 1);
+      const facts = await b.facts();
+      assert.ok(!facts.executed.includes(facts.serverUuid), "it is no transaction");
+      const wish = { clusterUuid, term: 2, k: 1, replicas: promotion([b, a], 2).replicas };
+      await b.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 1);
+      await b.database.settle(wish, await b.facts());
+      assert.ok((await b.database.settle(wish, await b.facts())).settled);
+      assert.equal(b.costs.filter((cost) => cost.includes("replicate the password")).length, 1);
+      await endReaders(b);
+      await b.until(
+        "the former password still gets in",
+        (seen) => seen.semiSyncSource.clients === 1,
+      );
+    },
+  );
 
-  await step("a receiver that is refused gets the password of its agent", async () => {
+  await step("a rejected receiver gets the configured password", async () => {
     await a.restartAgent("neu");
     await a.followUntilSettled(b);
     await using root = await b.client();
     const user = replicationAccount("repl", a.replica);
-    // Nobody may log in while a change of an account waits for an acknowledgement, so this one does not.
+    // An account change that waits for an acknowledgement blocks all logins, so this one must not
+    // wait.
     await root.query("SET SESSION sql_log_bin = OFF", quick);
     await root.query(`ALTER USER '${user}'@'%' DISCARD OLD PASSWORD`, quick);
     await endReaders(b);
@@ -87,7 +94,7 @@ async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
     await reads(a);
   });
 
-  await step("whoever leads later lets the others in, and says it once", async () => {
+  await step("a later primary admits the replicas and replicates the password once", async () => {
     await lead([a, b], 3);
     assert.equal(a.costs.filter((cost) => cost.includes(giving)).length, 1);
     for (const node of [a, b]) node.costs.length = 0;
@@ -97,7 +104,7 @@ async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
   });
 }
 
-/** Ends the sessions of replicas and sees them gone: until then the server counts them as connected. */
+/** Kills the replicas' sessions and waits until the server no longer counts them as connected. */
 async function endReaders(node: DatabaseNode): Promise<void> {
   await using root = await node.client();
   const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog%'";
@@ -111,7 +118,7 @@ async function endReaders(node: DatabaseNode): Promise<void> {
 }
 
 async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
-  await step("a follower that was left offline lets its replicas in when it leads", async () => {
+  await step("a replica left in offline_mode admits its replicas when promoted", async () => {
     await using root = await b.client();
     await root.query("SET GLOBAL offline_mode = ON", quick);
     await lead([b, a], 6);
@@ -119,7 +126,7 @@ async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
   });
 
   await step(
-    "clients of a prepared XA transaction wait until a leader without replicas is open",
+    "with a prepared XA transaction, clients stay out until a primary without replicas is writable",
     async () => {
       await b.database.fence(3_000);
       await a.database.freeze({ until: "", untilMs: 0 });
@@ -146,7 +153,7 @@ async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
 }
 
 async function exhaust(step: Step, [a, b]: Pair): Promise<void> {
-  await step("commits that nobody acknowledges are nudged twice and no more", async () => {
+  await step("at most two unacknowledged no-op commits are sent", async () => {
     await lead([b, a], 9);
     await a.database.freeze({ until: "", untilMs: 0 });
     const client = await b.client();
@@ -161,7 +168,7 @@ async function exhaust(step: Step, [a, b]: Pair): Promise<void> {
     await client.close();
   });
 
-  await step("replicas get in where clients that wait took all connections", async () => {
+  await step("replicas can connect when waiting clients hold all connections", async () => {
     assert.equal(await b.database.makeRoom(3), null);
     await using root = await b.client();
     await root.query("SET GLOBAL max_connections = 4", quick);
@@ -186,7 +193,7 @@ async function settleAll(node: DatabaseNode, nodes: Pair): Promise<void> {
 }
 
 async function weaken(step: Step, [a, b]: Pair): Promise<void> {
-  await step("settings that an open leader lost by hand are put back, and told", async () => {
+  await step("manual changes to the primary's settings are reverted and logged", async () => {
     await settleAll(b, [b, a]);
     const strong = await b.facts();
     await using root = await b.client();
@@ -206,7 +213,7 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
     assert.deepEqual(after, { settled: true, because: null });
   });
 
-  await step("semi-sync is switched on although a backup lets nobody make accounts", async () => {
+  await step("semi-sync is turned on although a backup lock blocks account changes", async () => {
     await using root = await b.client();
     await using backup = await b.client();
     await root.query("SET GLOBAL rpl_semi_sync_source_enabled = OFF", quick);
@@ -226,7 +233,7 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
 }
 
 async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
-  await step("semi-sync that gave up waiting waits again", async () => {
+  await step("semi-sync is reactivated after a fallback to asynchronous", async () => {
     await a.database.freeze({ until: "", untilMs: 0 });
     await using root = await b.client();
     await b.until("the replica left", (facts) => facts.semiSyncSource.clients === 0);
@@ -247,7 +254,7 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
   });
 
   await step(
-    "an uninstalled source half is installed again, and replicas acknowledge",
+    "an uninstalled source plugin is reinstalled, and replicas acknowledge",
     async () => {
       await using root = await b.client();
       await root.query("UNINSTALL PLUGIN rpl_semi_sync_source", quick);
@@ -262,7 +269,7 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
     },
   );
 
-  await step("a leader that cannot get it back is closed", async () => {
+  await step("a primary that cannot reinstall it is fenced", async () => {
     await a.database.freeze({ until: "", untilMs: 0 });
     await using root = await b.client();
     await using backup = await b.client();

@@ -1,6 +1,6 @@
 /**
- * Copies over ssh on real hosts, end to end: a rebuild by xtrabackup while writes go on, backups by
- * both methods, and a restore on a host that has nothing. xtrabackup is a stand-in here: see
+ * End-to-end copies over ssh between namespace hosts: an xtrabackup rebuild under write load,
+ * backups by both methods, and a restore on an empty host. xtrabackup is the stand-in of
  * tests/fixtures/xtrabackup.
  */
 import assert from "node:assert/strict";
@@ -50,13 +50,13 @@ await testWithHosts("copies of a running cluster", async (test) => {
 }, await whyNoCopies());
 
 const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
-  "a follower is rebuilt by xtrabackup over ssh": async ({ lab }) => {
+  "a replica is rebuilt by xtrabackup over ssh": async ({ lab }) => {
     const joiner = await follower(lab);
     const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
     assert.ok(succeeded(result), describeResult(result));
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
-  "a missing host key is named before anything is touched": async ({ lab, keys, sshds }) => {
+  "a missing host key is reported before anything is changed": async ({ lab, keys, sshds }) => {
     const joiner = await follower(lab);
     keys.forget();
     const result = await joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
@@ -64,7 +64,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     assert.match(result.stderrTail, /run "ssh-keyscan/);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
-  "backups by both methods hold what their manifests say": async ({ lab }) => {
+  "backups by both methods match their manifests": async ({ lab }) => {
     for (const method of ["xtrabackup", "clone"]) {
       const before = await (await lab.leader(patienceMs)).executed();
       const manifest = await backup(lab, ["--method", method]);
@@ -73,7 +73,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       assert.ok(contains(parse(manifest.gtids), parse(before)));
     }
   },
-  "a backup puts nothing into a folder with other things, nor into the data": async ({ lab }) => {
+  "a backup refuses the data directory and a directory with other files": async ({ lab }) => {
     const node = await lab.leader(patienceMs);
     const foreign = `${lab.folder}/foreign`;
     Deno.mkdirSync(foreign);
@@ -84,7 +84,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     }
     assert.deepEqual(namesIn(foreign), ["letter"]);
   },
-  "a killed agent of the joiner puts the old data back": async ({ lab }) => {
+  "killing the recipient's agent rolls the rebuild back": async ({ lab }) => {
     const joiner = await follower(lab);
     const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
     await sending(lab, joiner);
@@ -95,7 +95,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
-  "a link that is cut during a rebuild puts the old data back": async ({ lab }) => {
+  "a network failure rolls the rebuild back": async ({ lab }) => {
     const joiner = await follower(lab);
     const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
     const donor = await sending(lab, joiner);
@@ -108,7 +108,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   },
   ...Object.fromEntries(
     Object.entries(holds).map(([where, hold]) => [
-      `a rebuild that is canceled ${where} puts the old data back`,
+      `a rebuild that is canceled ${where} is rolled back`,
       async ({ lab }: Stage) => {
         await cancelHeld(await follower(lab), hold);
         await quiet(lab);
@@ -116,7 +116,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       },
     ]),
   ),
-  "a disk of a new host that fills up ends its rebuild, and one is restored from the newest backup and joins the cluster":
+  "a full disk fails a new host's rebuild; a host restored from the newest backup joins the cluster":
     async ({ lab }) => {
       const leader = await lab.leader(patienceMs);
       const node = await follower(lab);
@@ -142,7 +142,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     },
 };
 
-/** They differ little from the others. */
+/** Variations of the cases above. */
 const rarer: typeof steps = {
   "a canceled backup leaves nothing": async ({ lab }) => {
     const node = await lab.leader(patienceMs);
@@ -156,7 +156,7 @@ const rarer: typeof steps = {
     assert.deepEqual(namesIn(backupsOf(lab)), before);
     await quiet(lab);
   },
-  "a killed agent of the donor ends a backup": async ({ lab }) => {
+  "killing the donor's agent fails a backup": async ({ lab }) => {
     const node = await lab.leader(patienceMs);
     const before = namesIn(backupsOf(lab));
     const words = ["mysql", "backup", "--to", backupsOf(lab), "--method", "xtrabackup"];
@@ -170,7 +170,7 @@ const rarer: typeof steps = {
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
-  "a disk that fills up under a node with data puts the data back": async ({ lab }) => {
+  "a full disk on a node with data rolls the rebuild back": async ({ lab }) => {
     const whole = async () => {
       await quiet(lab);
       assert.ok(await lab.whole(patienceMs), await lab.sentences());
@@ -182,7 +182,7 @@ const rarer: typeof steps = {
   },
 };
 
-/** Waits until another node sends a copy to this one, and gives it. */
+/** Waits until another node is sending a copy to this one, and returns that node. */
 async function sending(lab: HostsLab, joiner: HostNode): Promise<HostNode> {
   const donor = await poll(patienceMs, async () => {
     for (const node of lab.nodes) {
@@ -195,7 +195,7 @@ async function sending(lab: HostsLab, joiner: HostNode): Promise<HostNode> {
   return donor;
 }
 
-/** No program of a copy runs any more, on any host. */
+/** Asserts that no copy process is left on any host. */
 async function quiet(lab: HostsLab): Promise<void> {
   let left: readonly string[] = [];
   const gone = await poll(patienceMs, async () => {
@@ -235,7 +235,7 @@ async function follower(lab: HostsLab): Promise<HostNode> {
   return found;
 }
 
-/** Writes never stop during a copy, and none of them is lost. */
+/** Asserts that writes continue during a copy and that none is lost. */
 async function whileWriting({ lab, ledger }: Stage, work: () => Promise<void>): Promise<void> {
   const locator = new FixedLocator(`${lab.address}:${mysqlPort}`);
   const workload = new Workload({

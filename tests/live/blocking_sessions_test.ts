@@ -1,18 +1,18 @@
-/** Clients that hold locks on a follower, and what becomes of them when it is to lead. */
+/** Promotion of a replica on which clients hold locks. */
 import assert from "node:assert/strict";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 
 const quick = { deadlineMs: 10_000 } as const;
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
-/** A promotion that goes on for so long is given up, and fails. */
+/** The timeout for a promotion. */
 const promotionMs = 15_000;
 
 type Pair = readonly [DatabaseNode, DatabaseNode];
 
 let term = 0;
 
-Deno.test("no client holds a promotion up by a lock, and who holds none is left alone", async (test) => {
+Deno.test("clients whose locks block a promotion are killed, and others are left alone", async (test) => {
   const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
   await using b = new DatabaseNode(labs[1]!);
@@ -27,9 +27,9 @@ Deno.test("no client holds a promotion up by a lock, and who holds none is left 
 
 interface Holding {
   readonly name: string;
-  /** What the client on the follower does and goes on to hold. */
+  /** The statements by which the client takes its locks on the replica. */
   readonly locks: readonly string[];
-  /** What the follower receives after that. */
+  /** The statements that the replica then receives. */
   readonly writes: readonly string[];
   readonly sentence: RegExp;
 }
@@ -66,14 +66,14 @@ const holding: readonly Holding[] = [
     sentence: /ended 1 client session: .* by locked rows/,
   },
   {
-    name: "the lock of a backup where nothing is left to apply",
+    name: "a backup lock with nothing left to apply",
     locks: ["LOCK INSTANCE FOR BACKUP"],
     writes: [],
     sentence: /ended 1 client session: .* by a backup lock/,
   },
 ];
 
-/** The second leads although a client on it holds locks. */
+/** Promotes the second node while a client holds locks on it. */
 async function holdUp(test: Deno.TestContext, [a, b]: Pair, held: Holding): Promise<void> {
   await test.step(held.name, async () => {
     await using client = await b.client("backup");
@@ -83,13 +83,13 @@ async function holdUp(test: Deno.TestContext, [a, b]: Pair, held: Holding): Prom
     assert.ok(said.some((one) => held.sentence.test(one)), said.join("; "));
     await assert.rejects(client.query("SELECT 1", quick), "its session is gone");
     await write(b, `REPLACE INTO lab.t (a, b) VALUES (9, ${term})`);
-    // Back to the first leader, with nobody who holds anything.
+    // Switch back to the first node, without any locks.
     assert.doesNotMatch((await lead([a, b])).join(), /ended/);
   });
 }
 
 async function workLong(test: Deno.TestContext, [a, b]: Pair): Promise<void> {
-  await test.step("an applier that works for long costs no session", async () => {
+  await test.step("a long-running applier causes no kill", async () => {
     await using client = await b.client("reader");
     for (const sql of ["START TRANSACTION", "SELECT * FROM lab.t"]) await client.query(sql, quick);
     await write(a, "INSERT INTO lab.slow SELECT SLEEP(4)");
@@ -100,7 +100,7 @@ async function workLong(test: Deno.TestContext, [a, b]: Pair): Promise<void> {
   });
 }
 
-/** The first of them leads, and the other one acknowledges its marker. Gives what was said. */
+/** Promotes the first node; the second acknowledges its marker. Returns the progress messages. */
 async function lead([leader, follower]: Pair): Promise<readonly string[]> {
   const said: string[] = [];
   const progress = (sentence: string) => void said.push(sentence);
@@ -117,7 +117,7 @@ async function lead([leader, follower]: Pair): Promise<readonly string[]> {
   return said;
 }
 
-/** As a statement, so that the follower takes as long for it as the leader. */
+/** Statement-based, so that it takes as long on the replica as on the primary. */
 async function write(leader: DatabaseNode, sql: string): Promise<void> {
   await using client = await leader.client();
   await client.query("SET SESSION binlog_format = 'STATEMENT'", quick);

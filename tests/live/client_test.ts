@@ -1,4 +1,4 @@
-/** The connection discipline against a real server: every answer has a deadline. */
+/** `Connection` against a real server: results, errors and timeouts. */
 
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -13,7 +13,7 @@ import { probeLogin } from "../../mysql/client/login_probe.ts";
 const patienceMs = 30_000;
 const quick = { deadlineMs: patienceMs } as const;
 
-/** Awaits a failure of one kind, and gives it with the time that it took. */
+/** Awaits a failure of one kind, and returns it with the elapsed time. */
 async function failure(
   promise: Promise<unknown>,
   kind: DatabaseErrorKind,
@@ -72,7 +72,7 @@ Deno.test("statements on one connection", async (test) => {
     ]);
   });
 
-  await test.step("a change tells how many rows it touched", async () => {
+  await test.step("change() returns the number of affected rows", async () => {
     await connection.change("CREATE DATABASE lab", quick);
     await connection.change("CREATE TABLE lab.t (a INT PRIMARY KEY)", quick);
     const inserted = await connection.change("INSERT INTO lab.t VALUES (1), (2)", quick);
@@ -80,7 +80,7 @@ Deno.test("statements on one connection", async (test) => {
   });
 
   await test.step(
-    "a visit tells who is there, or why it was not let in",
+    "a login probe returns the server's identity or the reason for the refusal",
     () => checkVisits(lab, connection),
   );
 
@@ -124,12 +124,12 @@ Deno.test("accounts over TCP", async (test) => {
   const to = { host: "127.0.0.1", port, user: "rep", password: "geheim", connectMs: patienceMs };
   await root.query("CREATE USER rep IDENTIFIED WITH caching_sha2_password BY 'geheim'", quick);
 
-  await test.step("the first login, which the server cannot answer from its cache", async () => {
+  await test.step("the first login, with full caching_sha2_password authentication", async () => {
     await using connection = await Connection.connect(to);
     assert.equal((await connection.query("SELECT 1 AS one", quick))[0]?.one, "1");
   });
 
-  await test.step("the next login, answered from the cache", async () => {
+  await test.step("the next login, with cached authentication", async () => {
     await using connection = await Connection.connect(to);
     assert.equal((await connection.query("SELECT 1 AS one", quick))[0]?.one, "1");
   });
@@ -145,21 +145,21 @@ Deno.test("accounts over TCP", async (test) => {
     await failure(Connection.connect(to), "denied");
   });
 
-  await test.step("a port without a server refuses, and to a socket without a file there is no way", async () => {
+  await test.step("a closed port is refused, and a missing socket file is unreachable", async () => {
     const [free = 0] = findFreePorts(1);
     await failure(Connection.connect({ ...to, port: free }), "refused");
     await failure(Connection.connect({ ...to, socketPath: "/nonexistent/s" }), "unreachable");
   });
 });
 
-Deno.test("a frozen server cannot hold anybody beyond the deadline", async () => {
+Deno.test("a frozen server cannot block a call beyond its timeout", async () => {
   await using lab = await LabServer.start();
   const server = await lab.sandbox.server.identify();
   assert.ok(server !== null);
   await using connection = await connectAsRoot(lab.sandbox, patienceMs);
   Deno.kill(server.pid, "SIGSTOP");
   try {
-    // The signal reaches the threads one after the other: a statement sent too early is still answered.
+    // The threads stop one by one, so a statement sent too early is still answered.
     await untilAllStopped(server.pid);
     const first = failure(connection.query("SELECT 1", { deadlineMs: 300 }), "timeout");
     const second = failure(
@@ -190,11 +190,11 @@ Deno.test("a killed server is a lost connection", async () => {
   assert.equal(connection.usable, false);
 });
 
-Deno.test("killAndVerify() ends a session or a statement and sees it gone", async (test) => {
+Deno.test("killAndVerify() kills a session or a statement and confirms it", async (test) => {
   await using lab = await LabServer.start();
   await using root = await connectAsRoot(lab.sandbox, patienceMs);
 
-  await test.step("a running statement is ended and its connection lives on", async () => {
+  await test.step("KILL QUERY ends the statement and keeps the connection", async () => {
     await using other = await connectAsRoot(lab.sandbox, patienceMs);
     const sleeping = other.query("SELECT SLEEP(120) AS interrupted", { deadlineMs: 150_000 });
     await untilRunning(root, other.id);
@@ -208,13 +208,13 @@ Deno.test("killAndVerify() ends a session or a statement and sees it gone", asyn
     assert.equal(other.usable, true);
   });
 
-  await test.step("a session whose client gave up is ended with its statement", async () => {
+  await test.step("an abandoned session is killed with its statement", async () => {
     const other = await connectAsRoot(lab.sandbox, patienceMs);
     await failure(other.query("SELECT SLEEP(120)", { deadlineMs: 100 }), "timeout");
     await untilRunning(root, other.id);
     const kill = { id: other.id, what: "connection", deadlineMs: patienceMs } as const;
     assert.equal((await killAndVerify(root, kill)).kind, "ended");
-    // Gone already counts as ended.
+    // A session that no longer exists counts as killed.
     assert.equal((await killAndVerify(root, kill)).kind, "ended");
   });
 });
@@ -225,7 +225,7 @@ async function untilRunning(root: Connection, id: number): Promise<void> {
   assert.ok(await poll(patienceMs, runs), `Session ${id} does not run its statement`);
 }
 
-/** Waits until every thread of a process stands still. */
+/** Waits until every thread of a process is stopped. */
 async function untilAllStopped(pid: number): Promise<void> {
   const threads = () => [...Deno.readDirSync(`/proc/${pid}/task`)].map(({ name }) => name);
   const stateOf = (thread: string) =>

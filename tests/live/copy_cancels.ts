@@ -1,7 +1,7 @@
 /**
- * Cancels of a rebuild by xtrabackup around the steps that a rebuild by clone does not have: S10, where
- * the copy is prepared, and S15, where the server is told what the copy holds. Something real is held still
- * there, so that the cancel strikes there and nowhere else.
+ * Cancels an xtrabackup rebuild in the two steps that a clone does not have: preparing the copy and
+ * setting gtid_purged. A real process or lock holds the job in that step, so that the cancel hits
+ * exactly there.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -14,21 +14,21 @@ const jobMs = 180_000;
 const statementMs = 5_000;
 const preparing = /xtrabackup\/main.* --prepare/;
 
-/** Holds the job of a node still in one step; disposing of it lets go. */
+/** Holds a node's job in one step until it is disposed of. */
 type Hold = (joiner: HostNode) => Promise<AsyncDisposable>;
 
 export const holds: Readonly<Record<string, Hold>> = {
-  "while its copy is prepared (S10)": async (joiner) => {
+  "while its copy is prepared": async (joiner) => {
     const pid = await pidOf(joiner, preparing);
     Deno.kill(pid, "SIGSTOP");
     return { [Symbol.asyncDispose]: () => Promise.resolve(Deno.kill(pid, "SIGCONT")) };
   },
-  "before the purged transactions are set (S14), which then happens all the same (S15)": async (
+  "just before gtid_purged is set": async (
     joiner,
   ) => {
     const before = timesLogged(joiner, "Verified:");
     await pidOf(joiner, preparing);
-    // The old server is stopped, so this is the new one. It answers long after its process is there.
+    // The old server is stopped, so this is the new one. It responds long after its process starts.
     assert.ok(await poll(patienceMs, async () => await joiner.serverGone(0) ? null : true));
     joiner.signalAgent("SIGSTOP");
     const lock = await lockPosition(joiner);
@@ -37,20 +37,20 @@ export const holds: Readonly<Record<string, Hold>> = {
       patienceMs,
       () => Promise.resolve(timesLogged(joiner, "Verified:") > before || null),
     );
-    assert.ok(waits, "the job waits in S14");
+    assert.ok(waits, "the job waits to reset replication");
     const settings = timesLogged(joiner, "Set gtid_purged");
     return {
       async [Symbol.asyncDispose]() {
         await lock.close();
         const set = () =>
           Promise.resolve(timesLogged(joiner, "Set gtid_purged") > settings || null);
-        assert.ok(await poll(patienceMs, set), "S15 follows");
+        assert.ok(await poll(patienceMs, set), "gtid_purged is still set");
       },
     };
   },
 };
 
-/** The node serves its old data again. */
+/** Cancels the held rebuild, and asserts that the node serves its old data again. */
 export async function cancelHeld(joiner: HostNode, hold: Hold): Promise<void> {
   const before = (await joiner.status())?.mysql.serverUuid;
   const rebuild = joiner.xenon(["mysql", "rebuildme", "--method=xtrabackup"], jobMs);
@@ -76,12 +76,15 @@ async function pidOf(node: HostNode, line: RegExp): Promise<number> {
   return found;
 }
 
-/** How often the jobs of the node said so far that this step is done. */
+/** How many log messages so far begin with `start`. */
 function timesLogged({ logPath }: HostNode, start: string): number {
   return Deno.readTextFileSync(logPath).split(`"${start}`).length;
 }
 
-/** As soon as the server answers: it can forget no source and empty no binary log then. */
+/**
+ * Takes a lock, as soon as the server responds, that blocks resetting replication and the binary
+ * log.
+ */
 async function lockPosition(node: HostNode) {
   const connection = await poll(patienceMs, () => node.root(statementMs).catch(() => null));
   assert.ok(connection !== undefined, "the new server answers");

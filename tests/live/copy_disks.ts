@@ -1,4 +1,4 @@
-/** Disks that fill up while a copy comes over ssh: of a host that has nothing yet, and of one with data. */
+/** Disks that fill up during a copy over ssh, on an empty host and on one with data. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { describeResult, run } from "../../lib/process.ts";
@@ -9,13 +9,13 @@ const patienceMs = 60_000;
 const jobMs = 180_000;
 const fillMs = 60_000;
 
-/** What a rebuild of the node is filled up in; it waits until a copy is under way. */
+/** The context of these tests; it can wait until a copy is in progress. */
 export interface Filling {
   readonly donor: string;
   readonly sending: (joiner: HostNode) => Promise<unknown>;
 }
 
-/** A new host begins on a disk that has room, and then has none. */
+/** A new host's disk fills up after the preflight checks. */
 export async function fillNewHost(node: HostNode, filling: Filling): Promise<void> {
   await node.becomeNew((folder) => mountMemory(folder));
   const { dataFolder } = node;
@@ -28,7 +28,7 @@ export async function fillNewHost(node: HostNode, filling: Filling): Promise<voi
   }
 }
 
-/** A node with data has it on such a disk meanwhile. `whole` waits until it is a member like any other. */
+/** The same for a node with data. `whole` waits until it is a healthy member again. */
 export async function fillUnderData(
   node: HostNode,
   filling: Filling & { readonly whole: () => Promise<void> },
@@ -75,7 +75,7 @@ async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): P
   );
 }
 
-/** With room for the data, the copy and what is asked for besides, as the checks want it. */
+/** Just enough space for the preflight checks: old data, new data and the reserve. */
 async function mountMemory(folder: string, megabytes = 1_000): Promise<void> {
   const size = `size=${megabytes}m,mode=0700`;
   await must(["mount", "-t", "tmpfs", "-o", size, "xenon", folder]);

@@ -1,4 +1,4 @@
-/** One real server with the database port of its agent, for the live tests. */
+/** A real server with its `MysqlDatabase`, for live tests. */
 
 import { Connection } from "../../mysql/client/client.ts";
 import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
@@ -14,13 +14,12 @@ const statementMs = 10_000;
 const patienceMs = 60_000;
 const silent = () => {};
 
-/** One server with its agent's database. */
 export class DatabaseNode implements AsyncDisposable {
   readonly lab: LabServer;
-  /** As what it is a member of the cluster. */
+  /** Its membership in the cluster. */
   replica: ReplicaName;
   database: MysqlDatabase;
-  /** What each statement cost since it was last emptied. */
+  /** The duration of each statement since this list was last cleared. */
   readonly costs: string[] = [];
   /** Called after each statement of the database. */
   onStatement: (what: string) => void = silent;
@@ -31,7 +30,7 @@ export class DatabaseNode implements AsyncDisposable {
     this.database = this.#createDatabase(replication.password);
   }
 
-  /** Another agent takes over, with this password of replicas in its config. */
+  /** Simulates a new agent with this replication password. */
   async restartAgent(password: string): Promise<void> {
     await this.database[Symbol.asyncDispose]();
     this.database = this.#createDatabase(password);
@@ -75,7 +74,7 @@ export class DatabaseNode implements AsyncDisposable {
     });
   }
 
-  /** What an agent does at each look, until nothing is left to do. */
+  /** Polls and reconciles as the agent does, until nothing is left to do. */
   async followUntilSettled(source: DatabaseNode, acknowledge = true): Promise<void> {
     const endsAt = performance.now() + patienceMs;
     while (performance.now() < endsAt) {

@@ -1,4 +1,4 @@
-/** The database port against real servers: one source and two replicas through a whole life. */
+/** `MysqlDatabase` against three real servers, through bootstrap, failover and switchover. */
 
 import assert from "node:assert/strict";
 import { Connection } from "../../mysql/client/client.ts";
@@ -32,7 +32,7 @@ const times: string[] = [];
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const silent = () => {};
 
-/** The members of the moment. */
+/** The current members. */
 let members: readonly DatabaseNode[] = [];
 
 function replicas() {
@@ -47,14 +47,14 @@ function holds(facts: ServerFacts, set: string): boolean {
   return contains(parse(facts.executed), parse(set));
 }
 
-/** The fastest of several calls: what the work costs, not what the machine does beside it. */
+/** The fastest of several calls, which excludes noise from other load. */
 async function fastest(what: string, call: () => Promise<unknown>): Promise<number> {
   const all: number[] = [];
   for (let count = 0; count < 7; count++) all.push((await timed(what, call))[1]);
   return Math.min(...all);
 }
 
-Deno.test("a database port lives through promotion, failover, fence and close", async (test) => {
+Deno.test("MysqlDatabase handles promotion, failover, fencing and demotion", async (test) => {
   const labs = await Promise.all([1, 2, 3].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
   await using b = new DatabaseNode(labs[1]!);
@@ -72,7 +72,7 @@ Deno.test("a database port lives through promotion, failover, fence and close", 
   }
 });
 
-/** Three fresh servers become a leader and two followers. */
+/** Three new servers become a primary and two replicas. */
 async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promise<void> {
   await test.step("a server is prepared without creating a transaction", async () => {
     for (const node of [a, b, c]) {
@@ -84,12 +84,12 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
     assert.match(Deno.readTextFileSync(closed), /skip_replica_start[^]*super_read_only/);
   });
 
-  await test.step("a look is quick", async () => {
+  await test.step("a poll is quick", async () => {
     const ms = await fastest("look", () => a.facts());
     assert.ok(ms < 1_000, `a look took ${ms} ms`);
   });
 
-  await test.step("the first leader makes the account, its marker is acknowledged", async () => {
+  await test.step("the first primary creates the accounts, and its marker is acknowledged", async () => {
     for (const node of [b, c]) {
       const wish = { source: a.address, acknowledge: true, replica: node.replica };
       const round = await node.database.follow(wish, await node.facts());
@@ -105,7 +105,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
     await c.until("it is connected", (seen) => seen.replication?.receiver === "running");
   });
 
-  await test.step("a settled follower is left alone, and knows its settings", async () => {
+  await test.step("a reconciled replica has its settings and is left alone", async () => {
     const facts = await b.facts();
     b.costs.length = 0;
     const wish = { source: a.address, acknowledge: true, replica: b.replica };
@@ -115,7 +115,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
   });
 }
 
-/** The followers freeze, the leader is fenced; gives what one follower held then. */
+/** Stops the receivers and fences the primary. Returns one replica's GTID set. */
 async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promise<string> {
   const client = await a.client();
 
@@ -125,7 +125,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     await client.query("INSERT INTO lab.t VALUES (1)", quick);
   });
 
-  await test.step("a lost acknowledgement can be released, acknowledgements rearranged", async () => {
+  await test.step("a no-op commit covers a lost acknowledgement, and the wait count can change", async () => {
     await a.database.nudge(20_000);
     await a.database.arrange({ k: 1, cutOff: null }, endless);
     const before = await readers(client);
@@ -134,7 +134,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const after = await readers(client);
     assert.deepEqual(after, before.filter((id) => after.includes(id)));
     assert.equal(after.length, 1);
-    // Its receiver connects again by itself, and would acknowledge.
+    // Its receiver would reconnect automatically and acknowledge.
     const refused = (seen: ServerFacts) => seen.replication?.receiverErrorNumber === 3118;
     await c.until("its account is locked", refused);
     assert.equal((await a.facts()).semiSyncSource.clients, 1);
@@ -145,7 +145,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     );
   });
 
-  await test.step("a replica that is added again gets in as another member", async () => {
+  await test.step("a replica that is added again uses a new account", async () => {
     c.replica = { ...c.replica, since: 7 };
     const wish = { clusterUuid, term: 1, k: 1, replicas: replicas() };
     await a.database.settle(wish, await a.facts());
@@ -157,13 +157,13 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
 
   let held = "";
 
-  await test.step("a follower finds out that the replicas' accounts have its password", async () => {
+  await test.step("a replica verifies the replication password in advance", async () => {
     const wish = { source: a.address, acknowledge: true, replica: b.replica };
     const round = await b.database.follow({ ...wish, replicas: replicas() }, await b.facts());
     assert.ok(round.settled, round.because ?? "");
   });
 
-  await test.step("a freeze receives what it is told to, and stops the receiver", async () => {
+  await test.step("freeze() waits for the requested GTID set and stops the receiver", async () => {
     const until = (await a.facts()).executed;
     [held] = await timed("freeze", () => b.database.freeze({ until, untilMs: 20_000 }));
     assert.ok(contains(parse(held), parse(until)));
@@ -189,19 +189,19 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
   return held;
 }
 
-/** The frozen follower leads. */
+/** Promotes the replica whose receiver was stopped. */
 async function leadNext(
   test: Deno.TestContext,
   { b, c, held }: Trio & { readonly held: string },
 ): Promise<void> {
-  await test.step("a promotion without what the voters were told refuses", async () => {
+  await test.step("a promotion refuses if the GTID set reported to the voters is missing", async () => {
     const wish = promotion(2, `${held},${clusterUuid}:77`);
     await assert.rejects(b.database.promote(wish, endless), /lacks .*:77/);
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly && !facts.semiSyncSource.enabled);
   });
 
-  await test.step("the next leader opens at once", async () => {
+  await test.step("the next primary becomes writable immediately", async () => {
     await c.followUntilSettled(b);
     await c.until("it is connected", (facts) => facts.semiSyncReplica.status);
     b.costs.length = 0;
@@ -214,7 +214,7 @@ async function leadNext(
     assert.equal(facts.durability.syncBinlog, 1);
   });
 
-  await test.step("upkeep forgets the source and then leaves the leader alone", async () => {
+  await test.step("reconciliation resets the old source and then does nothing", async () => {
     const wish = { clusterUuid, term: 2, k: 1, replicas: replicas() };
     assert.equal((await b.database.settle(wish, await b.facts())).settled, false);
     const facts = await b.facts();
@@ -223,11 +223,11 @@ async function leadNext(
   });
 }
 
-/** The leader is closed without a fence. */
+/** Demotes the primary without a fence. */
 async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<void> {
   await using writer = await b.client();
 
-  await test.step("a planned close that fails reopens the server", async () => {
+  await test.step("a failed demotion makes the server writable again", async () => {
     await writer.query("INSERT INTO lab.t VALUES (3)", quick);
     await c.database.freeze({ until: "", untilMs: 0 });
     const waiting = settledAs(writer.query("INSERT INTO lab.t VALUES (4)", quick));
@@ -243,7 +243,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
     await writer.query("INSERT INTO lab.t VALUES (5)", quick);
   });
 
-  await test.step("a planned close gives the executed set, and semi-sync can go off behind it", async () => {
+  await test.step("a demotion returns gtid_executed, and semi-sync can then be turned off", async () => {
     const [executed] = await timed("close", () => b.database.close(20_000, endless));
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly);
@@ -256,13 +256,13 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
   });
 }
 
-/** What must not go wrong, and what an earlier agent left behind. */
+/** Edge cases, and leftovers of an earlier agent. */
 async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<void> {
-  await test.step("upkeep does not hold the queue up for a commit that waits", async () => {
+  await test.step("a waiting reconciliation commit does not block the queue", async () => {
     await waitWithoutQueue(b, c);
   });
 
-  await test.step("a promotion that is cut off at any step leaves a server that can be opened", async () => {
+  await test.step("a promotion that is interrupted at any step can be completed", async () => {
     await cutOffAnywhere(b);
   });
 
@@ -270,7 +270,7 @@ async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<vo
     await killForXa(b);
   });
 
-  await test.step("preparing ends sessions of an earlier agent, and of nobody else", async () => {
+  await test.step("prepare() kills only the sessions of an earlier agent", async () => {
     await using earlier = await Connection.connect({
       user: "root",
       password: "",
@@ -300,9 +300,9 @@ async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<vo
   });
 }
 
-/** A server that does not answer. */
+/** An unresponsive server. */
 async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
-  await test.step("a frozen server is reported in time, and cannot be closed by SQL", async () => {
+  await test.step("a frozen server is reported in time, and cannot be fenced by SQL", async () => {
     const process = await c.lab.sandbox.server.identify();
     assert.ok(process !== null);
     Deno.kill(process.pid, "SIGSTOP");
@@ -342,7 +342,7 @@ async function settledAs(promise: Promise<unknown>): Promise<string> {
   }
 }
 
-/** A lower marker without a replica: left alone, still waiting, until a fence releases it. */
+/** Without a replica, an earlier term's marker keeps waiting until a fence releases it. */
 async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Promise<void> {
   await node.database.promote(promotion(12), endless);
   await replica.database.freeze({ until: "", untilMs: 0 });
@@ -361,7 +361,7 @@ async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Prom
   await replica.followUntilSettled(node);
 }
 
-/** XA COMMIT ignores super_read_only, so nobody may be told that this server is closed. */
+/** XA COMMIT ignores super_read_only, so this server must not be reported as fenced. */
 async function killForXa(node: DatabaseNode): Promise<void> {
   await node.database.promote(promotion(60), endless);
   const client = await node.client();
@@ -377,7 +377,7 @@ async function killForXa(node: DatabaseNode): Promise<void> {
   assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });
 }
 
-/** Takes the scope away after each statement in turn; then lets one promotion go to its end. */
+/** Aborts the promotion after each statement in turn, then lets one complete. */
 async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
   let finished = false;
   for (let after = 0; !finished; after++) {

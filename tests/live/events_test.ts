@@ -1,4 +1,4 @@
-/** Events of the scheduler on real servers: they run where the leader is, and nowhere else. */
+/** Scheduled events on real servers run only on the primary. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { Connection } from "../../mysql/client/client.ts";
@@ -15,7 +15,7 @@ const insert = "DO INSERT INTO shop.ran (name, server) VALUES";
 const preparation = [
   "CREATE DATABASE shop",
   "CREATE TABLE shop.ran (id INT AUTO_INCREMENT PRIMARY KEY, name TEXT, server INT)",
-  // Nobody has this account any more.
+  // This account no longer exists.
   `CREATE DEFINER = 'gone''d'@'h' EVENT shop.orphan ${everySecond} ${insert} ('orphan', 0)`,
   `CREATE EVENT shop.\`it\`\`s "on"\` ${everySecond} ${insert} ('on', @@server_id)`,
   `CREATE EVENT shop.off ${everySecond} ${insert} ('off', @@server_id)`,
@@ -23,7 +23,7 @@ const preparation = [
   `CREATE EVENT shop.once ON SCHEDULE AT NOW() ON COMPLETION PRESERVE ${insert} ('once', 0)`,
 ];
 
-Deno.test("events run where the leader is, and what was switched off stays off", async (test) => {
+Deno.test("events move with the primary, and disabled events stay disabled", async (test) => {
   const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
   await using b = new DatabaseNode(labs[1]!);
@@ -44,7 +44,7 @@ Deno.test("events run where the leader is, and what was switched off stays off",
     return round.because;
   };
 
-  await test.step("the leader writes down what runs", async () => {
+  await test.step("the primary records which events are enabled", async () => {
     await lead(a, 1);
     await b.followUntilSettled(a);
     await using root = await a.client();
@@ -57,7 +57,7 @@ Deno.test("events run where the leader is, and what was switched off stays off",
     assert.deepEqual(await states(b), Array(4).fill("REPLICA_SIDE_DISABLED"));
   });
 
-  await test.step("the next leader lets the same events run", async () => {
+  await test.step("the next primary enables the same events", async () => {
     await a.database.fence(quick.deadlineMs);
     await lead(b, 2);
     assert.equal(await keep(b, 2), null);
@@ -70,7 +70,7 @@ Deno.test("events run where the leader is, and what was switched off stays off",
     assert.equal(Number((await root.query(count, quick))[0]?.["n"]), 1);
   });
 
-  await test.step("the old one runs none of them when it follows", async () => {
+  await test.step("the former primary runs none of them as a replica", async () => {
     await a.followUntilSettled(b);
     const off = async () => (await states(a)).every((state) => state !== "ENABLED") || null;
     assert.ok(await poll(patienceMs, off));

@@ -1,4 +1,4 @@
-/** A freeze on a server that has changed since its agent last looked. */
+/** `freeze` on a server that has changed since the last poll. */
 
 import assert from "node:assert/strict";
 import { contains, parse } from "../../mysql/gtid.ts";
@@ -10,7 +10,7 @@ const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 
-Deno.test("a freeze tells what was received and is not applied", async (test) => {
+Deno.test("freeze() includes received but unapplied transactions", async (test) => {
   const labs = await Promise.all([1, 2].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
   await using b = new DatabaseNode(labs[1]!);
@@ -19,7 +19,7 @@ Deno.test("a freeze tells what was received and is not applied", async (test) =>
   const wish = { clusterUuid, term: 1, k: 0, held: "", replicas, progress: () => {} };
   await a.database.promote(wish, endless);
   await b.followUntilSettled(a);
-  await test.step("right after the first pointing", () => afterFirstPointing(a, b));
+  await test.step("right after the channel is created", () => afterFirstPointing(a, b));
   await test.step("while the applier is in a transaction", () => amidTransaction(a, b));
 });
 
@@ -62,7 +62,7 @@ async function amidTransaction(a: DatabaseNode, b: DatabaseNode): Promise<void> 
     assert.ok(contains(parse(held), parse(owned)), `it told ${held}`);
   };
   await holdsIt();
-  // The freeze asks for a variable of this plugin.
+  // freeze() queries a variable of this plugin.
   await using root = await b.client();
   const removal = `UNINSTALL PLUGIN rpl_semi_sync_${semiSyncSource.words}`;
   await reader.query("UNLOCK TABLES", quick);

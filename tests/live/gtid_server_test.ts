@@ -1,4 +1,6 @@
-/** Our set algebra against the server's own GTID_SUBSET and GTID_SUBTRACT, tags included. */
+/**
+ * xenon's GTID set operations against the server's GTID_SUBSET and GTID_SUBTRACT, including tags.
+ */
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -48,7 +50,7 @@ const sqlAnswers = `SELECT GTID_SUBTRACT(?, '') AS a, GTID_SUBTRACT(?, ?) AS res
   `GTID_SUBSET(?, ?) AS subset, GTID_SUBTRACT(CONCAT(?, ',', ?), '') AS both_sets, ` +
   `GTID_SUBTRACT(?, GTID_SUBTRACT(?, ?)) AS common`;
 
-Deno.test("GTID sets mean the same to us and to a real server", async (test) => {
+Deno.test("xenon and a real server agree on GTID sets", async (test) => {
   await using lab = await LabServer.start();
   await using connection = await connectAsRoot(lab.sandbox, deadlineMs);
 
@@ -73,7 +75,7 @@ Deno.test("GTID sets mean the same to us and to a real server", async (test) => 
     );
   });
 
-  await test.step("the server's limits are ours", async () => {
+  await test.step("the limits match the server's", async () => {
     const greatest = `${uuids[0]}:9223372036854775806`;
     const [row] = await connection.query("SELECT GTID_SUBTRACT(?, '') AS a", {
       deadlineMs,
@@ -87,7 +89,7 @@ Deno.test("GTID sets mean the same to us and to a real server", async (test) => 
     }
   });
 
-  await test.step("what the server prints of itself is canonical for us", async () => {
+  await test.step("the server's output is xenon's canonical form", async () => {
     const [row] = await connection.query("SELECT @@gtid_executed AS executed", { deadlineMs });
     const executed = String(row?.["executed"]);
     assert.equal(format(parse(executed)), executed);

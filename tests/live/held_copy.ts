@@ -1,10 +1,10 @@
-/** Holds the copy of a rebuild by clone still: a small one on a quick machine is over before a test could disturb it. */
+/** Pauses a clone, because a small one finishes before a test could disturb it. */
 import { poll } from "../../lab/lab.ts";
 import { argumentsOf } from "../../mysql/server/server_process.ts";
 
 /**
- * Freezes the server that receives a clone beside this data folder as soon as there is one, and gives what lets
- * it go on. Rejected where none comes within `patienceMs`.
+ * Sends SIGSTOP to the scratch server in this data directory as soon as it starts, and returns a
+ * way to resume it. Rejects if none starts within `patienceMs`.
  */
 export function holdCopy(
   { dataFolder, job, patienceMs }: {

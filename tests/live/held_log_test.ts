@@ -1,4 +1,4 @@
-/** What the watch over a real server makes of a binary log that is held for long, for a good reason. */
+/** The server monitor when a real server's binary log is legitimately blocked for a long time. */
 import assert from "node:assert/strict";
 import type { Database } from "../../agent/ports.ts";
 import { createClock, pause } from "../../lib/real_clock.ts";
@@ -18,14 +18,14 @@ const heldMs = 4_000;
 const rows = 8;
 const rowMegabytes = 32;
 
-Deno.test("a server whose binary log is held for long is not hung for that alone", async (test) => {
+Deno.test("a server is not declared hung only because its binary log is blocked", async (test) => {
   await using node = new DatabaseNode(await LabServer.start());
   await node.database.prepare();
   await using client = await node.client();
   await run(client, [
     "SET GLOBAL super_read_only = OFF",
     "SET GLOBAL read_only = OFF",
-    // A common tuning: then the server counts no writes.
+    // A common tuning, with which the server counts no writes.
     "UPDATE performance_schema.setup_instruments SET ENABLED = 'NO' WHERE NAME LIKE 'wait/%'",
     "CREATE DATABASE large",
     "CREATE TABLE large.t (a INT PRIMARY KEY, b LONGBLOB)",
@@ -72,12 +72,12 @@ async function run(client: Connection, statements: readonly string[]): Promise<v
   for (const sql of statements) await client.query(sql, slow);
 }
 
-/** A watch over the server, and what it said. */
+/** A monitor of the server, and what it reported. */
 class Seen implements Disposable {
-  /** What it said of a server that it counts as hung for its log; a slow machine is another matter. */
+  /** Reports of a hung binary log. Those caused by a slow machine are ignored. */
   readonly odd: string[] = [];
   last: ServerView | null = null;
-  /** For how long it got no end of the binary log. */
+  /** How long the binary log position was unavailable. */
   lateMs = 0;
   readonly #watch: Watch;
   #at = performance.now();

@@ -1,11 +1,14 @@
-/** A cluster on hosts that can copy each other over ssh: an sshd on each, keys, and the stand-in. */
+/**
+ * A cluster on namespace hosts that can copy over ssh: each has an sshd, keys and the xtrabackup
+ * stand-in.
+ */
 import { installStandin, whyNoStandin } from "../fixtures/xtrabackup/install.ts";
 import type { Host } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import { Sshd, SshKeys, whyNoSshd } from "./hosts_sshd.ts";
 import { findMysqld } from "./lab.ts";
 
-/** Why there can be no such cluster; null when there can. */
+/** Why such a cluster cannot run here, or null. */
 export async function whyNoCopies(): Promise<string | null> {
   return whyNoSshd() ?? await whyNoStandin();
 }

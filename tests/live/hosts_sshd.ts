@@ -1,4 +1,4 @@
-/** A real sshd on a host, with keys, configuration and known hosts of its own in one folder. */
+/** A real sshd on a namespace host, with its own keys, configuration and known_hosts. */
 import type { SshIdentity, SshTarget } from "../../backup/xtrabackup/ssh.ts";
 import { startDetached } from "../../lib/process.ts";
 import { poll } from "../../lab/lab.ts";
@@ -9,10 +9,12 @@ const program = "/usr/sbin/sshd";
 const port = 22;
 const upMs = 10_000;
 const goneMs = 60_000;
-/** sshd gives up its rights into this folder, which the package makes at its start only. */
+/**
+ * sshd's privilege separation directory, which the package creates only when the service starts.
+ */
 const privilegeFolder = "/run/sshd";
 
-/** Why there can be no sshd; null when there can. */
+/** Why sshd cannot run here, or null. */
 export function whyNoSshd(): string | null {
   try {
     Deno.statSync(program);
@@ -22,7 +24,7 @@ export function whyNoSshd(): string | null {
   }
 }
 
-/** Keys of the clients of one laboratory. */
+/** The client keys of one lab. */
 export class SshKeys {
   readonly folder: string;
   readonly key: string;
@@ -77,7 +79,7 @@ export class Sshd {
     this.place = { user: "root", host: host.address, port };
   }
 
-  /** Starts it; it lets in whoever has the key. */
+  /** Starts sshd, which accepts the client key. */
   async start(keys: SshKeys): Promise<void> {
     Deno.mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     Deno.mkdirSync(privilegeFolder, { recursive: true, mode: 0o755 });
@@ -95,13 +97,13 @@ export class Sshd {
     if (up === undefined) throw new Error(Deno.readTextFileSync(outputFile));
   }
 
-  /** A new identity; before the start only. */
+  /** Generates a new host key. Call it before the start. */
   async makeHostKey(): Promise<void> {
     Deno.mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     await makeKey(this.hostKey);
   }
 
-  /** Ends the listener; sessions go on. */
+  /** Stops the listener; existing sessions continue. */
   async stop(): Promise<void> {
     signalOne(this.#pid, "SIGKILL");
     const gone = await poll(goneMs, () => Promise.resolve(!exists(`/proc/${this.#pid}`) || null));

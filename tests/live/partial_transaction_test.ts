@@ -1,4 +1,4 @@
-/** A transaction whose second half never comes must not hold a promotion up. */
+/** A partially received transaction must not block a promotion. */
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
 import { poll } from "../../lab/lab.ts";
@@ -13,7 +13,7 @@ const rows = 40;
 const triesMax = 3;
 const halfBytes = 20_000_000;
 
-Deno.test("endHalfApplied() ends an applier that waits for the rest of a transaction", async () => {
+Deno.test("killPartialAppliers() kills an applier that waits for the rest of a transaction", async () => {
   await using source = await LabServer.start(1);
   await using replica = await LabServer.start(2);
   await openForWrites(source.sandbox);
@@ -35,7 +35,7 @@ Deno.test("endHalfApplied() ends an applier that waits for the rest of a transac
   await stopped;
   assert.equal((await statusOf(atReplica)).Replica_SQL_Running, "No");
 
-  // Started again, it goes on as if nothing had been.
+  // After a restart the applier continues normally.
   await atReplica.query("START REPLICA", { deadlineMs });
   await caughtUp(atReplica, await executed(atSource));
   const [count] = await atReplica.query("SELECT COUNT(*) AS n FROM t.x", { deadlineMs });
@@ -61,8 +61,8 @@ async function replicate(source: Connection, replica: Connection, port: number):
 }
 
 /**
- * One large transaction, and the receiver stopped when about an eighth of it has come. All of it may come before
- * the receiver hears that, on a machine that stands still: then another one is sent. Gives the rows of all.
+ * Sends one large transaction and stops the receiver after about an eighth. On a stalled machine
+ * all of it may arrive first; another one is then sent. Returns the total number of rows.
  */
 async function sendHalf(source: Connection, replica: Connection): Promise<number> {
   for (let sent = rows; sent <= triesMax * rows; sent += rows) {

@@ -1,4 +1,6 @@
-/** Every plan against real servers: promote, follow, freeze and fence, with a commit that nobody acknowledged. */
+/**
+ * The promote, follow, freeze and fence plans against real servers, with an unacknowledged commit.
+ */
 
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
@@ -53,7 +55,7 @@ async function look({ work, lab }: Node): Promise<ServerFacts> {
   });
 }
 
-/** Asks a plan and runs its statements until it is done. */
+/** Runs a plan until it is done. */
 async function runPlan(node: Node, ask: (facts: ServerFacts) => Plan | Promise<Plan>) {
   const ran: Statement[] = [];
   for (let at = 0; at < asksMax; at++) {
@@ -108,7 +110,7 @@ function followNode(node: Node, source: Node, acknowledge = true) {
   return runPlan(node, (facts) => follow(facts, { source: address, acknowledge }));
 }
 
-/** Fences as the agent does, with connections of its own; gives what happened, in order. */
+/** Fences as the agent does, on separate connections. Returns the actions in order. */
 async function fenceNode(node: Node): Promise<readonly string[]> {
   await using eyes = await connectAsRoot(node.lab.sandbox, deadlineMs);
   await using asking = await connectAsRoot(node.lab.sandbox, deadlineMs);
@@ -169,7 +171,7 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
   }
 }
 
-Deno.test("plans on real servers: a cluster of two is founded, fails over and settles", async (test) => {
+Deno.test("plans on real servers: bootstrap, failover and reconciliation with two nodes", async (test) => {
   const a = await startNode(1);
   await using _a = a.lab;
   const b = await startNode(2);
@@ -181,14 +183,14 @@ Deno.test("plans on real servers: a cluster of two is founded, fails over and se
 });
 
 async function found(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
-  await test.step("fenced servers are closed, and freezing a server without a source is done", async () => {
+  await test.step("fenced servers are read-only, and freeze() is done without a source", async () => {
     for (const node of [a, b]) {
       assert.deepEqual((await fenceNode(node)).at(-1), "done");
       assert.deepEqual(await runPlan(node, freeze), []);
     }
   });
 
-  await test.step("a first leader opens without acknowledgements and has one marker", async () => {
+  await test.step("the first primary becomes writable without acknowledgements and has one marker", async () => {
     await lead(a, 1n, 0);
     const facts = await look(a);
     assert.deepEqual([facts.readOnly, facts.superReadOnly], [false, false]);
@@ -197,7 +199,7 @@ async function found(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
     await a.work.query("CREATE TABLE lab.t (a INT PRIMARY KEY)", { deadlineMs });
   });
 
-  await test.step("a follower without plugins gets them, follows and acknowledges", async () => {
+  await test.step("a replica without plugins installs them, replicates and acknowledges", async () => {
     await b.work.query("SET GLOBAL super_read_only = OFF", { deadlineMs });
     const { semiSyncSource, semiSyncReplica } = dialectOf(b.lab.sandbox.version);
     await b.work.query(`UNINSTALL PLUGIN ${semiSyncSource.plugin}`, { deadlineMs });
@@ -222,7 +224,7 @@ async function found(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
 }
 
 async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void> {
-  await test.step("the replica half goes off only with a restart of the receiver", async () => {
+  await test.step("turning replica semi-sync off restarts the receiver", async () => {
     const ran = await followNode(b, a, false);
     assert.equal(ran[0]?.what, "stop the receiver");
     assert.equal((await look(b)).semiSyncReplica.status, false);
@@ -230,7 +232,7 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     await until("the follower acknowledges", async () => (await look(b)).semiSyncReplica.status);
   });
 
-  await test.step("a fence lets no waiting client hear of success", async () => {
+  await test.step("a fence confirms no waiting commit", async () => {
     await runPlan(b, freeze);
     const client = await connectAsRoot(a.lab.sandbox, deadlineMs);
     const heard = client.change("INSERT INTO lab.t VALUES (2)", { deadlineMs })
@@ -246,7 +248,7 @@ async function failOver(test: Deno.TestContext, a: Node, b: Node): Promise<void>
     assert.equal(formatLine(extra), waiting);
   });
 
-  await test.step("the follower leads once the old leader acknowledges its marker", async () => {
+  await test.step("the replica becomes primary once the former primary acknowledges its marker", async () => {
     const opening = lead(b, 4n, 1);
     await until("the marker waits", async () => (await look(b)).owned === `${clusterUuid}:4`);
     await followNode(a, b);

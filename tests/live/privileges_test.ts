@@ -1,4 +1,4 @@
-/** The account of an agent that may not do all that a fence needs. */
+/** An agent account that lacks privileges for fencing. */
 
 import assert from "node:assert/strict";
 import { createDatabase, type MysqlDatabase } from "../../mysql/database.ts";
@@ -10,10 +10,10 @@ import { LabServer } from "./lab.ts";
 const quick = { deadlineMs: 20_000 } as const;
 const limitMs = 10_000;
 
-Deno.test("an account that lacks PROCESS makes a server unfit and a fence kill it, a role gives it", async (test) => {
+Deno.test("without PROCESS a server is ineligible and a fence kills it; a role can grant it", async (test) => {
   await using node = new DatabaseNode(await LabServer.start(1));
   const open = async () => {
-    // A fence has ended the client before.
+    // An earlier fence killed the client.
     const root = await node.client();
     await root.query("SET GLOBAL read_only = OFF", quick);
     return root;

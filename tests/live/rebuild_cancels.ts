@@ -1,7 +1,7 @@
 /**
- * Cancels of a rebuild, one for each stretch of its steps that something real can hold still, so that
- * the cancel strikes there and nowhere else. S8 and S10 are a few renames, over before anybody could
- * look: backup/rebuild/rebuild_test.ts cancels at every step.
+ * Cancels a rebuild in each phase that a real process or lock can hold, so that the cancel hits
+ * exactly there. The file moves are too quick for that; backup/rebuild/rebuild_test.ts cancels at
+ * every step.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -19,20 +19,22 @@ interface Cast {
 }
 
 interface Cancel {
-  /** Holds something still before the job begins; disposing of it lets go. */
+  /** Sets up the hold before the job starts; disposing of it releases the hold. */
   readonly hold: (cast: Cast) => Promise<AsyncDisposable>;
-  /** Waits until the job is where it is to be canceled. */
+  /** Waits until the job reaches the point of the cancel. */
   readonly reach: (ward: RebuildLab, cast: Cast, job: number) => Promise<void>;
-  /** The call behind `xenon jobs cancel`, where nothing else is said: a program takes long to start. */
+  /** Defaults to the RPC behind `xenon jobs cancel`, because the command is slow to start. */
   readonly by?: (ward: RebuildLab, joiner: LabNode) => Promise<void>;
   readonly becomes: "asBefore" | "rebuilt";
 }
 
 const nothing = () => Promise.resolve({ [Symbol.asyncDispose]: () => Promise.resolve() });
 
-/** In this order: the first one has the account for clones made, which a held donor could not get. */
+/**
+ * The order matters: the first case creates the clone account, which a held donor could not apply.
+ */
 export const cancels: Readonly<Record<string, Cancel>> = {
-  "during the copy (S9)": {
+  "during the copy": {
     hold: nothing,
     reach: async (ward, { joiner }, job) => {
       await ward.holdCopy(joiner, job);
@@ -43,7 +45,7 @@ export const cancels: Readonly<Record<string, Cancel>> = {
     by: cancelByCommand,
     becomes: "asBefore",
   },
-  "while it checks (S1 to S3), as the donor's agent does not answer": {
+  "during the preflight checks, while the donor's agent is frozen": {
     hold: ({ other }) =>
       Promise.resolve({
         [Symbol.asyncDispose]: () => Promise.resolve(other.signalAgent("SIGCONT")),
@@ -54,17 +56,17 @@ export const cancels: Readonly<Record<string, Cancel>> = {
     },
     becomes: "asBefore",
   },
-  "while the server stops (S4 to S6)": {
+  "while the server stops": {
     hold: lockTable,
     reach: (ward, { joiner }) => ward.reached(joiner, "S4"),
     becomes: "asBefore",
   },
-  "while the donor catches up (S7), which a locked table keeps it from": {
+  "while a table lock keeps the donor from catching up": {
     hold: lockTable,
     reach: (ward, { joiner }, job) => ward.said(joiner, job, /^Stopped MySQL/),
     becomes: "asBefore",
   },
-  "while the new server starts (S11 to S15), which is frozen": {
+  "while the new server is frozen during its start": {
     hold: nothing,
     reach: async (ward, { joiner }) => {
       await ward.reached(joiner, "S11");
@@ -74,14 +76,14 @@ export const cancels: Readonly<Record<string, Cancel>> = {
     },
     becomes: "asBefore",
   },
-  "when the server is given back (S16 to S18), and the leader lets nobody replicate": {
+  "after the agent takes over, while the primary refuses new replicas": {
     hold: lockReplicas,
     reach: (ward, { joiner }) => ward.reached(joiner, "S16"),
     becomes: "rebuilt",
   },
 };
 
-/** One cancel; the cluster is well afterwards and nothing is left behind. */
+/** Runs one cancel, and asserts that the cluster is healthy and nothing is left behind. */
 export async function cancelOnce(ward: RebuildLab, cancel: Cancel): Promise<void> {
   const cast = await ward.cast();
   const { joiner, other } = cast;
@@ -117,14 +119,14 @@ async function cancelByCall(ward: RebuildLab, joiner: LabNode): Promise<void> {
   await ward.call(joiner, "jobs.cancel", { number: null });
 }
 
-/** The donor receives and acknowledges, and cannot apply. */
+/** The donor keeps receiving and acknowledging, but cannot apply. */
 async function lockTable({ other }: Cast): Promise<AsyncDisposable> {
   const connection = await other.root(statementMs);
   await connection.query(`LOCK TABLES ${tableName} READ`, { deadlineMs: statementMs });
   return connection;
 }
 
-/** Replicas that are connected stay so; a new one cannot connect. */
+/** Connected replicas stay connected; a new one cannot connect. */
 export async function lockReplicas({ leader }: Cast): Promise<AsyncDisposable> {
   const turn = async (word: "LOCK" | "UNLOCK") => {
     await using connection = await leader.root(statementMs);

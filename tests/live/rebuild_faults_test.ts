@@ -1,27 +1,29 @@
-/** Whatever goes wrong during a rebuild: the node is as it was or rebuilt, and the cluster is well. */
+/**
+ * After any fault during a rebuild, the node is rolled back or rebuilt, and the cluster is healthy.
+ */
 import assert from "node:assert/strict";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { cancelOnce, cancels, lockReplicas } from "./rebuild_cancels.ts";
 import { leftovers, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 
-/** Copying a data folder on a busy machine takes long. */
+/** Copying a data directory on a busy machine is slow. */
 const mountMs = 120_000;
 const megabyte = new Uint8Array(1 << 20);
 
-Deno.test("a rebuild that is disturbed loses nothing and leaves nothing behind", async (test) => {
+Deno.test("a fault during a rebuild loses nothing and leaves nothing behind", async (test) => {
   await using ward = await RebuildLab.open();
 
   for (const [where, cancel] of Object.entries(cancels)) {
     await test.step(`canceled ${where}`, () => cancelOnce(ward, cancel));
   }
-  await test.step("the joiner's agent is killed during the copy: the next one rolls back", () =>
+  await test.step("the recipient's agent is killed during the copy: rollback", () =>
     killAgentInCopy(ward));
-  await test.step("the joiner's agent is killed after the copy: the next one goes on", () =>
+  await test.step("the recipient's agent is killed after the copy: resume", () =>
     killAgentAfterCopy(ward));
-  await test.step("the donor dies: the old data serves again", () => loseDonor(ward));
-  await test.step("another node leads meanwhile: the rebuild ends well", () => changeLeader(ward));
-  await test.step("the disk fills up: the old data serves again", () => fillDisk(ward));
+  await test.step("the donor crashes: rollback", () => loseDonor(ward));
+  await test.step("the primary changes meanwhile: the rebuild succeeds", () => changeLeader(ward));
+  await test.step("the disk fills up: rollback", () => fillDisk(ward));
   await ward.verdict();
 });
 
@@ -46,7 +48,7 @@ async function killAgentAfterCopy(ward: RebuildLab): Promise<void> {
   const before = await uuidOf(joiner);
   let job = 0;
   {
-    // So it cannot end before the kill.
+    // Keeps the job from finishing before the kill.
     await using held = await lockReplicas(cast);
     void held;
     job = await ward.begin(joiner);
@@ -72,7 +74,7 @@ async function loseDonor(ward: RebuildLab): Promise<void> {
   const job = await ward.begin(joiner, { from: donor.id });
   const goOn = await ward.holdCopy(joiner, job);
   await ward.said(joiner, job, /^Copying data/);
-  // Its agent would start it again.
+  // Otherwise its agent would restart it.
   donor.signalAgent("SIGSTOP");
   await donor.signalServer("SIGKILL");
   goOn();
@@ -119,7 +121,10 @@ async function asBefore(ward: RebuildLab, node: LabNode, uuid: string): Promise<
   assert.deepEqual(leftovers(node), []);
 }
 
-/** Moves the node's data onto a file system of its own, so that it can be full: a mount point, too. */
+/**
+ * Moves the node's data to its own file system, so that it can fill up. This also tests a mount
+ * point.
+ */
 async function smallDisk(node: LabNode) {
   const { dataFolder } = node.sandbox;
   const filler = `${dataFolder}/.xenon-filler`;
@@ -136,14 +141,14 @@ async function smallDisk(node: LabNode) {
       try {
         for (;;) file.writeSync(megabyte);
       } catch {
-        // The disk is full, which is what was wanted.
+        // The disk is full, as intended.
       }
     },
     empty: () => Deno.removeSync(filler),
     [Symbol.asyncDispose]: async () => {
       await node.end();
       await command("cp", "-a", dataFolder, `${dataFolder}.away`);
-      // What ended a moment ago may still be on its way out.
+      // A process that was just killed may still be exiting.
       await command("umount", "--lazy", dataFolder);
       Deno.removeSync(dataFolder);
       Deno.renameSync(`${dataFolder}.away`, dataFolder);

@@ -1,4 +1,4 @@
-/** What the live tests of rebuilds share: a cluster under load, and the jobs of one of its nodes. */
+/** Shared by the live rebuild tests: a cluster under write load, and helpers for its jobs. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
@@ -15,7 +15,7 @@ import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "./thorough.ts";
 
 export const patienceMs = 90_000;
-/** From the founding to the copies nothing may need more. */
+/** The timeout for any step, from bootstrap to copy. */
 export const onlyTls = ["require_secure_transport=ON"];
 
 /** Of its servers, and the milliseconds between two writes of a writer. */
@@ -23,7 +23,7 @@ type RebuildLabOptions =
   & Partial<Pick<LabOptions, "mysqld" | "serverLines" | "edit">>
   & Partial<Pick<WorkloadOptions, "everyMs">>;
 
-/** A whole cluster of three with two writers, and a ledger of what they were told. */
+/** A healthy cluster of three with two writers and a ledger of confirmed writes. */
 export class RebuildLab implements AsyncDisposable {
   readonly lab: Lab;
   readonly #ledger = new Ledger();
@@ -47,14 +47,14 @@ export class RebuildLab implements AsyncDisposable {
   static async open(
     { everyMs = copyWriteEveryMs, ...servers }: RebuildLabOptions = { serverLines: onlyTls },
   ): Promise<RebuildLab> {
-    // A busy machine must not hold elections of its own.
+    // Load on the machine must not cause elections.
     const lab = await openAgents(patienceMs, { timing: "guide", ...servers });
     const opened = new RebuildLab(lab, everyMs);
     opened.#workload.start();
     return opened;
   }
 
-  /** The leader, and the two others: who is rebuilt, and who stays. */
+  /** The primary, the node to rebuild, and the remaining replica. */
   async cast(): Promise<{ leader: LabNode; joiner: LabNode; other: LabNode }> {
     await this.whole();
     const leader = await this.lab.waitForLeader(patienceMs);
@@ -63,7 +63,7 @@ export class RebuildLab implements AsyncDisposable {
     return { leader, joiner, other };
   }
 
-  /** Begins a rebuild without waiting for it; gives the number of the job. */
+  /** Starts a rebuild without waiting for it, and returns the job number. */
   async begin(node: LabNode, wish: Readonly<Record<string, unknown>> = {}): Promise<number> {
     const answer = await this.call(node, "jobs.submit", {
       kind: "rebuild",
@@ -72,7 +72,7 @@ export class RebuildLab implements AsyncDisposable {
     return (answer as { number: number }).number;
   }
 
-  /** Waits until the job, or the newest one, has ended, over restarts of its agent. */
+  /** Waits until the job (by default the newest) has ended, across agent restarts. */
   async ended(node: LabNode, number: number | null): Promise<JobPage> {
     const page = await poll(patienceMs, async () => {
       const answer = await this.call(node, "jobs.read", { number, from: 0 }).catch(() => null);
@@ -84,7 +84,9 @@ export class RebuildLab implements AsyncDisposable {
     return page;
   }
 
-  /** Waits until the running job has come to this step, or to a later one where nothing holds it there. */
+  /**
+   * Waits until the running job reaches this step ID or a later one; see backup/rebuild/plan.ts.
+   */
   async reached(node: LabNode, step: StepName): Promise<void> {
     const awaited = stepNames.slice(stepNames.indexOf(step)) as readonly string[];
     const found = await poll(patienceMs, async () => {
@@ -102,7 +104,7 @@ export class RebuildLab implements AsyncDisposable {
     return await holdCopy({ dataFolder, job: number, patienceMs });
   }
 
-  /** Waits until the running job has said a line like this. */
+  /** Waits until the job has printed a matching line. */
   async said(node: LabNode, number: number, line: RegExp): Promise<void> {
     const found = await poll(patienceMs, async () => {
       const answer = await this.call(node, "jobs.read", { number, from: 0 }).catch(() => null);
@@ -115,8 +117,8 @@ export class RebuildLab implements AsyncDisposable {
   }
 
   /**
-   * Every node is well again. An election that nobody planned may have left a node INVALID, on a machine
-   * that stood still for seconds; it gets a new copy as an operator would do it.
+   * Waits until every node is healthy. On a stalled machine an unplanned election may have left a
+   * node INVALID; it is rebuilt, as an operator would.
    */
   async whole(): Promise<void> {
     for (let tries = 0; tries < 3; tries++) {
@@ -143,7 +145,7 @@ export class RebuildLab implements AsyncDisposable {
     await assertNothingLost(this.lab, this.#ledger);
   }
 
-  /** Calls the agent of a node; rejects with its refusal. */
+  /** Calls a node's agent; rejects with its error. */
   call(node: LabNode, method: string, params: unknown): Promise<unknown> {
     return callAgent(this.lab, node, { method, params });
   }
@@ -159,13 +161,13 @@ export class RebuildLab implements AsyncDisposable {
   }
 }
 
-/** Names in a node's data folder that a job left there. */
+/** Job directories left in a node's data directory. */
 export function leftovers(node: LabNode): readonly string[] {
   return [...Deno.readDirSync(node.sandbox.dataFolder)].map(({ name }) => name)
     .filter((name) => name.startsWith(".xenon-"));
 }
 
-/** The identity of a server: another one after a rebuild. */
+/** The server_uuid, which a rebuild changes. */
 export async function uuidOf(node: LabNode): Promise<string> {
   return (await node.status())?.mysql.serverUuid ?? "";
 }

@@ -1,4 +1,6 @@
-/** Rebuilds by clone on hosts of their own: the network breaks during one, and the next one ends well. */
+/**
+ * Clone rebuilds between namespace hosts: the network fails during one, and the next one succeeds.
+ */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
@@ -14,7 +16,7 @@ import { assertNothingTold } from "./secret_scan.ts";
 const patienceMs = 90_000;
 const commandMs = 180_000;
 
-await testWithHosts("rebuilds by clone on hosts of their own", async (test) => {
+await testWithHosts("clone rebuilds between namespace hosts", async (test) => {
   await using lab = await HostsLab.open(3, { ownDisks: false });
   assert.ok(await lab.whole(patienceMs), await lab.sentences());
   const leader = await lab.leader(patienceMs);
@@ -22,11 +24,11 @@ await testWithHosts("rebuilds by clone on hosts of their own", async (test) => {
   assert.ok(joiner !== undefined && donor !== undefined);
   const stop = new AbortController();
   const commandLines = sampleCommandLines(stop.signal);
-  await test.step("a link that breaks leaves the node as it was", () =>
+  await test.step("a network failure rolls the rebuild back", () =>
     breakLink(lab, { joiner, donor }));
-  await test.step("with the link it ends well", async () => {
+  await test.step("the rebuild succeeds once the network is back", async () => {
     const words = ["mysql", "rebuildme", "--method=clone", `--from=${donor.id}`];
-    // Packets of old connections between the two come seconds after the link.
+    // Packets of old connections arrive for seconds after the link is restored.
     const reached = await poll(patienceMs, async () => {
       return succeeded(await joiner.xenon([...words, "--dry-run"], commandMs)) || null;
     });
@@ -50,7 +52,7 @@ async function breakLink(
   const before = (await joiner.status())?.mysql.serverUuid;
   const words = ["mysql", "rebuildme", "--method=clone", `--from=${donor.id}`];
   const running = joiner.xenon(words, commandMs);
-  // The first job of this node. Else the copy might be over before the link is cut.
+  // Holds this node's first job; otherwise the copy might finish before the link is cut.
   const goOn = await holdCopy({ dataFolder: joiner.dataFolder, job: 1, patienceMs });
   const copying = await poll(patienceMs, async () => {
     return (await joiner.status())?.sentence.includes("(copying data)") ? true : null;

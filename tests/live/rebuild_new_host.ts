@@ -1,6 +1,6 @@
 /**
- * A host with our program, a config and a server program, and no data at all. Its server is a service
- * of the machine, and its option file names a folder for each kind of log.
+ * A new host with xenon, a config and mysqld, but no data. Its server runs as a service, and its
+ * option file names a separate directory for each kind of log.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -13,7 +13,7 @@ import { installServiceManager, type ServiceManager, serviceName } from "./servi
 export class NewHost implements AsyncDisposable {
   readonly node: LabNode;
   readonly manager: ServiceManager;
-  /** Of the redo, undo, binary and relay logs; outside the data folder. */
+  /** The redo, undo, binary and relay log directories, outside the data directory. */
   readonly logFolders: readonly string[];
 
   private constructor(node: LabNode) {
@@ -30,7 +30,7 @@ export class NewHost implements AsyncDisposable {
       `innodb_undo_directory="${undo}"`,
       `log_bin="${binary}/binlog"`,
       `relay_log="${relay}/relay"`,
-      // What the agent's own start would bring.
+      // The options that the agent would pass if it started the server itself.
       "skip_replica_start=ON",
       "plugin_load_add=semisync_source.so",
       "plugin_load_add=semisync_replica.so",

@@ -1,4 +1,4 @@
-/** Nodes get a new copy of the cluster's data by the CLONE plugin, while writes go on. */
+/** Rebuilds with the clone plugin under write load. */
 import assert from "node:assert/strict";
 import { findFreePorts } from "../../lab/sandbox.ts";
 import { poll } from "../../lab/lab.ts";
@@ -11,22 +11,19 @@ import { NewHost } from "./rebuild_new_host.ts";
 const statementMs = 30_000;
 const long = { deadlineMs: 240_000 };
 
-Deno.test("rebuildme gives a node a new copy while writes go on", async (test) => {
+Deno.test("rebuildme rebuilds a node while writes continue", async (test) => {
   await using ward = await RebuildLab.open();
 
-  await test.step("a healthy follower, in the original's numbered steps", () =>
-    rebuildFollower(ward));
+  await test.step("a healthy replica", () => rebuildFollower(ward));
   await test.step("a node whose data was deleted by accident", () => rebuildEmptied(ward));
-  await test.step("transactions that exist only here are saved before they go", () =>
-    saveExtra(ward));
-  await test.step("the leader is refused, and so is a donor that nobody knows", () =>
-    refuseWrongNodes(ward));
+  await test.step("errant transactions are saved first", () => saveExtra(ward));
+  await test.step("the primary and an unknown donor are refused", () => refuseWrongNodes(ward));
   await test.step(
     "an empty host becomes a member by rebuildme and cluster add; its server is a service that " +
-      "keeps its logs in folders of their own, which a second rebuild moves too",
+      "keeps its logs in separate directories, which a second rebuild also moves",
     () => addNewHost(ward),
   );
-  await test.step("an old leader with a tail of its own rebuilds itself where rejoin says so", () =>
+  await test.step("a diverged former primary rebuilds automatically if rejoin is set to that", () =>
     rejoinByItself(ward));
   await ward.verdict();
 });
@@ -69,7 +66,7 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
   );
   assert.ok(succeeded(kept), describeResult(kept));
   await using connection = await joiner.root(statementMs);
-  // Under super_read_only this is a transaction of the server's own.
+  // Under super_read_only this creates an errant transaction.
   await connection.query("FLUSH PRIVILEGES", { deadlineMs: statementMs });
   await connection.close();
   const refused = await lab.xenon(joiner, ["mysql", "rebuildme"], long);
@@ -158,7 +155,7 @@ async function rejoinByItself(ward: RebuildLab): Promise<void> {
   assert.ok(saved !== undefined, "its transactions were saved first");
 }
 
-/** What the next agent of the node reads. */
+/** Changes the config for the node's next agent start. */
 function letRejoin(node: LabNode): void {
   const text = Deno.readTextFileSync(node.configPath);
   Deno.writeTextFileSync(node.configPath, text.replace("[raft]", '[raft]\nrejoin = "rebuild"'));
@@ -169,12 +166,12 @@ function metaOf(node: LabNode): string {
 }
 
 /**
- * The leader dies with a commit that no other server has, and another one leads. No engine undoes it, so it
- * is not taken back.
+ * The primary crashes with a commit that no other server has, and fails over. The commit is
+ * non-transactional, so it cannot be rewound.
  */
 async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
   const followers = ward.lab.nodes.filter((node) => node !== former);
-  // It would close its server when the followers are silent.
+  // Otherwise it would fence its server when the replicas are unreachable.
   former.signalAgent("SIGSTOP");
   for (const node of followers) node.signalAgent("SIGSTOP");
   for (const node of followers) {
@@ -182,7 +179,7 @@ async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
     await connection.query("STOP REPLICA IO_THREAD", { deadlineMs: statementMs });
   }
   const writer = await former.root(statementMs);
-  // It waits for an acknowledgement that never comes, and ends with its server.
+  // It waits for an acknowledgement until its server is killed.
   const tail = "CREATE TABLE xenon_demo.tail (a INT) ENGINE = MyISAM";
   const waiting = writer.query(tail, { deadlineMs: statementMs }).catch(() => {});
   await isLogged(former, tail);
@@ -195,7 +192,7 @@ async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
   assert.ok(await ward.lab.waitForLeader(patienceMs, [former]), await ward.sentences());
 }
 
-/** What is in the binary log is there after a crash too; the writers' commits wait as well. */
+/** A transaction in the binary log survives the crash. The writers' commits are waiting too. */
 async function isLogged(node: LabNode, statement: string): Promise<void> {
   const { dataFolder } = node.sandbox;
   const logged = () => {

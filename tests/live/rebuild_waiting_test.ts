@@ -8,7 +8,7 @@ import { jobLimit, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
 
-Deno.test("rebuildme copies an election winner that waits, and writes resume", async () => {
+Deno.test("rebuildme clones an elected leader that waits for a replica, and writes resume", async () => {
   await using lab = await openAgents(patienceMs, { timing: "guide", edit: withoutSsh });
   const a = await lab.waitForLeader(patienceMs);
   const [b, c] = lab.nodes.filter((node) => node !== a);

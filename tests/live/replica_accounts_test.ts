@@ -1,4 +1,7 @@
-/** A cluster of an earlier version, in which all replicas log in with one account, goes over to the new ones. */
+/**
+ * A cluster from xenon 0.1.0 migrates from the shared replication account to one account per
+ * member.
+ */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
@@ -13,7 +16,7 @@ const endless = { signal: new AbortController().signal, entitled: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const shared = "repl";
 
-Deno.test("replicas go over from the shared account to their own, and none is left open", async (test) => {
+Deno.test("replicas move from the shared account to their own, and unused accounts are locked", async (test) => {
   const labs = await Promise.all([1, 2, 3].map((id) => LabServer.start(id)));
   await using a = new DatabaseNode(labs[0]!);
   await using b = new DatabaseNode(labs[1]!);
@@ -33,7 +36,7 @@ Deno.test("replicas go over from the shared account to their own, and none is le
     await reads(b, shared);
   });
 
-  await test.step("the leader makes the others, and each replica takes its own", async () => {
+  await test.step("the primary creates the member accounts, and each replica switches to its own", async () => {
     const upkeep = { clusterUuid, term: 1, k: 0, replicas: members };
     await a.database.settle(upkeep, await a.facts());
     assert.ok((await a.database.settle(upkeep, await a.facts())).settled);
@@ -42,7 +45,7 @@ Deno.test("replicas go over from the shared account to their own, and none is le
     await reads(b, userOf(b));
   });
 
-  await test.step("a removal waits for those who still share, then locks both accounts", async () => {
+  await test.step("a removal waits for replicas on the shared account, then locks both accounts", async () => {
     const cutOff = { replica: c.replica, staying: [b.replica] };
     await b.until("it acknowledges", (seen) => seen.semiSyncReplica.status);
     await a.database.settle({ clusterUuid, term: 1, k: 1, replicas: members }, await a.facts());
@@ -66,7 +69,7 @@ Deno.test("replicas go over from the shared account to their own, and none is le
   });
 });
 
-/** As a copy of an old cluster has it: the account is there, and the transactions that made it are not. */
+/** As in a clone of an old cluster: the account exists, but its transactions do not. */
 async function copyAccount(node: DatabaseNode): Promise<void> {
   await using root = await node.client();
   for (

@@ -1,6 +1,6 @@
 /**
- * MySQL lets nobody log in while a change of an account waits for its acknowledgement: replicas that have
- * to connect again just then cannot, and the change waits for them. Nothing but another leader helps.
+ * MySQL blocks all logins while an account change waits for its acknowledgement. Replicas that must
+ * reconnect at that moment deadlock with it, and only a failover resolves that.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -11,7 +11,7 @@ const patienceMs = 60_000;
 const limits = { deadlineMs: patienceMs } as const;
 const count = "SELECT COUNT(*) AS n FROM mysql.user WHERE User = 'late'";
 
-Deno.test("replicas that are cut off beside a CREATE USER get another leader", async () => {
+Deno.test("replicas that disconnect during a CREATE USER cause a failover", async () => {
   await using lab = await openAgents(patienceMs);
   const former = await lab.leader();
   assert.ok(former !== null);

@@ -1,4 +1,7 @@
-/** The supervision of a real mysqld: found again, seen dying, never ended by mistake. */
+/**
+ * Supervision of a real mysqld: finding it, detecting its death, and never killing the wrong
+ * process.
+ */
 
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -22,13 +25,13 @@ import { skippable, whyNoNamespaces } from "../programs.ts";
 
 const startMs = 60_000;
 
-/** A server that runs waits for its disk now and then, at any moment. */
+/** A running server can be in an uninterruptible disk wait at any moment. */
 function stateOf(process: ServerProcess): string {
   const state = look(process);
   return state === "uninterruptible" ? "running" : state;
 }
 
-/** Looks as often as it can until the server is not `state` any more, or for too long. */
+/** Polls until the server leaves `state`, or times out. */
 function untilNot(state: string, process: ServerProcess): string {
   const startedAt = performance.now();
   while (true) {
@@ -43,8 +46,8 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
   const first = await server.identify();
   assert.ok(first !== null);
 
-  await test.step("a look is cheap enough for every 20 ms", () => {
-    // A tenth of the time, by the median: this machine has more to do.
+  await test.step("a process check is cheap enough to run every 20 ms", () => {
+    // The median must be below a tenth of that; the machine may be busy.
     const batches = Array.from({ length: 9 }, () => {
       const startedAt = performance.now();
       for (let count = 0; count < 50; count++) assert.notEqual(look(first), "dead");
@@ -66,7 +69,7 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
     Deno.renameSync(`${lab.sandbox.pidFile}.away`, lab.sandbox.pidFile);
   });
 
-  await test.step("it was started closed", async () => {
+  await test.step("it was started read-only", async () => {
     await using connection = await connectAsRoot(lab.sandbox, 10_000);
     const { variables, semiSyncSource, semiSyncReplica } = dialectOf(lab.sandbox.version);
     const { skipReplicaStart: waits } = variables;
@@ -85,12 +88,12 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
     assert.notEqual(untilNot("stopped", first), "dead");
   });
 
-  await test.step("kill -9 is seen as death, and then by whoever waits for it", async () => {
+  await test.step("kill -9 is detected, and waitGone() sees the exit", async () => {
     server.kill(first);
     assert.equal(untilNot("running", first), "dead");
     assert.equal(await server.waitGone(first, startMs), true);
     assert.equal(await server.identify(), null);
-    // Nothing happens to whoever has that process id now.
+    // A process that reuses the pid is not affected.
     server.kill(first);
   });
 
@@ -107,25 +110,25 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
   await forced(test, lab);
 });
 
-/** Ends of a server that nobody asked. */
+/** Forced terminations. */
 async function forced(test: Deno.TestContext, lab: LabServer): Promise<void> {
   const { server } = lab.sandbox;
-  await test.step("a start right after kill -9 waits until the former server has left", async () => {
+  await test.step("a start right after kill -9 waits until the old process has exited", async () => {
     const former = await startSandbox(lab.sandbox, { deadlineMs: startMs });
     server.kill(former);
     const started = await serverAnew(lab).start();
     assert.equal(await server.waitGone(former, 0), true);
     assert.notEqual(started.incarnation, former.incarnation);
     server.kill(started);
-    // Else the next step may find it while it still leaves.
+    // Otherwise the next step may find it while it is still exiting.
     assert.equal(await server.waitGone(started, startMs), true);
   });
 
-  await test.step("a frozen server is ended by force, without waiting for it", async () => {
+  await test.step("a frozen server is killed without waiting", async () => {
     const third = await startSandbox(lab.sandbox, { deadlineMs: startMs });
     Deno.kill(third.pid, "SIGSTOP");
     const result = await server.shutdown({ termMs: 30_000 });
-    // Far less than a server gets that was asked.
+    // Far below the timeout of a clean shutdown.
     assert.ok(result.kind === "killed" && result.afterMs < 20_000, JSON.stringify(result));
   });
 }
@@ -154,13 +157,16 @@ Deno.test({
   },
 });
 
-/** Of its command line: all that tells one server from another. */
+/** The command-line argument that distinguishes servers. */
 function beginningOf({ pid }: ServerProcess): readonly string[] {
   const words = argumentsOf(pid);
   return words.slice(0, 1 + words.findIndex((word) => word.startsWith("--defaults-file=")));
 }
 
-/** What has our address and is not ours is named; nothing is started beside it, and nothing is ended. */
+/**
+ * A foreign server at the configured address is reported. It is not killed, and no server is
+ * started.
+ */
 async function leavesAlone(
   { mysqld, myCnfPath: defaultsFile, pidFile, errorLog }: Sandbox,
   container: ServerProcess & { readonly port: number },
@@ -186,7 +192,7 @@ async function leavesAlone(
   assert.equal(stateOf(container), "running");
 }
 
-/** Another server with the same paths, which are other folders in the namespace that it lives in. */
+/** Another server with the same paths, which are different directories in its namespace. */
 async function startContainer(
   sandbox: Sandbox,
 ): Promise<ServerProcess & AsyncDisposable & { readonly port: number }> {
@@ -196,7 +202,7 @@ async function startContainer(
   assert.ok(succeeded(copied), describeResult(copied));
   const [port = 0] = findFreePorts(1);
   Deno.writeTextFileSync(`${image}/my.cnf`, `port=${port}\n`, { append: true });
-  // It gets a UUID of its own.
+  // It gets its own UUID.
   Deno.removeSync(`${image}/data/auto.cnf`);
   const script = 'mount --bind "$1" "$2" && cd / && shift 2 && exec "$@"';
   const words = [image, folder, mysqld, `--defaults-file=${myCnfPath}`];
@@ -220,7 +226,7 @@ async function startContainer(
   return { ...process, port, [Symbol.asyncDispose]: remove };
 }
 
-Deno.test("starts at the same time make one server", async () => {
+Deno.test("concurrent starts launch one server", async () => {
   await using lab = await LabServer.start();
   const { server } = lab.sandbox;
   await server.shutdown({ termMs: 0 });
@@ -229,7 +235,7 @@ Deno.test("starts at the same time make one server", async () => {
   assert.equal((await startSandbox(lab.sandbox, { deadlineMs: startMs })).pid, started[0]?.pid);
 });
 
-/** What a restarted agent has: the settings, and nothing it remembers. */
+/** A restarted agent: the same settings and no state. */
 function serverAnew(lab: LabServer): MysqlServer {
   const { mysqld, myCnfPath, pidFile, errorLog } = lab.sandbox;
   return new MysqlServer({ kind: "direct", mysqld, defaultsFile: myCnfPath, pidFile, errorLog });
@@ -263,13 +269,13 @@ Deno.test("a server outlives the kill -9 of the agent that started it", async ()
   }
 });
 
-Deno.test("a server that takes up its program at this moment is waited for", async () => {
+Deno.test("a server in the middle of exec is waited for", async () => {
   using folder = new TemporaryFolder();
   const [program, dataFolder] = [`${folder.path}/mysqld`, `${folder.path}/data`];
   Deno.writeTextFileSync(program, `#!/bin/bash\ncd "${dataFolder}"\nread -r\n`, { mode: 0o755 });
   Deno.mkdirSync(dataFolder);
   let found = false;
-  // It is waited for half a second. A machine that stands still for longer has shown nothing.
+  // The wait lasts half a second. If the machine stalls for longer, the attempt proves nothing.
   for (let tries = 0; tries < 5 && !found; tries++) {
     found = await foundInGap({ program, dataFolder, pidFile: `${folder.path}/pid` });
   }
@@ -279,14 +285,14 @@ Deno.test("a server that takes up its program at this moment is waited for", asy
 async function foundInGap(
   { program, ...files }: ServerFiles & { readonly program: string },
 ): Promise<boolean> {
-  // Between two programs a process has no arguments: this shell has none until it is told.
+  // During exec a process has no arguments. This shell has none until it is told to continue.
   const args = ["-c", "exec -a '' bash"];
   const child = new Deno.Command("bash", { args, stdin: "piped" }).spawn();
   const input = child.stdin.getWriter();
   try {
     const gap = () => Promise.resolve(argumentsOf(child.pid).join("") === "" || null);
     assert.ok(await poll(startMs, gap), "the shell has no arguments");
-    // Its first look is over when it gives the promise.
+    // The first scan has finished by the time the promise is returned.
     const finding = findServer(files);
     const script = `exec "${program}" --datadir="${files.dataFolder}"\n`;
     await input.write(new TextEncoder().encode(script));
@@ -321,7 +327,7 @@ async function firstLine(output: ReadableStream<Uint8Array>): Promise<string> {
   return text.split("\n")[0] ?? "";
 }
 
-Deno.test("a server that cannot start explains itself by its error log", async () => {
+Deno.test("a failed start is explained by the error log", async () => {
   using folder = new TemporaryFolder();
   const mysqld = await findMysqld();
   const [port = 0] = findFreePorts(1);
@@ -334,7 +340,7 @@ Deno.test("a server that cannot start explains itself by its error log", async (
   );
 });
 
-Deno.test("a missing server program is named", async () => {
+Deno.test("a missing mysqld is reported", async () => {
   using folder = new TemporaryFolder();
   Deno.writeTextFileSync(`${folder.path}/my.cnf`, `[mysqld]\ndatadir=${folder.path}/data\n`);
   const server = new MysqlServer({
@@ -380,12 +386,12 @@ Deno.test("a server that is a service is managed by systemctl and killed by its 
     assert.match(manager.calls(), /stop --no-block -- mysql-lab/);
   });
 
-  await test.step("a service that fails to start is an error that says where to look", async () => {
+  await test.step("a failed service start names the command to diagnose it", async () => {
     Deno.renameSync(sandbox.myCnfPath, `${sandbox.myCnfPath}.away`);
     await assert.rejects(() => server.start(), /it is "failed" after the start; see "systemctl st/);
   });
 
-  await test.step("a service manager that refuses is quoted", async () => {
+  await test.step("an error of the service manager is quoted", async () => {
     const other = new MysqlServer({ kind: "service", service: "x", systemctl, pidFile, errorLog });
     await assert.rejects(
       () => other.start(),

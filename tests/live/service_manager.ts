@@ -1,4 +1,4 @@
-/** A service manager that knows one unit: a server of a test. The agent cannot tell it from systemctl. */
+/** A stand-in for systemctl with one unit, a test server. */
 import type { Sandbox } from "../../lab/sandbox.ts";
 
 /** The only unit. */
@@ -7,11 +7,14 @@ export const serviceName = "mysql-lab";
 export interface ServiceManager {
   /** The program `systemctl`, to be found first in the PATH. */
   readonly path: string;
-  /** Its calls, one a line. */
+  /** Its calls, one per line. */
   calls(): string;
 }
 
-/** Puts a `systemctl` beside the files of the server; it starts it as a unit would, and notes its calls. */
+/**
+ * Writes a `systemctl` next to the server's files. It starts the server as a unit would, and logs
+ * its calls.
+ */
 export function installServiceManager(
   { folder, mysqld, myCnfPath }: Pick<Sandbox, "folder" | "mysqld" | "myCnfPath">,
 ): ServiceManager {

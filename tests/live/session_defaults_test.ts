@@ -1,4 +1,4 @@
-/** A server whose defaults for sessions would stop an agent, were they those of its sessions. */
+/** A server whose global session defaults would break the agent if it inherited them. */
 
 import assert from "node:assert/strict";
 import type { Connection } from "../../mysql/client/client.ts";
@@ -10,7 +10,7 @@ import { LabServer } from "./lab.ts";
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const endless = { signal: new AbortController().signal, entitled: () => true };
 
-Deno.test("a server is promoted, closed and fenced whatever it sets for the sessions of others", async () => {
+Deno.test("promotion, demotion and fencing work regardless of global session defaults", async () => {
   const lines = [
     "autocommit=0",
     "completion_type=2",
@@ -23,7 +23,7 @@ Deno.test("a server is promoted, closed and fenced whatever it sets for the sess
   ];
   await using node = new DatabaseNode(await LabServer.start(1, lines));
   const other = await node.client();
-  // No option of my.cnf.
+  // This cannot be set in my.cnf.
   await other.query("SET GLOBAL sql_select_limit = 1", { deadlineMs: 20_000 });
   await other.close();
   const { database, replica } = node;
@@ -50,7 +50,7 @@ Deno.test("a server is promoted, closed and fenced whatever it sets for the sess
   assert.deepEqual(await database.fence(5_000), { kind: "closed" });
 });
 
-/** After how many idle seconds the server closes the sessions that the agent keeps. */
+/** The wait_timeout of the agent's persistent sessions. */
 async function patienceOfKept(node: DatabaseNode): Promise<readonly unknown[]> {
   await using client = await node.client();
   await plainMode(client, 20_000);
@@ -65,7 +65,7 @@ async function patienceOfKept(node: DatabaseNode): Promise<readonly unknown[]> {
   return rows.map(({ seconds }) => seconds);
 }
 
-/** The look of the doctor. */
+/** The poll that doctor uses. */
 async function findsWhatOthersLeft(connection: Connection): Promise<void> {
   await using own = connection;
   const statements = [

@@ -1,6 +1,7 @@
 /**
- * A server that is asked to stop while START REPLICA runs never ends. That is the very moment of a reboot, and of
- * `xenon mysql shutdown`, at a leader: it has just handed over, and begins to follow.
+ * A server that is shut down during START REPLICA hangs. A reboot or `xenon mysql shutdown` on the
+ * primary hits exactly that moment, because the server starts replicating right after its
+ * switchover.
  */
 import assert from "node:assert/strict";
 import { TimeLeft } from "../../lib/real_clock.ts";
@@ -18,13 +19,13 @@ const stops: Record<string, (node: DatabaseNode, stop: () => Promise<void>) => P
 };
 
 for (const [how, stopIt] of Object.entries(stops)) {
-  Deno.test(`a server that begins to follow is stopped ${how}, and ends`, async () => {
+  Deno.test(`a server that is starting replication exits when stopped ${how}`, async () => {
     await using node = new DatabaseNode(await LabServer.start());
     const { server } = node.lab.sandbox;
     const process = await server.identify();
     assert.ok(process !== null);
     await node.database.prepare();
-    // The threads start whether or not they get in.
+    // The threads start even if the login fails.
     const source = { host: "127.0.0.1", port: node.address.port };
     const wish = { source, acknowledge: true, replica: node.replica };
     await using watcher = await node.client();
@@ -32,7 +33,7 @@ for (const [how, stopIt] of Object.entries(stops)) {
     const sql = "SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE 'START %'";
     const started = () => node.costs.some((one) => one.startsWith("start receiver and applier"));
     const underWay = async () => (await watcher.query(sql, { deadlineMs: patienceMs })).length > 0;
-    // Without a pause, as it is over in some milliseconds.
+    // No pause, because the statement takes only milliseconds.
     const time = new TimeLeft(patienceMs);
     while (!started() && !await underWay()) assert.ok(!time.over, node.costs.join("\n"));
     watcher.destroy();

@@ -1,6 +1,6 @@
 /**
- * A copy of a running server goes over a real sshd to another host, and whatever can go wrong on its
- * way does so once. What takes the copy is a stand-in: see tests/fixtures/xtrabackup.
+ * Streams a running server over a real sshd to another host, with each possible fault. xtrabackup
+ * is the stand-in of tests/fixtures/xtrabackup.
  */
 import assert from "node:assert/strict";
 import { removeSoon } from "../../backup/files/directory.ts";
@@ -38,7 +38,7 @@ const startMs = 60_000;
 const statementMs = 10_000;
 const patienceMs = 60_000;
 const secretPart = crypto.getRandomValues(new Uint8Array(8)).toHex();
-/** With everything that has to be quoted somewhere. */
+/** Contains every character that needs quoting. */
 const password = `pa#ss"wo rd\\'${secretPart}`;
 const partBytes = 20_000_000;
 /** 10 MB a second, so that there is time for a fault. */
@@ -94,14 +94,14 @@ class Lab implements AsyncDisposable {
     return `${this.folder.path}/bin`;
   }
 
-  /** An empty folder on the joiner. */
+  /** An empty directory on the recipient. */
   target(name: string): string {
     const path = `${this.folder.path}/${name}`;
     Deno.mkdirSync(path);
     return path;
   }
 
-  /** Sends a copy from the donor to a folder of the joiner. */
+  /** Sends a copy from the donor to a directory on the recipient. */
   async send(target: string, wish: {
     readonly throttle?: number;
     readonly identity?: SshIdentity;
@@ -139,7 +139,7 @@ class Lab implements AsyncDisposable {
     }
   }
 
-  /** Files of a server that is empty. */
+  /** The files of an empty server. */
   async empty(folder: string): Promise<Sandbox> {
     const mysqld = await findMysqld();
     // The stand-in for xtrabackup copies with that plugin.
@@ -172,10 +172,10 @@ class Lab implements AsyncDisposable {
 
 const hindrance = whyNoSshd() ?? await whyNoStandin();
 
-await testWithHosts("a copy goes over ssh, or says why not", async (test) => {
+await testWithHosts("a copy over ssh succeeds or reports why not", async (test) => {
   await using lab = await Lab.open();
-  await test.step("a copy of a server under load holds what its position says", () => good(lab));
-  await test.step("a missing tool, missing grants and a missing sshd are told together", () =>
+  await test.step("a copy under load matches its recorded GTID set", () => good(lab));
+  await test.step("a missing tool, missing grants and a missing sshd are reported together", () =>
     checkedTogether(lab));
   for (const [name, step] of Object.entries({ ...refusals, ...faults })) {
     await test.step(name, () => step(lab));
@@ -183,7 +183,7 @@ await testWithHosts("a copy goes over ssh, or says why not", async (test) => {
   }
 }, hindrance);
 
-/** What is wrong before the first byte. Each names the next step. */
+/** Faults before the first byte. Each message includes the remedy. */
 const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
   "an unknown host key is refused": async (lab) => {
     lab.keys.forget();
@@ -205,7 +205,7 @@ const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     const { because } = await lab.send(lab.target("wrong-login"), { identity: keys.identity });
     assert.match(because ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
   },
-  "a missing sshd is named": async (lab) => {
+  "a missing sshd is reported": async (lab) => {
     await lab.sshd.stop();
     const { because } = await lab.send(lab.target("no-sshd"));
     await lab.sshd.start(lab.keys);
@@ -213,7 +213,7 @@ const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
   },
 };
 
-/** What a donor can know before anybody wants a copy. */
+/** The donor's preflight checks. */
 async function checkedTogether(lab: Lab): Promise<void> {
   await using root = await connectAsRoot(lab.server, statementMs);
   const poor = [
@@ -230,7 +230,7 @@ async function checkedTogether(lab: Lab): Promise<void> {
     defaultsFile: lab.server.myCnfPath,
     parentFolder: lab.folder.path,
   });
-  // Nobody listens there.
+  // Nothing listens on this port.
   const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: lab.toolFolder };
   const { problems } = await sending.check(destination);
   await root.query("DROP USER poor@localhost", { deadlineMs: statementMs });
@@ -244,14 +244,14 @@ async function checkedTogether(lab: Lab): Promise<void> {
   assert.match(login, /no sshd listens/);
 }
 
-/** What goes wrong on the way. */
+/** Faults during the transfer. */
 const faults: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
-  "a full disk of the joiner ends it": async (lab) => {
+  "a full disk on the recipient fails it": async (lab) => {
     const disk = await lab.network.smallDisk("joiner", 20);
     const { because } = await lab.send(disk);
     assert.match(because ?? "", /the disk of .* is full/);
   },
-  "a cut link ends it": async (lab) => {
+  "a network failure fails it": async (lab) => {
     const { because } = await lab.send(lab.target("cut"), {
       throttle: slow,
       limits: { onBytes: once(() => lab.network.fault(isolated(lab.joiner.name))) },
@@ -275,14 +275,14 @@ const faults: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     assert.equal(result.because, "it was canceled");
     assert.ok(performance.now() - cancelledAt < 10_000);
   },
-  "a killed xtrabackup is the reason, not what follows from it": async (lab) => {
+  "a killed xtrabackup is reported as the cause": async (lab) => {
     const { because } = await lab.send(lab.target("killed"), {
       throttle: slow,
       limits: { onBytes: once(() => killTool(lab)) },
     });
     assert.match(because ?? "", /xtrabackup was terminated by SIGKILL/);
   },
-  "output without its last line is no copy, whatever the exit code says": async (lab) => {
+  "output without the final line is a failure, regardless of the exit code": async (lab) => {
     const tool = `${lab.toolFolder}/xtrabackup`;
     Deno.renameSync(tool, `${tool}.real`);
     const filter = `"$0.real" "$@" 2>"$0.log"; code=$?; grep -v 'completed OK' "$0.log" >&2`;
@@ -315,7 +315,7 @@ async function good(lab: Lab): Promise<void> {
   await nothingLeft(lab);
 }
 
-/** The copy starts, and its rows are those of the transactions that it names, no more and no less. */
+/** Asserts that the copy starts and has exactly the rows of its GTID set. */
 async function holds(lab: Lab, copy: string, position: string): Promise<void> {
   const [folder, bin] = [`${lab.folder.path}/copy`, `${lab.folder.path}/copy-bin`];
   const made = await lab.empty(folder);
@@ -333,7 +333,7 @@ async function holds(lab: Lab, copy: string, position: string): Promise<void> {
   assert.equal(count(parse(position)), BigInt(rows + preparations.length));
 }
 
-/** Only the server and sshd run when a copy has ended, however it did. */
+/** Asserts that only mysqld and sshd are left running. */
 async function nothingLeft(lab: Lab): Promise<void> {
   let left: readonly string[] = [];
   const gone = await poll(patienceMs, async () => {
@@ -350,7 +350,7 @@ async function killTool(lab: Lab): Promise<void> {
   }
 }
 
-/** Calls once, when a good part is on its way. */
+/** Calls back once, when a good part has been sent. */
 function once(act: () => unknown): (bytes: number) => void {
   let done = false;
   return (bytes) => {
@@ -360,7 +360,7 @@ function once(act: () => unknown): (bytes: number) => void {
   };
 }
 
-/** Inserts rows, one a transaction, until it is told to stop. */
+/** Inserts one row per transaction until stopped. */
 async function write(server: Sandbox, signal: AbortSignal): Promise<void> {
   await using root = await connectAsRoot(server, statementMs);
   while (!signal.aborted) {

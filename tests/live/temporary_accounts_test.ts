@@ -1,4 +1,4 @@
-/** Accounts for a trial on a real server: they let others in, and leave nothing behind. */
+/** Temporary accounts on a real server allow logins and leave nothing behind. */
 import assert from "node:assert/strict";
 import { createDatabase } from "../../mysql/database.ts";
 import type { MysqlDatabase } from "../../mysql/database.ts";
@@ -9,10 +9,10 @@ import { loadPasswordPolicy } from "./password_policy.ts";
 
 const deadlineMs = 10_000;
 
-Deno.test("accounts for a trial", async (test) => {
+Deno.test("temporary accounts", async (test) => {
   await using lab = await LabServer.start();
   const ask = async (sql: string) => {
-    // Each on a connection of its own: an agent ends what it takes for sessions of an earlier one.
+    // Separate connections, because an agent kills what looks like an earlier agent's sessions.
     await using root = await connectAsRoot(lab.sandbox, deadlineMs);
     return (await root.query(sql, { deadlineMs })).map((row) => row["is"]);
   };
@@ -21,7 +21,7 @@ Deno.test("accounts for a trial", async (test) => {
   await using first = agentOf(lab);
   await first.prepare();
 
-  await test.step("one lets others in, and no transaction tells of it", async () => {
+  await test.step("an account allows a login and creates no transaction", async () => {
     const executed = await ask("SELECT @@GLOBAL.gtid_executed AS `is`");
     const looks = watch(first);
     const user = await first.trials.admit({ member: false });
@@ -35,14 +35,14 @@ Deno.test("accounts for a trial", async (test) => {
     assert.deepEqual(await ask("SELECT @@GLOBAL.super_read_only AS `is`"), ["1"]);
     assert.ok(!(await looks()).includes(false), "the agent would take its server for open");
   });
-  await test.step("what a killed agent left is dropped by the next one", async () => {
+  await test.step("an account left by a killed agent is dropped by the next one", async () => {
     const user = await first.trials.admit({ member: false });
     assert.deepEqual(await accounts(), [user]);
     await using next = agentOf(lab);
     await next.prepare();
     assert.deepEqual(await accounts(), []);
   });
-  await test.step("a password that the server's policy refuses is named by its key", async () => {
+  await test.step("a password rejected by the server's policy is reported with its config key", async () => {
     await ask("SET GLOBAL super_read_only = OFF");
     const root = await connectAsRoot(lab.sandbox, deadlineMs);
     const strict = await loadPasswordPolicy(root);
@@ -73,7 +73,7 @@ function agentOf({ sandbox: { socket } }: LabServer): MysqlDatabase {
   });
 }
 
-/** Looks without a pause until it is asked what it saw: was the server closed? */
+/** Polls continuously, and reports whether the server always appeared read-only. */
 function watch(database: MysqlDatabase): () => Promise<readonly boolean[]> {
   let wanted = true;
   const seen: boolean[] = [];

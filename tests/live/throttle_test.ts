@@ -1,4 +1,4 @@
-/** A leader slows its commits down for a successor that is behind, and never stays slow, however that ends. */
+/** The primary throttles commits for a lagging candidate, and always removes the throttle. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { Ledger } from "../../lab/ledger.ts";
@@ -14,18 +14,18 @@ import { mysqlPort } from "./hosts_member.ts";
 const deadlineMs = 60_000;
 const backlog = 50;
 
-await testWithHosts("the brake of a hand-over comes off again", async (test) => {
+await testWithHosts("the commit throttle of a switchover is removed", async (test) => {
   await using lab = await HostsLab.open(3, { ownDisks: false });
   const ledger = new Ledger();
 
-  await test.step("when it is given up", async () => {
+  await test.step("when the switchover is abandoned", async () => {
     await using braked = await handOverBehind(lab, ledger);
     assert.ok(!succeeded(await braked.result));
     await delayBecomes(braked.leader, 0);
     assert.equal(await lab.leader(deadlineMs), braked.leader);
   });
 
-  await test.step("when the successor has caught up and leads", async () => {
+  await test.step("when the candidate has caught up and is promoted", async () => {
     await using braked = await handOverBehind(lab, ledger);
     await braked.release();
     const result = await braked.result;
@@ -33,7 +33,7 @@ await testWithHosts("the brake of a hand-over comes off again", async (test) => 
     await delayBecomes(braked.leader, 0);
   });
 
-  await test.step("before an agent ends that was told to", async () => {
+  await test.step("before the agent shuts down", async () => {
     await using braked = await handOverBehind(lab, ledger);
     const { leader } = braked;
     leader.signalAgent("SIGTERM");
@@ -58,7 +58,7 @@ await testWithHosts("the brake of a hand-over comes off again", async (test) => 
   });
 });
 
-/** Begins a hand-over to a follower whose applier waits for a lock; ends when the leader brakes. */
+/** Starts a switchover to a replica whose applier waits for a lock, and waits for the throttle. */
 async function handOverBehind(lab: HostsLab, ledger: Ledger) {
   assert.ok(await lab.whole(deadlineMs), await lab.sentences());
   const leader = await lab.leader(deadlineMs);

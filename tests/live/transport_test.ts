@@ -1,4 +1,4 @@
-/** Ways into one real server: with TLS, without it, and past a socket whose file is gone. */
+/** Connections to a real server: with TLS, without it, and with a missing socket file. */
 import assert from "node:assert/strict";
 import { userInfo } from "node:os";
 import { Connection, type ConnectOptions } from "../../mysql/client/client.ts";
@@ -12,7 +12,7 @@ import { LabServer } from "./lab.ts";
 const connectMs = 30_000;
 const quick = { deadlineMs: connectMs };
 
-/** The cipher of a connection that is made for it; "" without TLS. */
+/** The cipher of a new connection; "" without TLS. */
 async function cipherOf(to: ConnectOptions): Promise<unknown> {
   await using connection = await Connection.connect(to);
   const [row] = await connection.query("SHOW SESSION STATUS LIKE 'Ssl_cipher'", quick);
@@ -27,7 +27,7 @@ async function refused(to: ConnectOptions, kind: DatabaseErrorKind, text: RegExp
   });
 }
 
-Deno.test("a connection takes the way that the server offers and the user allows", async (test) => {
+Deno.test("a connection uses the transport that the server offers and the config allows", async (test) => {
   await using lab = await LabServer.start(1, ["require_secure_transport=ON"]);
   const { port, socket, dataFolder } = lab.sandbox;
   const account = { user: "root", password: "", connectMs };
@@ -36,7 +36,7 @@ Deno.test("a connection takes the way that the server offers and the user allows
   const ca = Deno.readTextFileSync(`${dataFolder}/ca.pem`);
   await using root = await connectAsRoot(lab.sandbox, connectMs);
 
-  await test.step("TLS over TCP and none over the socket, unless it is told otherwise", async () => {
+  await test.step("by default TCP uses TLS and the socket does not", async () => {
     assert.match(String(await cipherOf(tcp)), /^TLS_/);
     assert.equal(await cipherOf({ ...account, socketPath: socket }), "");
     assert.match(
@@ -46,14 +46,14 @@ Deno.test("a connection takes the way that the server offers and the user allows
     await refused({ ...tcp, ...by("DISABLED") }, "denied", /insecure transport/);
   });
 
-  await test.step("a certificate is checked against the authority and the name", async () => {
+  await test.step("a certificate is verified against the CA and the host name", async () => {
     assert.match(String(await cipherOf({ ...tcp, ...by("VERIFY_CA", ca) })), /^TLS_/);
     await refused({ ...tcp, ...by("VERIFY_CA") }, "denied", /self-signed certificate/);
     const named = { ...tcp, ...by("VERIFY_IDENTITY", ca) };
     await refused(named, "denied", /does not match certificate/);
   });
 
-  await test.step("the end of an encrypted connection is seen on both sides", async () => {
+  await test.step("both sides detect the end of an encrypted connection", async () => {
     const connection = await Connection.connect(tcp);
     await root.query(`KILL ${connection.id}`, quick);
     await connection.closed;
@@ -64,7 +64,7 @@ Deno.test("a connection takes the way that the server offers and the user allows
     await other.closed;
   });
 
-  await test.step("a socket whose file was deleted is passed by, and a closed door is not", async () => {
+  await test.step("a missing socket file falls back to TCP, and a refusing socket does not", async () => {
     const elsewhere = [{ host: "127.0.0.1", port }];
     Deno.renameSync(socket, `${socket}.away`);
     assert.match(String(await cipherOf({ ...account, socketPath: socket, elsewhere })), /^TLS_/);
@@ -78,10 +78,10 @@ Deno.test("a connection takes the way that the server offers and the user allows
     Deno.renameSync(`${socket}.away`, socket);
   });
 
-  await test.step("who is refused beside a missing socket is let in as soon as it is back", () =>
+  await test.step("a login refused on the fallback succeeds as soon as the socket is back", () =>
     waitForSocket(lab.sandbox, root));
 
-  await test.step("a server without TLS is reached all the same, unless TLS is demanded", async () => {
+  await test.step("a server without TLS is accepted unless TLS is required", async () => {
     await root.query("SET GLOBAL require_secure_transport = OFF", quick);
     await root.query("SET GLOBAL ssl_cert = 'nowhere'", quick);
     await root.query("ALTER INSTANCE RELOAD TLS NO ROLLBACK ON ERROR", quick);
@@ -90,7 +90,7 @@ Deno.test("a connection takes the way that the server offers and the user allows
   });
 });
 
-/** As the root of Ubuntu's package, which is let in over the socket only. */
+/** Like root in Ubuntu's package, which may log in only through the socket. */
 async function waitForSocket(sandbox: Sandbox, root: Connection): Promise<void> {
   const { port, socket } = sandbox;
   await openForWrites(sandbox);

@@ -1,4 +1,4 @@
-/** A fence and clients over the X Protocol, whose sockets a KILL does not close. */
+/** Fencing with X Protocol clients, whose sockets KILL does not close. */
 
 import assert from "node:assert/strict";
 import { findFreePorts } from "../../lab/sandbox.ts";
@@ -12,7 +12,7 @@ const quick = { deadlineMs: 20_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const fenceMs = 5_000;
 
-Deno.test("a fence spares a server with idle X sessions, and gives up where one waits in a commit", async () => {
+Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits in a commit", async () => {
   const [port = 0] = findFreePorts(1);
   const lines = ["loose_mysqlx=1", `mysqlx_port=${port}`, "mysqlx_socket=x.sock"];
   await using node = new DatabaseNode(await LabServer.start(1, lines));
@@ -31,7 +31,7 @@ Deno.test("a fence spares a server with idle X sessions, and gives up where one 
   await database.promote({ ...wish, term: 2 }, endless);
 
   await commitsWait(node);
-  // The list of sessions that this gives does not say whose is a plugin's.
+  // With this setting the process list does not mark plugin sessions.
   await setGlobal(node, "performance_schema_show_processlist = ON");
   using session = await XSession.open(socket);
   const heard = session.sql("INSERT INTO d.t () VALUES ()");
@@ -45,7 +45,7 @@ Deno.test("a fence spares a server with idle X sessions, and gives up where one 
   assert.equal(await heard, "closed");
 });
 
-/** Nobody is there who acknowledges. */
+/** No replica acknowledges. */
 async function commitsWait(node: DatabaseNode): Promise<void> {
   await setGlobal(node, "rpl_semi_sync_source_timeout = 4294967295");
   await setGlobal(node, "rpl_semi_sync_source_enabled = ON");

@@ -1,7 +1,7 @@
-/** A session over the X Protocol, as far as a test needs it: a login without a password, and SQL. */
+/** A minimal X Protocol client for tests: a login without a password, and SQL. */
 
 const empty = new Uint8Array(0);
-/** Numbers of the messages, of the protocol's description. */
+/** Message type numbers from the protocol specification. */
 const authenticate = 4;
 const executeStatement = 12;
 const authenticateOk = 4;
@@ -31,7 +31,7 @@ export class XSession implements Disposable {
     throw new Error(`Cannot log in over the X Protocol: ${new TextDecoder().decode(body)}`);
   }
 
-  /** What the client hears of a statement. */
+  /** The result of a statement as the client sees it. */
   async sql(text: string): Promise<"done" | "refused" | "closed"> {
     await this.#send(executeStatement, [[3, "sql"], [1, text]]);
     const { type } = await this.#until([executeOk, failed, closed]);
@@ -42,7 +42,7 @@ export class XSession implements Disposable {
     this.#connection.close();
   }
 
-  /** A message whose fields are all short texts. */
+  /** A message whose fields are all short strings. */
   async #send(type: number, fields: readonly (readonly [number, string])[]): Promise<void> {
     const encoder = new TextEncoder();
     const parts = fields.map(([number, text]) => {

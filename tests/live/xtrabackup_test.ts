@@ -52,7 +52,7 @@ await testWithHosts(
       await assertSameData([primary, replica, other]);
     });
 
-    await test.step("a rebuild takes xtrabackup for the other engines, and applies nothing twice", async () => {
+    await test.step("a rebuild uses xtrabackup for other engines, and applies nothing twice", async () => {
       const logs = `${replica.dataFolder}/../logs`.replace("/data/..", "");
       Deno.mkdirSync(logs);
       const lines = `log_bin=${logs}/other-name\n`;
@@ -66,7 +66,7 @@ await testWithHosts(
       await assertSameData([primary, replica, other]);
     });
 
-    await test.step("the manifest of a backup has the set that the data has", async () => {
+    await test.step("a backup's manifest has the GTID set of its data", async () => {
       const backups = `${lab.folder}/backups`;
       ok(await replica.xenon(["mysql", "backup", "--to", backups, "--from", other.id], jobMs));
       const text = Deno.readTextFileSync(`${backups}/${namesIn(backups)[0]}/manifest.json`);
@@ -89,7 +89,7 @@ await testWithSeries(
     const server = { root: (ms: number) => connectAsRoot(sandbox, ms) };
     const source = `MASTER_HOST='127.0.0.1', MASTER_PORT=${port}, MASTER_AUTO_POSITION=1`;
     await sql(server, `CHANGE MASTER TO ${source}`, "START SLAVE SQL_THREAD");
-    // The tool writes down its arguments, and waits until the test has stopped the applier for it.
+    // The tool records its arguments, and waits until the test has stopped the applier for it.
     const tool = `#!/bin/sh\ncase "$*" in *--help) exit 1;; esac\n` +
       `echo "$*" > ${place.path}/arguments\ncat ${place.path}/pipe\nexit 1\n`;
     Deno.writeTextFileSync(`${place.path}/xtrabackup`, tool, { mode: 0o755 });
