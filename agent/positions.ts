@@ -11,7 +11,7 @@ import {
   subtract,
   union,
 } from "../mysql/gtid.ts";
-import { purposeUuid } from "../mysql/sql/purpose_uuid.ts";
+import { purposeUuid } from "../mysql/sql/empty_transaction.ts";
 
 export const gtidPositions: Positions = {
   contains: (whole, part) => whole === part || contains(parse(whole), parse(part)),

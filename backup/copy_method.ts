@@ -93,19 +93,19 @@ export interface CopyMethod {
    * Checks tools, versions, accounts and connectivity, and returns each problem with its remedy.
    * Changes nothing on the recipient. On the donor it may install a plugin or create an account.
    */
-  check(wish: CopyRequest, control: CopyControl): Promise<readonly string[]>;
+  check(request: CopyRequest, control: CopyControl): Promise<readonly string[]>;
   /**
    * Starts early, in parallel with the preceding steps: local setup immediately, the transfer once
    * the donor is ready. The work directory exists. `copy` reports any failure; `abandon` stops it.
    */
-  readonly begin?: (wish: CopyRequest, start: CopyStart) => void;
+  readonly begin?: (request: CopyRequest, start: CopyStart) => void;
   /** Transfers the data. On failure it may leave files below the request's directories. */
-  copy(wish: CopyRequest, control: CopyControl): Promise<Copied>;
+  copy(request: CopyRequest, control: CopyControl): Promise<Copied>;
   /** Makes the copy startable, for example by applying the redo log. Absent if not needed. */
-  readonly prepare?: (wish: CopyRequest, control: CopyControl) => Promise<void>;
+  readonly prepare?: (request: CopyRequest, control: CopyControl) => Promise<void>;
   /**
    * Stops local processes that this or an earlier agent left writing below the request's
    * directories. Called before those are removed. Succeeds if there are none.
    */
-  readonly abandon?: (wish: CopyRequest) => Promise<void>;
+  readonly abandon?: (request: CopyRequest) => Promise<void>;
 }

@@ -3,7 +3,7 @@ import type { Copied, CopyControl, CopyRequest, CopyStart } from "./copy_method.
 
 /** Performs the copy. It starts immediately and awaits `donorReady` before it needs the donor. */
 export type Copying = (
-  asked: { readonly wish: CopyRequest; readonly donorReady: Promise<void> },
+  asked: { readonly request: CopyRequest; readonly donorReady: Promise<void> },
   control: CopyControl,
 ) => Promise<Copied>;
 
@@ -21,11 +21,11 @@ export class EarlyCopy {
   }
 
   /** See `CopyMethod.begin`. */
-  begin(wish: CopyRequest, { donorReady, signal }: CopyStart): Promise<Copied> {
+  begin(request: CopyRequest, { donorReady, signal }: CopyStart): Promise<Copied> {
     const cancel = () => this.#abort.abort(signal.reason);
     signal.addEventListener("abort", cancel, { once: true });
     if (signal.aborted) cancel();
-    this.#running = this.#copying({ wish, donorReady }, {
+    this.#running = this.#copying({ request, donorReady }, {
       signal: this.#abort.signal,
       say: (sentence) => this.#say(sentence),
       progress: (progress) => this.#control?.progress(progress),
@@ -36,11 +36,11 @@ export class EarlyCopy {
   }
 
   /** Attaches to the running copy, or starts it now. */
-  follow(wish: CopyRequest, follower: CopyControl): Promise<Copied> {
+  follow(request: CopyRequest, follower: CopyControl): Promise<Copied> {
     this.#control = follower;
     if (this.#pendingMessage !== null) follower.say(this.#pendingMessage);
     const { signal } = follower;
-    return this.#running ?? this.begin(wish, { donorReady: Promise.resolve(), signal });
+    return this.#running ?? this.begin(request, { donorReady: Promise.resolve(), signal });
   }
 
   /** Aborts a running copy and waits for its cleanup. */

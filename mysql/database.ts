@@ -2,19 +2,16 @@
  * The agent's operations on its local MySQL server: poll, stop the receiver, promote, demote,
  * fence, replicate, and reconcile a primary.
  *
- * The pure functions in `plans/` decide which statements to run, and `operations/` runs them. This
- * file serializes the operations: all changes go through one queue, a fence aborts whatever is in
- * the queue, and abandoned statements are killed before the next change.
+ * The pure functions in `plans/` decide which statements to run, and `operations/` runs them. All
+ * changes go through the queue of `operations/executor.ts`; a fence aborts whatever is in it.
  */
 import { Administration } from "./accounts/administration.ts";
 import { AdoptingPrimary } from "./operations/adopt_primary.ts";
 import { AdoptingReplica } from "./operations/adopt_replica.ts";
 import { changeWaitCount, type WaitCountChange } from "./operations/wait_count.ts";
-import { Channel } from "./replication/channel.ts";
 import { CloneDonor, type CloneDonorParts } from "./operations/clone_donor.ts";
 import { demote, DemoteRequest } from "./operations/demote.ts";
 import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
-import { BinaryLogEnd } from "./binary_log/end.ts";
 import type {
   DatabaseSettings,
   FenceResult,
@@ -30,32 +27,26 @@ import { runFence } from "./operations/fence.ts";
 import { freezeOnce, type FreezeResult } from "./operations/freeze.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/logins.ts";
-import { killOrphanedSessions, killOtherAgents } from "./client/orphaned_sessions.ts";
+import { killOtherAgents } from "./client/orphaned_sessions.ts";
 import { throttleCommits } from "./plans/plan_throttle.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
 import { runPreparation } from "./operations/prepare.ts";
-import { missingPrivileges } from "./accounts/privileges.ts";
 import { EventScheduler } from "./operations/event_scheduler.ts";
 import { runPromotion } from "./operations/promote.ts";
 import { ReplicaAccounts } from "./accounts/replica_accounts.ts";
 import { Sessions } from "./client/sessions.ts";
 import { isReconciled, reconcile } from "./operations/reconcile.ts";
 import { replicasCanLogIn } from "./client/slow_logins.ts";
-import {
-  type CommitTimeout,
-  type RunnerOptions,
-  StatementRunner,
-} from "./operations/statement_runner.ts";
-import { sqlOf } from "./sql/sysvars.ts";
-import { isReadOnlyForClients, latePoll, pollServer } from "./facts/read_facts.ts";
+import type { CommitTimeout, StatementRunner } from "./operations/statement_runner.ts";
+import { latePoll } from "./facts/read_facts.ts";
 import { endOf, within } from "../lib/real_clock.ts";
 import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/temporary_accounts.ts";
 import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
-import { busy, settledRound, WorkQueue } from "./operations/work_queue.ts";
+import { busy } from "./operations/work_queue.ts";
+import { Executor } from "./operations/executor.ts";
+import { ReplicaReconciler } from "./operations/follow.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
-/** A reconciliation commit that is not acknowledged within this time stops blocking the queue. */
-const reconcileCommitMs = 1_000;
 /** Enough for a demoted primary to turn semi-sync off and start replicating. */
 const finishMs = 3_000;
 
@@ -76,17 +67,12 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
-  readonly #channel: Channel;
+  readonly #replica: ReplicaReconciler;
   readonly #events: EventScheduler;
-  readonly #log: BinaryLogEnd;
-  readonly #queue = new WorkQueue();
+  readonly #executor: Executor;
   readonly #request = new DemoteRequest();
-  /** The queue's change counter at the time each set of facts was read. */
-  readonly #readAt = new WeakMap<ServerFacts, number>();
-  #facts: ServerFacts | null = null;
   /** The last facts that `look` returned to the agent. */
   #lastPoll: ServerFacts | null = null;
-  #followerSysvars: string | null = null;
   #throttled = false;
   #fencing: Promise<FenceResult> | null = null;
   /** Aborted by the next fence; for work that bypasses the queue. */
@@ -95,31 +81,40 @@ export class MysqlDatabase implements AsyncDisposable {
   constructor(settings: DatabaseSettings) {
     this.#settings = settings;
     this.#sessions = new Sessions(settings);
-    this.#log = new BinaryLogEnd(this.#sessions);
+    this.#executor = new Executor(settings, this.#sessions);
     const limits = { connectMs: () => settings.connectMs, statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);
-    this.#channel = new Channel({ ...own, accounts: this.#accounts });
+    this.#replica = new ReplicaReconciler(settings, {
+      executor: this.#executor,
+      sessions: this.#sessions,
+      accounts: this.#accounts,
+    });
     this.#events = new EventScheduler(own);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
       ...own,
       unfenced: () => this.#unfenced.signal,
-      queued: (name, statements) => this.#change(name, {}, (runner) => runner.run(statements)),
-      facts: () => this.#readFacts("look"),
+      queued: (name, statements) =>
+        this.#executor.change(name, {}, (runner) => runner.run(statements)),
+      facts: () => this.#executor.readFacts("look"),
     };
     const { endpoint: { user: agentUser }, replication: { user: replicationUser } } = settings;
     this.administration = new Administration({ ...parts, agentUser, replicationUser });
     this.cloning = new CloneDonor(parts);
     const changed: TemporaryAccountsParts["changed"] = (name, work) =>
-      this.#change(name, {}, async (runner) => work(runner, await this.#readFacts("work")));
+      this.#executor.change(
+        name,
+        {},
+        async (runner) => work(runner, await this.#executor.readFacts("work")),
+      );
     this.trials = new TemporaryAccounts({ ...settings, ...parts, changed });
     const adopting = {
       ...parts,
       changed,
       accounts: this.#accounts,
       logins: this.logins,
-      facts: () => this.#readFacts("work"),
+      facts: () => this.#executor.readFacts("work"),
       follow: (following: Following, facts: ServerFacts) => this.follow(following, facts),
       leaderSysvars: () => settings.leaderSysvars,
     };
@@ -132,10 +127,10 @@ export class MysqlDatabase implements AsyncDisposable {
   /** Polls the server; about 4 ms when it is idle. Never rejects. */
   async look(deadlineMs: number): Promise<PollResult> {
     const late = () => latePoll(deadlineMs);
-    const parts = { sessions: this.#sessions, log: this.#log };
+    const parts = { sessions: this.#sessions, log: this.#executor.log };
     const poll = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
     try {
-      const facts = await within(deadlineMs, this.#readFacts("look", deadlineMs), late);
+      const facts = await within(deadlineMs, this.#executor.readFacts("look", deadlineMs), late);
       this.#lastPoll = facts;
       this.#sessions.warm();
       const stalled = this.#sessions.stalls.since(poll.begunAt);
@@ -151,9 +146,9 @@ export class MysqlDatabase implements AsyncDisposable {
    * Stops the receiver, then returns the executed plus retrieved GTID set. Fences a writable server
    * first.
    */
-  async freeze(wish: { readonly until: string; readonly untilMs: number }): Promise<string> {
-    const endsAt = this.#settings.now() + wish.untilMs;
-    const first = await this.#freezeOnce({ ...wish, endsAt });
+  async freeze(request: { readonly until: string; readonly untilMs: number }): Promise<string> {
+    const endsAt = this.#settings.now() + request.untilMs;
+    const first = await this.#freezeOnce({ ...request, endsAt });
     if (first.kind === "held") return first.set;
     const fenced = await this.fence(this.#settings.fenceMs);
     if (fenced.kind === "mustKill") {
@@ -161,32 +156,32 @@ export class MysqlDatabase implements AsyncDisposable {
         `Cannot stop the receiver: ${first.because}; fencing by SQL failed: ${fenced.because}`,
       );
     }
-    const second = await this.#freezeOnce({ ...wish, endsAt });
+    const second = await this.#freezeOnce({ ...request, endsAt });
     if (second.kind === "held") return second.set;
     throw new Error(`Cannot stop the receiver: ${second.because}`);
   }
 
   /** Promotes the server to primary for a term, and verifies the result. */
-  async promote(wish: PromoteRequest, scope: Leadership): Promise<void> {
-    const patience: CommitTimeout = { kind: "unbounded", progress: wish.progress };
-    this.#followerSysvars = null;
+  async promote(request: PromoteRequest, scope: Leadership): Promise<void> {
+    const patience: CommitTimeout = { kind: "unbounded", progress: request.progress };
+    this.#replica.invalidateSysvars();
     this.#accounts.forget();
-    await this.#change("promote", { patience, scope }, async (runner) => {
+    await this.#executor.change("promote", { patience, scope }, async (runner) => {
       const work = await this.#sessions.get("work");
-      const run = () => this.#readFacts("work");
+      const run = () => this.#executor.readFacts("work");
       await runPromotion({
-        ...wish,
+        ...request,
         runner,
         work,
         spare: this.#sessions,
         goal: {
-          clusterUuid: wish.clusterUuid,
-          term: BigInt(wish.term),
-          k: wish.k,
+          clusterUuid: request.clusterUuid,
+          term: BigInt(request.term),
+          k: request.k,
           leaderSysvars: this.#settings.leaderSysvars,
           leaderSysvarsApplied: false,
-          staysClosed: wish.staysClosed ?? false,
-          replicationAccounts: this.#accounts.wanted(wish.replicas),
+          staysClosed: request.staysClosed ?? false,
+          replicationAccounts: this.#accounts.wanted(request.replicas),
           xaPending: 0,
         },
         accounts: this.#accounts,
@@ -210,7 +205,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
     const work = (_: StatementRunner, signal: AbortSignal) =>
       demote({ ...scope, ...parts, signal });
-    return await this.#change("close", { scope }, work);
+    return await this.#executor.change("demote", { scope }, work);
   }
 
   /**
@@ -220,8 +215,8 @@ export class MysqlDatabase implements AsyncDisposable {
    */
   async release(): Promise<void> {
     try {
-      await this.#change("release", {}, async (runner) => {
-        const facts = await this.#readFacts("work");
+      await this.#executor.change("turn semi-sync off", {}, async (runner) => {
+        const facts = await this.#executor.readFacts("work");
         const closed = facts.superReadOnly && facts.readOnly && facts.owned === "";
         if (closed) await runner.run(semiSync(facts, 0));
       });
@@ -231,57 +226,27 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /** Reconciles a replica once. Sends no statement if it is already configured correctly. */
-  async follow(wish: Following, facts: ServerFacts): Promise<Round> {
-    const { followerSysvars } = this.#settings;
-    const sysvarsDue = wish.source !== null && this.#followerSysvars !== sqlOf(followerSysvars);
-    const fresh = this.#isFresh(facts);
-    const own = this.#accounts.nameOf(wish.replica);
-    const isOwn = wish.source === null || facts.replication?.sourceUser === own;
-    const isDone = () => this.#channel.plan(wish, facts, own).kind === "done";
-    if (!sysvarsDue && fresh && isOwn && isDone()) {
-      if (wish.source !== null) await this.#accounts.tryLogins(wish.replicas ?? [], facts);
-      return settledRound;
-    }
-    if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
-    const warnings: string[] = [];
-    const warn = (message: string) => void warnings.push(message);
-    return await this.#change("follow", { warn }, async (runner) => {
-      const seen = fresh ? facts : await this.#readFacts("work");
-      const user = isOwn || wish.mayShareAccount !== true
-        ? own
-        : await this.#accounts.login(wish.replica, seen);
-      const plan = this.#channel.plan(wish, seen, user);
-      if (plan.kind === "refuse") return { settled: false, because: plan.because };
-      if (sysvarsDue) {
-        await runner.run(followerSysvars.statements);
-        this.#followerSysvars = sqlOf(followerSysvars);
-      }
-      if (plan.kind === "run") {
-        await runner.run(plan.statements);
-        if (wish.source !== null) this.#channel.told(plan, { ...wish.source, user });
-      }
-      for (const message of warnings) this.#settings.warn?.(message);
-      return { settled: plan.kind === "done", because: warnings[0] ?? null };
-    });
+  follow(request: Following, facts: ServerFacts): Promise<Round> {
+    return this.#replica.follow(request, facts);
   }
 
   /**
    * Reconciles the primary once: settings, replication accounts, stale source settings and missing
    * term markers. Fences a server that keeps committing without acknowledgements.
    */
-  async settle(wish: PrimaryGoal, facts: ServerFacts): Promise<Round> {
-    const fresh = this.#isFresh(facts);
-    const known = this.#accounts.knows(wish.replicas);
-    if (known && fresh && isReconciled(facts, wish, this.#events)) return this.#events.round;
-    if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
+  async settle(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+    const fresh = this.#executor.isFresh(facts);
+    const known = this.#accounts.knows(goal.replicas);
+    if (known && fresh && isReconciled(facts, goal, this.#events)) return this.#events.round;
+    if (this.#executor.queue.busyWith !== null) return busy(this.#executor.queue.busyWith);
     let because: string | null = null;
     const warn = (message: string) => void (because = message);
-    const { mustClose, ...round } = await this.#change(
-      "settle",
+    const { mustClose, ...round } = await this.#executor.change(
+      "reconcile",
       { warn },
       async (runner, signal) => {
-        const seen = fresh ? facts : await this.#readFacts("work");
-        const parts = { runner, signal, wish, accounts: this.#accounts, events: this.#events };
+        const seen = fresh ? facts : await this.#executor.readFacts("work");
+        const parts = { runner, signal, goal, accounts: this.#accounts, events: this.#events };
         return await reconcile(parts, seen);
       },
     );
@@ -292,20 +257,24 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */
-  async arrange(wish: WaitCountChange, scope: Leadership): Promise<void> {
+  async arrange(request: WaitCountChange, scope: Leadership): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
-    await this.#change("arrange", { patience, scope }, async (runner) => {
-      const facts = await this.#readFacts("work");
+    await this.#executor.change("set the wait count", { patience, scope }, async (runner) => {
+      const facts = await this.#executor.readFacts("work");
       const work = await this.#sessions.get("work");
-      if (wish.cutOff !== null) this.#accounts.forget();
-      await changeWaitCount({ ...this.#settings, runner, work, facts }, wish);
+      if (request.cutOff !== null) this.#accounts.forget();
+      await changeWaitCount({ ...this.#settings, runner, work, facts }, request);
     });
   }
 
   /** Turns commit throttling on or off. It lets a lagging switchover candidate catch up. */
   async brake(wanted: boolean, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
     this.#throttled ||= wanted;
-    await this.#change("brake", {}, (runner) => runner.run(throttleCommits(facts, wanted)));
+    await this.#executor.change(
+      "throttle commits",
+      {},
+      (runner) => runner.run(throttleCommits(facts, wanted)),
+    );
     this.#throttled = wanted;
   }
 
@@ -313,16 +282,16 @@ export class MysqlDatabase implements AsyncDisposable {
    * Kills sessions of earlier agents and prepares a replica for failover. Once per mysqld process.
    */
   async prepare(leads = false): Promise<void> {
-    this.#followerSysvars = null;
+    this.#replica.invalidateSysvars();
     await this.#sessions.open();
-    await this.#change("prepare", {}, async (runner) => {
+    await this.#executor.change("prepare", {}, async (runner) => {
       await killOtherAgents(this.#sessions, this.#settings.statementMs);
-      if (leads) return await runner.run(persistReadOnly(await this.#readFacts("work")));
+      if (leads) return await runner.run(persistReadOnly(await this.#executor.readFacts("work")));
       await this.trials.sweep(runner);
-      const facts = await this.#readFacts("work");
+      const facts = await this.#executor.readFacts("work");
       const work = await this.#sessions.get("work");
       await runPreparation({ ...this.#settings, runner, work }, facts);
-      this.#channel.prepared();
+      this.#replica.prepared();
     });
   }
 
@@ -331,8 +300,8 @@ export class MysqlDatabase implements AsyncDisposable {
    * that it releases may be the one that blocks the queue.
    */
   nudge(deadlineMs: number): Promise<void> {
-    const runner = (signal: AbortSignal) => this.#runner({ signal });
-    const parts = { sessions: this.#sessions, log: this.#log, runner };
+    const runner = (signal: AbortSignal) => this.#executor.runner({ signal });
+    const parts = { sessions: this.#sessions, log: this.#executor.log, runner };
     return commitNoop({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
   }
 
@@ -343,97 +312,50 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Waits for the queue to drain. A server that is shut down during START REPLICA hangs. */
   finish(): Promise<void> {
-    return endOf(this.#queue.run("finish", () => Promise.resolve()), finishMs);
+    return endOf(this.#executor.queue.run("finish", () => Promise.resolve()), finishMs);
   }
 
   /**
    * Calls `stop` between two operations, then closes the connections that would delay the shutdown.
    */
   letGo(stop: () => Promise<void>): Promise<void> {
-    return this.#queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
+    return this.#executor.queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     // An agent that switches over in order to exit does not poll again, so throttling is removed
     // here.
-    const unthrottle = async () => await this.brake(false, await this.#readFacts("look"));
+    const unthrottle = async () => await this.brake(false, await this.#executor.readFacts("look"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
     await this.finish();
-    this.#queue.pause(new Error("Canceled because the agent is shutting down"));
+    this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();
   }
 
   async #fence(deadlineMs: number): Promise<FenceResult> {
-    const running = this.#queue.running;
+    const running = this.#executor.queue.running;
     this.#unfenced.abort();
     this.#unfenced = new AbortController();
-    this.#queue.pause(new Error("Canceled because the server is being fenced"));
+    this.#executor.queue.pause(new Error("Canceled because the server is being fenced"));
     if (running) this.#sessions.abandonWork();
     else this.#sessions.abandonFresh();
-    this.#followerSysvars = null;
+    this.#replica.invalidateSysvars();
     try {
       const { waiting = "released" } = this.#settings;
       const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
       return await runFence({ ...parts, waiting });
     } finally {
-      this.#queue.resume();
+      this.#executor.queue.resume();
     }
   }
 
-  #freezeOnce(wish: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
-    return this.#change("freeze", {}, async (runner) => {
+  #freezeOnce(request: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
+    return this.#executor.change("stop the receiver", {}, async (runner) => {
       const work = await this.#sessions.get("work");
-      const base = this.#facts ?? await this.#readFacts("work");
-      const parts = { runner, work, log: this.#log, base, told: this.#lastPoll };
-      return await freezeOnce({ ...this.#settings, ...parts }, wish);
+      const base = this.#executor.lastFacts ?? await this.#executor.readFacts("work");
+      const parts = { runner, work, log: this.#executor.log, base, told: this.#lastPoll };
+      return await freezeOnce({ ...this.#settings, ...parts }, request);
     });
-  }
-
-  /** Runs an operation in the queue, once all abandoned statements are confirmed dead. */
-  #change<T>(
-    name: string,
-    options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: Leadership },
-    operation: (runner: StatementRunner, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const { scope, ...rest } = options;
-    return this.#queue.run(name, async (queueSignal) => {
-      const signal = AbortSignal.any([queueSignal, ...scope === undefined ? [] : [scope.signal]]);
-      const entitled = scope === undefined ? {} : { entitled: scope.entitled };
-      await killOrphanedSessions(this.#sessions, this.#settings.statementMs);
-      await using runner = this.#runner({ ...rest, ...entitled, signal });
-      return await operation(runner, signal);
-    });
-  }
-
-  #runner(options: Partial<RunnerOptions> & { readonly signal: AbortSignal }): StatementRunner {
-    const { statementMs, timing, warn = () => {} } = this.#settings;
-    return new StatementRunner({
-      sessions: this.#sessions,
-      statementMs,
-      patience: { kind: "bounded", deadlineMs: reconcileCommitMs },
-      warn,
-      ...(timing === undefined ? {} : { timing }),
-      ...options,
-    });
-  }
-
-  async #readFacts(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
-    const readAt = this.#queue.changes;
-    const connection = await this.#sessions.get(name, deadlineMs);
-    const from = { connection, log: this.#log, sessions: this.#sessions };
-    const read = await pollServer(from, deadlineMs ?? this.#settings.statementMs);
-    const seen = name === "look" && this.#queue.workedSince(readAt)
-      ? isReadOnlyForClients(read)
-      : read;
-    const facts = { ...seen, privileges: missingPrivileges(this.#sessions.grants, seen.version) };
-    this.#readAt.set(facts, readAt);
-    this.#facts = facts;
-    return facts;
-  }
-
-  /** False if the server was changed after these facts were read. */
-  #isFresh(facts: ServerFacts): boolean {
-    return this.#readAt.get(facts) === this.#queue.changes;
   }
 }

@@ -8,7 +8,6 @@ import { createHmac } from "node:crypto";
 import { type CloneOffer, offerQueries, readOffer, sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery, type FixedSettings, readFixed } from "../../backup/fixed_settings.ts";
 import { type Inventory, readInventory } from "../../backup/inventory.ts";
-import { ownedOf } from "../../mysql/facts/facts.ts";
 import { formatLine, parse, union } from "../../mysql/gtid.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { text } from "../../mysql/sql/rows.ts";
@@ -20,6 +19,7 @@ import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 import { serve } from "../rpc/serve.ts";
 import type { Input } from "../rpc/methods.ts";
+import { ownedOf } from "../../mysql/facts/decode.ts";
 
 /** The local server as a donor. */
 export interface DonorServer {

@@ -5,7 +5,6 @@
  * a private keyring file.
  */
 import { Buffer } from "node:buffer";
-import type { Isolation, IsolationRequest } from "../../backup/isolation.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
 import type { Owner } from "../../backup/ports.ts";
 import { syncDirectory } from "../../backup/files/directory.ts";
@@ -13,6 +12,7 @@ import { tablespaceRoots } from "../../backup/files/tablespaces.ts";
 import { below } from "../../mysql/server/server_paths.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { isRecord, parseJson } from "../rpc/json.ts";
+import type { Isolation, IsolationRequest } from "../../backup/ports.ts";
 
 const components = ["component_keyring_file", "component_keyring_encrypted_file"];
 const pluginVariables = ["keyring_file_data", "keyring_encrypted_file_data"];

@@ -102,7 +102,10 @@ function versionProblems(tool: string, serverVersion: string): readonly string[]
 
 async function copy(
   options: XtrabackupOptions,
-  { wish, donorReady }: { readonly wish: CopyRequest; readonly donorReady: Promise<void> },
+  { request: wish, donorReady }: {
+    readonly request: CopyRequest;
+    readonly donorReady: Promise<void>;
+  },
   control: CopyControl,
 ): Promise<Copied> {
   await untilReady(donorReady, control.signal);

@@ -2,11 +2,10 @@
  * Reconciles the server after each poll, while no operation is running: points a replica at its
  * source, repairs the primary's settings, and releases commits whose acknowledgement was lost.
  */
-import { enoughNoopCommits } from "../../mysql/sql/empty_transaction.ts";
+import { enoughNoopCommits, purposeUuid } from "../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { throttleCommits } from "../../mysql/plans/plan_throttle.ts";
-import { purposeUuid } from "../../mysql/sql/purpose_uuid.ts";
 import { isManaged } from "../../raft/managed.ts";
 import { quorum, replicas } from "../../raft/quorum.ts";
 import { mayForget } from "../../raft/receipt.ts";

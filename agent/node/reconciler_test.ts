@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { followerWith } from "../../tests/fakes/mysql_server.ts";
 import { throttleMicros } from "../../mysql/plans/plan_throttle.ts";
-import { purposeUuid } from "../../mysql/sql/purpose_uuid.ts";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
+import { purposeUuid } from "../../mysql/sql/empty_transaction.ts";
 
 const lookMs = 200;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));

@@ -16,13 +16,13 @@ import { type CloneOffer, versionProblem } from "./offer.ts";
 import { cloneStatements } from "./statement.ts";
 import type { Copied, CopyControl, CopyMethod, CopyProgress, CopyRequest } from "../copy_method.ts";
 import { EarlyCopy, untilReady } from "../early_copy.ts";
-import type { Isolate, Isolation } from "../isolation.ts";
 import type { Directories } from "../ports.ts";
 import { endScratch, ScratchServer } from "./scratch_server.ts";
 import { ScratchTemplate } from "./scratch_template.ts";
 import { waitUnless } from "../../lib/clock.ts";
 import { after, pause } from "../../lib/real_clock.ts";
 import { formatAddress } from "../../lib/format_address.ts";
+import type { Isolate, Isolation } from "../ports.ts";
 
 export interface CloneOptions {
   /** Path of this host's mysqld. */
@@ -69,16 +69,16 @@ export function createClone(options: CloneOptions): CopyMethod {
   let isolation: Isolation | null = null;
   const early = new EarlyCopy(async (asked, control) => {
     const { workFolder, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
-      asked.wish;
+      asked.request;
     isolation = await options.isolate({ workFolder, owner, sharesKeys, externalTablespaces });
     return await copy(options, { ...asked, isolation }, control);
   });
   return {
     name: "clone",
-    check: (wish) => check(options, wish),
-    begin: (wish, start) => void early.begin(wish, start),
-    copy: async (wish, control) => {
-      const copied = await early.follow(wish, control);
+    check: (request) => check(options, request),
+    begin: (request, start) => void early.begin(request, start),
+    copy: async (request, control) => {
+      const copied = await early.follow(request, control);
       // Not earlier: a running server would overwrite the new key with the keys in its memory.
       await isolation?.storeKeys();
       return copied;
@@ -116,32 +116,32 @@ async function startScratch(
   });
 }
 
-async function check(options: CloneOptions, wish: CopyRequest): Promise<readonly string[]> {
+async function check(options: CloneOptions, request: CopyRequest): Promise<readonly string[]> {
   const problems: string[] = [];
   const add = (error: unknown) => {
     problems.push(messageOf(error));
   };
   try {
-    const wrong = versionProblem(wish.donor.version, await versionOf(options.mysqld));
+    const wrong = versionProblem(request.donor.version, await versionOf(options.mysqld));
     if (wrong !== null) problems.push(wrong);
   } catch (error) {
     add(error);
   }
   // A donor that cannot be cloned needs neither plugin nor account.
-  if (problems.length === 0) await options.offer(wish.donor.id).catch(add);
-  if (problems.length === 0) await ensureAccount(options, wish).catch(add);
+  if (problems.length === 0) await options.offer(request.donor.id).catch(add);
+  if (problems.length === 0) await ensureAccount(options, request).catch(add);
   return problems;
 }
 
 /** Logs in to the donor as the clone will, after having the account created if necessary. */
-async function ensureAccount(options: CloneOptions, wish: CopyRequest): Promise<void> {
-  if (await mayClone(options, wish)) return;
-  await options.admit(wish.donor.id);
+async function ensureAccount(options: CloneOptions, request: CopyRequest): Promise<void> {
+  if (await mayClone(options, request)) return;
+  await options.admit(request.donor.id);
   const endsAt = performance.now() + admittedMs;
-  while (!await mayClone(options, wish)) {
+  while (!await mayClone(options, request)) {
     if (performance.now() >= endsAt) {
       throw new Error(
-        `The account "${options.account.user}" did not reach the donor ${wish.donor.id} within ` +
+        `The account "${options.account.user}" did not reach the donor ${request.donor.id} within ` +
           `${admittedMs / 1_000} s: check replication on the donor`,
       );
     }
@@ -170,20 +170,20 @@ async function mayClone({ account }: CloneOptions, { donor }: CopyRequest): Prom
 
 async function copy(
   options: CloneOptions,
-  { wish, donorReady, isolation }: {
-    readonly wish: CopyRequest;
+  { request, donorReady, isolation }: {
+    readonly request: CopyRequest;
     readonly donorReady: Promise<void>;
     readonly isolation: Isolation;
   },
   control: CopyControl,
 ): Promise<Copied> {
-  const { donor, target } = wish;
+  const { donor, target } = request;
   const { signal } = control;
   control.say("Starting a temporary MySQL server to receive the clone");
   // CLONE accepts no IPv6 address, with or without brackets.
   using forwarded = donor.mysql.host.includes(":") ? await options.forward(donor.mysql) : null;
   const from = forwarded?.address ?? donor.mysql;
-  await using scratch = await startScratch(options, wish, { signal, isolation, from });
+  await using scratch = await startScratch(options, request, { signal, isolation, from });
   await untilReady(donorReady, signal);
   await using receiver = await scratch.connect();
   await using watcher = await scratch.connect();
@@ -202,7 +202,11 @@ async function copy(
   try {
     await Promise.race([
       cloning,
-      monitorProgress(watcher, { wish, control, signal: AbortSignal.any([signal, watch.signal]) }),
+      monitorProgress(watcher, {
+        request,
+        control,
+        signal: AbortSignal.any([signal, watch.signal]),
+      }),
     ]);
   } catch (error) {
     signal.throwIfAborted();
@@ -220,8 +224,8 @@ async function copy(
 /** Reports progress. Rejects if the donor is unreachable or stalls, or on abort. */
 async function monitorProgress(
   watcher: Connection,
-  { wish, control, signal }: {
-    readonly wish: CopyRequest;
+  { request, control, signal }: {
+    readonly request: CopyRequest;
     readonly control: CopyControl;
     readonly signal: AbortSignal;
   },
@@ -240,7 +244,7 @@ async function monitorProgress(
       control.progress(progress);
       continue;
     }
-    if (await takesConnections(wish.donor.mysql, connectMs)) reachedAt = performance.now();
+    if (await takesConnections(request.donor.mysql, connectMs)) reachedAt = performance.now();
     const seconds = Math.round((now - movedAt) / 1_000);
     if (now - reachedAt > unreachableMs) {
       throw new Error(`the donor's MySQL server is unreachable and sent no data for ${seconds} s`);

@@ -6,12 +6,12 @@ import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { look, MysqlServer } from "../../mysql/server/server.ts";
 import type { CloneOffer } from "./offer.ts";
-import type { Isolation } from "../isolation.ts";
 import { killOrphans } from "../orphan_processes.ts";
 import type { Directories, Owner } from "../ports.ts";
 import { scratchOptionFile } from "./scratch_options.ts";
 import type { ScratchTemplate } from "./scratch_template.ts";
 import { pause } from "../../lib/real_clock.ts";
+import type { Isolation } from "../ports.ts";
 
 export interface ScratchOptions {
   readonly mysqld: string;

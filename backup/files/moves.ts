@@ -19,13 +19,13 @@ function asideOf({ aside }: RebuildCheckpoint, place: DataLocation): string {
 }
 
 /** The job's work directory, removed at the end. */
-export function workOf(memo: Moved): string {
-  return `${dataOf(memo).folder}/${memo.work}`;
+export function workOf(checkpoint: Moved): string {
+  return `${dataOf(checkpoint).folder}/${checkpoint.work}`;
 }
 
 /** The directory that receives the copy. */
-export function targetOf(memo: Moved): string {
-  return `${workOf(memo)}/copy`;
+export function targetOf(checkpoint: Moved): string {
+  return `${workOf(checkpoint)}/copy`;
 }
 
 /** The location of the data directory. */
@@ -38,14 +38,14 @@ export function dataOf({ places }: Moved): DataLocation {
 /** Moves the old data to the holding directories, and returns their paths. */
 export async function moveAside(
   folders: Directories,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const moved: string[] = [];
-  for (const place of separateLocations(memo.places)) {
+  for (const place of separateLocations(checkpoint.places)) {
     const entries = await entriesOf(folders, place);
     if (entries.length === 0) continue;
-    const aside = asideOf(memo, place);
-    await folders.make(aside, memo.owner);
+    const aside = asideOf(checkpoint, place);
+    await folders.make(aside, checkpoint.owner);
     await moveAll(folders, { names: entries, from: place.folder, to: aside });
     moved.push(aside);
   }
@@ -56,12 +56,12 @@ export async function moveAside(
  * Copies files destined for another file system into the job's directory there, so that
  * `putInPlace` only has to rename.
  */
-export async function stageCopy(folders: Directories, memo: Moved): Promise<void> {
-  const target = targetOf(memo);
-  const data = dataOf(memo);
+export async function stageCopy(folders: Directories, checkpoint: Moved): Promise<void> {
+  const target = targetOf(checkpoint);
+  const data = dataOf(checkpoint);
   const device = await folders.device(target);
   for (const name of await folders.list(target) ?? []) {
-    const place = locationFor(memo.places, name);
+    const place = locationFor(checkpoint.places, name);
     if (place === data && data.kept?.includes(name)) {
       if (await folders.device(`${target}/${name}`) !== null) {
         throw new Error(
@@ -71,9 +71,9 @@ export async function stageCopy(folders: Directories, memo: Moved): Promise<void
       }
       await folders.removeFile(`${target}/${name}`);
     } else if (await deviceFor(folders, place.folder) !== device) {
-      const staged = stagedOf(memo, place);
-      for (const folder of [place.folder, `${place.folder}/${memo.work}`, staged]) {
-        await folders.make(folder, memo.owner);
+      const staged = stagedOf(checkpoint, place);
+      for (const folder of [place.folder, `${place.folder}/${checkpoint.work}`, staged]) {
+        await folders.make(folder, checkpoint.owner);
       }
       await folders.copy(name, target, staged);
       await folders.removeTree(`${target}/${name}`);
@@ -87,17 +87,17 @@ function stagedOf({ work }: Moved, { folder }: DataLocation): string {
 }
 
 /** Moves the finished copy to where the server reads it. */
-export async function putInPlace(folders: Directories, memo: Moved): Promise<void> {
-  const target = targetOf(memo);
+export async function putInPlace(folders: Directories, checkpoint: Moved): Promise<void> {
+  const target = targetOf(checkpoint);
   for (const name of await folders.list(target) ?? []) {
-    const place = locationFor(memo.places, name);
-    await folders.make(place.folder, memo.owner);
+    const place = locationFor(checkpoint.places, name);
+    await folders.make(place.folder, checkpoint.owner);
     await folders.move(name, target, place.folder);
   }
   // A log directory inside the data directory moved with the old data, and the server needs it.
-  for (const place of memo.places.filter(({ role }) => role !== "tablespace")) {
-    const staged = stagedOf(memo, place);
-    await folders.make(place.folder, memo.owner);
+  for (const place of checkpoint.places.filter(({ role }) => role !== "tablespace")) {
+    const staged = stagedOf(checkpoint, place);
+    await folders.make(place.folder, checkpoint.owner);
     const names = await folders.list(staged) ?? [];
     await moveAll(folders, { names, from: staged, to: place.folder });
   }
@@ -108,22 +108,22 @@ export async function putInPlace(folders: Directories, memo: Moved): Promise<voi
  * First half of a rollback: removes the new files, while all old data is in the holding
  * directories. Its completion must be journaled before `putBack` starts.
  */
-export async function takeOut(folders: Directories, memo: Moved): Promise<void> {
-  for (const place of separateLocations(memo.places)) {
-    await discard(folders, memo, { place, names: await entriesOf(folders, place) });
+export async function takeOut(folders: Directories, checkpoint: Moved): Promise<void> {
+  for (const place of separateLocations(checkpoint.places)) {
+    await discard(folders, checkpoint, { place, names: await entriesOf(folders, place) });
   }
 }
 
 /** Moves entries into the work directory, to be removed with it. */
 async function discard(
   folders: Directories,
-  memo: Moved,
+  checkpoint: Moved,
   { place, names }: { readonly place: DataLocation; readonly names: readonly string[] },
 ): Promise<void> {
   if (names.length === 0) return;
-  const work = `${place.folder}/${memo.work}`;
-  await folders.make(work, memo.owner);
-  const discarded = await newDirectory(folders, `${work}/discarded`, memo.owner);
+  const work = `${place.folder}/${checkpoint.work}`;
+  await folders.make(work, checkpoint.owner);
+  const discarded = await newDirectory(folders, `${work}/discarded`, checkpoint.owner);
   await moveAll(folders, { names, from: place.folder, to: discarded });
 }
 
@@ -154,33 +154,36 @@ async function newDirectory(folders: Directories, wanted: string, owner: Owner):
  * Second half of a rollback: moves the old entries back. An entry that collides with an old one was
  * left by a server started in the empty directory, and is discarded.
  */
-export async function putBack(folders: Directories, memo: RebuildCheckpoint): Promise<void> {
-  for (const place of separateLocations(memo.places)) {
-    const aside = asideOf(memo, place);
+export async function putBack(folders: Directories, checkpoint: RebuildCheckpoint): Promise<void> {
+  for (const place of separateLocations(checkpoint.places)) {
+    const aside = asideOf(checkpoint, place);
     const names = await folders.list(aside) ?? [];
     const present = await entriesOf(folders, place);
-    await discard(folders, memo, { place, names: names.filter((name) => present.includes(name)) });
+    await discard(folders, checkpoint, {
+      place,
+      names: names.filter((name) => present.includes(name)),
+    });
     await moveAll(folders, { names, from: aside, to: place.folder });
     await folders.removeTree(aside);
   }
-  await removeWork(folders, memo);
+  await removeWork(folders, checkpoint);
 }
 
 /** Removes the job's work directories. */
-export async function removeWork(folders: Directories, memo: Moved): Promise<void> {
-  for (const place of separateLocations(memo.places)) {
-    await folders.removeTree(`${place.folder}/${memo.work}`);
+export async function removeWork(folders: Directories, checkpoint: Moved): Promise<void> {
+  for (const place of separateLocations(checkpoint.places)) {
+    await folders.removeTree(`${place.folder}/${checkpoint.work}`);
   }
 }
 
 /** Permanently deletes the old data, and returns the removed paths. */
 export async function removeOld(
   folders: Directories,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const removed: string[] = [];
-  for (const place of separateLocations(memo.places)) {
-    const aside = asideOf(memo, place);
+  for (const place of separateLocations(checkpoint.places)) {
+    const aside = asideOf(checkpoint, place);
     if (await folders.list(aside) === null) continue;
     await folders.removeTree(aside);
     removed.push(aside);
@@ -191,11 +194,11 @@ export async function removeOld(
 /** The holding directories that currently exist. */
 export async function oldDirectories(
   folders: Directories,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const place of separateLocations(memo.places)) {
-    const aside = asideOf(memo, place);
+  for (const place of separateLocations(checkpoint.places)) {
+    const aside = asideOf(checkpoint, place);
     if (await folders.list(aside) !== null) found.push(aside);
   }
   return found;

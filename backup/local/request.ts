@@ -54,8 +54,10 @@ export function decodeBackupRequest(value: unknown): BackupRequest {
 }
 
 /** Null if the backup had not created anything yet. */
-export function decodePart(memo: unknown): string | null {
-  return memo === null ? null : decode(checkpointSchema, memo, "Cannot clean up the backup").part;
+export function decodePart(checkpoint: unknown): string | null {
+  return checkpoint === null
+    ? null
+    : decode(checkpointSchema, checkpoint, "Cannot clean up the backup").part;
 }
 
 export function decodeRestoreRequest(

@@ -13,7 +13,6 @@ import { parseVersion } from "../../mysql/version.ts";
 import { backupsIn } from "./directory.ts";
 import { decodeRestoreRequest } from "./request.ts";
 import { contentsOf } from "../files/checksums.ts";
-import { gtidsOfCopy } from "../xtrabackup/gtids.ts";
 import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
 import { copyMethodNames } from "../copy_method.ts";
 import { copyFiles } from "../files/copy_files.ts";
@@ -43,8 +42,8 @@ import {
 } from "../files/locations.ts";
 import type { Directories, Host, Task, Ticker } from "../ports.ts";
 import { realLocations } from "../rebuild/locations.ts";
-import { untilAnswers } from "../wait_for_server.ts";
 import { plural } from "../../lib/plural.ts";
+import { gtidsOfCopy, untilAnswers } from "../verify.ts";
 
 export interface RestoreOptions {
   readonly host: Host;
@@ -88,33 +87,33 @@ const spaceFactor = 1.05;
 /** Starts or resumes a restore. Returns the job's final message. */
 export async function restore(options: RestoreOptions, task: RestoreTask): Promise<string> {
   if (task.resumed) return await resume(options, task);
-  const { memo, manifest } = await check(options, task);
-  await stopAndRecheck(options, task, { memo, manifest });
-  return await withRollback(options, { task, memo }, async () => {
-    await enter(task, memo, "R3");
-    await discardFiles(options.folders, memo, "leftovers");
-    await copyAndVerify(options, task, { memo, manifest });
-    return await installAndStart(options, task, { ...memo, phase: "placing" });
+  const { checkpoint, manifest } = await check(options, task);
+  await stopAndRecheck(options, task, { checkpoint, manifest });
+  return await withRollback(options, { task, checkpoint }, async () => {
+    await enter(task, checkpoint, "R3");
+    await discardFiles(options.folders, checkpoint, "leftovers");
+    await copyAndVerify(options, task, { checkpoint, manifest });
+    return await installAndStart(options, task, { ...checkpoint, phase: "placing" });
   });
 }
 
 async function resume(options: RestoreOptions, task: RestoreTask): Promise<string> {
-  const memo = task.memo === null ? null : v.parse(checkpointSchema, task.memo);
-  switch (memo?.phase) {
+  const checkpoint = task.memo === null ? null : v.parse(checkpointSchema, task.memo);
+  switch (checkpoint?.phase) {
     case "done":
       return completed;
     case "placing":
     case "starting":
-      if (await isMember(options)) return await markDone(task, memo);
-      task.say(`The agent restarted in the restore phase "${memo.phase}": resuming`);
+      if (await isMember(options)) return await markDone(task, checkpoint);
+      task.say(`The agent restarted in the restore phase "${checkpoint.phase}": resuming`);
       return await withRollback(
         options,
-        { task, memo },
-        () => installAndStart(options, task, memo),
+        { task, checkpoint },
+        () => installAndStart(options, task, checkpoint),
       );
     case "copying":
     case "undoing":
-      await undo(options, task, memo);
+      await undo(options, task, checkpoint);
       break;
     case "stopping":
     case undefined:
@@ -132,15 +131,15 @@ async function isMember({ host }: RestoreOptions): Promise<boolean> {
 }
 
 /** A host can be added only after its restore, so only the final checkpoint was missing. */
-async function markDone(task: RestoreTask, memo: RestoreCheckpoint): Promise<string> {
-  await task.remember({ step: "R8", memo: { ...memo, phase: "done" }, apart: null });
+async function markDone(task: RestoreTask, checkpoint: RestoreCheckpoint): Promise<string> {
+  await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
   task.say("This node has joined a cluster, so the restore had finished: nothing was changed");
   return completed;
 }
 
 /** Finds the backup and runs the preflight checks. Changes nothing. */
 async function check(options: RestoreOptions, task: RestoreTask): Promise<{
-  readonly memo: RestoreCheckpoint;
+  readonly checkpoint: RestoreCheckpoint;
   readonly manifest: Manifest;
 }> {
   const { host, folders } = options;
@@ -173,7 +172,7 @@ async function check(options: RestoreOptions, task: RestoreTask): Promise<{
   const { work } = await jobDirectories(folders, places, task.number);
   const { gtids, method } = manifest;
   task.say(`Preflight checks passed; restoring into ${data}`);
-  return { memo: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
+  return { checkpoint: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
 }
 
 /** `from` is a backup, or a directory of backups, in which case the newest is used. */
@@ -240,12 +239,12 @@ async function locationProblems(
 async function stopAndRecheck(
   { host, folders }: RestoreOptions,
   task: RestoreTask,
-  { memo, manifest }: { readonly memo: RestoreCheckpoint; readonly manifest: Manifest },
+  { checkpoint, manifest }: { readonly checkpoint: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
-  await enter(task, { ...memo, phase: "stopping" }, "R2");
+  await enter(task, { ...checkpoint, phase: "stopping" }, "R2");
   try {
     await host.stopServer();
-    const problems = await locationProblems(folders, memo.places, manifest);
+    const problems = await locationProblems(folders, checkpoint.places, manifest);
     if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
   } catch (error) {
     if (!task.agentEnds()) await task.remember({ step: "R2", memo: null, apart: null });
@@ -257,11 +256,11 @@ async function stopAndRecheck(
 async function copyAndVerify(
   { host, folders, date }: RestoreOptions,
   task: RestoreTask,
-  { memo, manifest }: { readonly memo: RestoreCheckpoint; readonly manifest: Manifest },
+  { checkpoint, manifest }: { readonly checkpoint: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
-  const { owner, backup } = memo;
-  const [work, target] = [workOf(memo), targetOf(memo)];
-  await folders.make(dataOf(memo).folder, owner);
+  const { owner, backup } = checkpoint;
+  const [work, target] = [workOf(checkpoint), targetOf(checkpoint)];
+  await folders.make(dataOf(checkpoint).folder, owner);
   await folders.make(work, owner);
   await folders.make(target, owner);
   await copyFiles({ from: `${backup}/${dataName}`, to: target, manifest }, task);
@@ -283,7 +282,7 @@ async function copyAndVerify(
   await adoptBinaryLog(folders, { target, log, owner });
   await folders.give(target, owner);
   await syncDirectory(target, { deep: true });
-  await stageCopy(folders, memo);
+  await stageCopy(folders, checkpoint);
   task.say("Prepared the files for a read-only first start");
 }
 
@@ -291,24 +290,24 @@ async function copyAndVerify(
 async function installAndStart(
   options: RestoreOptions,
   task: RestoreTask,
-  memo: RestoreCheckpoint,
+  checkpoint: RestoreCheckpoint,
 ): Promise<string> {
   const { folders, host } = options;
-  if (memo.phase === "placing") {
-    await enter(task, memo, "R6");
-    await putInPlace(folders, memo);
-    task.say(`Installed the data in ${dataOf(memo).folder}`);
+  if (checkpoint.phase === "placing") {
+    await enter(task, checkpoint, "R6");
+    await putInPlace(folders, checkpoint);
+    task.say(`Installed the data in ${dataOf(checkpoint).folder}`);
   }
-  await enter(task, { ...memo, phase: "starting" }, "R7");
+  await enter(task, { ...checkpoint, phase: "starting" }, "R7");
   await host.startServer();
   const executed = await untilAnswers(options, task.signal);
   await host.forgetSource();
-  await refuseIncomplete(host, task, memo);
-  const { set, serverLacksSome } = gtidsOfCopy(executed, memo.gtids);
+  await refuseIncomplete(host, task, checkpoint);
+  const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
   if (serverLacksSome) await host.setPurged(set);
   task.say("MySQL is running and has all transactions of the backup");
-  await removeWork(folders, memo);
-  await task.remember({ step: "R8", memo: { ...memo, phase: "done" }, apart: null });
+  await removeWork(folders, checkpoint);
+  await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
   host.hurry();
   task.say(`Next: run "xenon cluster add ${host.self}" on a cluster member`);
   return completed;
@@ -318,10 +317,10 @@ async function installAndStart(
 async function refuseIncomplete(
   host: Host,
   task: RestoreTask,
-  memo: RestoreCheckpoint,
+  checkpoint: RestoreCheckpoint,
 ): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
-  const empty = uncopiedTables(inventory, memo.method).map(describeTable);
+  const empty = uncopiedTables(inventory, checkpoint.method).map(describeTable);
   const problems = [
     empty.length > 0 && `it has no rows of ${listed(empty)}`,
     unreadable.length > 0 && `this host's keyring has no key for ${listed(unreadable)}`,
@@ -332,14 +331,14 @@ async function refuseIncomplete(
     return task.say(`warning: incomplete backup: ${problems}`);
   }
   throw new Error(
-    `The backup "${memo.backup}" is incomplete: ${problems}. Use --force to restore the rest`,
+    `The backup "${checkpoint.backup}" is incomplete: ${problems}. Use --force to restore the rest`,
   );
 }
 
 /** Rolls back after a failure or a cancel. */
 async function withRollback(
   options: RestoreOptions,
-  { task, memo }: { readonly task: RestoreTask; readonly memo: RestoreCheckpoint },
+  { task, checkpoint }: { readonly task: RestoreTask; readonly checkpoint: RestoreCheckpoint },
   work: () => Promise<string>,
 ): Promise<string> {
   try {
@@ -347,7 +346,7 @@ async function withRollback(
   } catch (error) {
     // The restarted agent resumes from the checkpoint.
     if (task.agentEnds()) throw error;
-    await undo(options, task, memo).catch((undoError) => {
+    await undo(options, task, checkpoint).catch((undoError) => {
       throw new Error(
         `${messageOf(error)}; the rollback failed (${
           messageOf(undoError)
@@ -363,30 +362,30 @@ async function withRollback(
 async function undo(
   { host, folders }: RestoreOptions,
   task: RestoreTask,
-  memo: RestoreCheckpoint,
+  checkpoint: RestoreCheckpoint,
 ): Promise<void> {
   // Journal the rollback before removing files, so that a restarted agent does not resume.
   const apart = `job ${task.number} is rolling back a restore`;
-  await task.remember({ step: "R0", memo: { ...memo, phase: "undoing" }, apart });
+  await task.remember({ step: "R0", memo: { ...checkpoint, phase: "undoing" }, apart });
   await host.stopServer();
-  await discardFiles(folders, memo, "undone");
-  await removeWork(folders, memo);
+  await discardFiles(folders, checkpoint, "undone");
+  await removeWork(folders, checkpoint);
   await task.remember({ step: "R0", memo: null, apart: null });
 }
 
 /** Moves the server's files into the job's work directory, which is removed at the end. */
 async function discardFiles(
   folders: Directories,
-  memo: RestoreCheckpoint,
+  checkpoint: RestoreCheckpoint,
   into: string,
 ): Promise<void> {
-  for (const place of separateLocations(memo.places)) {
+  for (const place of separateLocations(checkpoint.places)) {
     const entries = await entriesOf(folders, place);
     if (entries.length === 0) continue;
-    const work = `${place.folder}/${memo.work}`;
+    const work = `${place.folder}/${checkpoint.work}`;
     const discarded = `${work}/${into}`;
-    await folders.make(work, memo.owner);
-    await folders.make(discarded, memo.owner);
+    await folders.make(work, checkpoint.owner);
+    await folders.make(discarded, checkpoint.owner);
     for (const name of entries) await folders.move(name, place.folder, discarded);
     await folders.sync(place.folder);
   }
@@ -397,8 +396,12 @@ async function entriesOf(folders: Directories, place: DataLocation): Promise<rea
   return names.filter((name) => belongs(place, name) && !harmless.test(name));
 }
 
-async function enter(task: RestoreTask, memo: RestoreCheckpoint, step: string): Promise<void> {
+async function enter(
+  task: RestoreTask,
+  checkpoint: RestoreCheckpoint,
+  step: string,
+): Promise<void> {
   task.signal.throwIfAborted();
   const apart = `job ${task.number} is restoring it`;
-  await task.remember({ step, memo, apart });
+  await task.remember({ step, memo: checkpoint, apart });
 }

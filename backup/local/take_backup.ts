@@ -22,7 +22,6 @@ import {
   decodePart,
 } from "./request.ts";
 import { contentsOf } from "../files/checksums.ts";
-import { gtidsOfCopy } from "../xtrabackup/gtids.ts";
 import type { CopyDonor, CopyMethod, CopyRequest } from "../copy_method.ts";
 import { chooseDonor } from "../donor.ts";
 import { syncDirectory } from "../files/directory.ts";
@@ -37,9 +36,9 @@ import {
   whyNotVerifiable,
 } from "./manifest.ts";
 import type { Owner } from "../ports.ts";
-import { missingFrom } from "../rebuild/checks.ts";
 import { realPathOf } from "../files/tablespaces.ts";
 import { plural } from "../../lib/plural.ts";
+import { gtidsOfCopy, missingFrom } from "../verify.ts";
 
 /** Allows for logs and temporary files. */
 const spaceFactor = 1.1;
@@ -47,7 +46,7 @@ const spaceFactor = 1.1;
 const namesMax = 60;
 
 interface Backup {
-  readonly wish: BackupRequest;
+  readonly request: BackupRequest;
   readonly name: string;
   /** The hidden directory of the unfinished backup. */
   readonly part: string;
@@ -81,7 +80,7 @@ async function make(options: BackupOptions, backup: Backup, task: BackupTask): P
     const manifest = await verify(options, { backup, task, gtids });
     await finish(options, backup, manifest);
     task.say("Wrote the manifest with all checksums");
-    return `${backup.wish.to}/${backup.name} holds ${sizeOf(manifest)}`;
+    return `${backup.request.to}/${backup.name} holds ${sizeOf(manifest)}`;
   } catch (error) {
     // On agent shutdown, the restarted agent cleans up.
     if (!task.agentEnds()) await options.folders.removeTree(backup.part);
@@ -116,11 +115,11 @@ async function discardInterrupted(
 /** Selects the donor and the method, and runs the preflight checks. Changes nothing. */
 async function choose(options: BackupOptions, task: BackupTask): Promise<Backup> {
   const { host, folders, limits } = options;
-  const wish = decodeBackupRequest(task.wish);
+  const request = decodeBackupRequest(task.wish);
   await task.remember({ step: "S1", memo: null });
-  const survey = await host.survey(wish.from);
-  const choice = chooseDonor(survey.members, { self: host.self, from: wish.from });
-  const { owner, problems } = await checkDestination(options, wish.to);
+  const survey = await host.survey(request.from);
+  const choice = chooseDonor(survey.members, { self: host.self, from: request.from });
+  const { owner, problems } = await checkDestination(options, request.to);
   if (choice.kind === "none") throw cannot([...choice.problems, ...problems]);
   const { id, seen } = choice.donor;
   if (seen === null) throw cannot([`${id} is not responding`, ...problems]);
@@ -135,11 +134,11 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const startedAt = options.now();
   const copy: CopyRequest = { donor, target: "", workFolder: "", owner, limits };
   const draft = named(
-    { wish, copy, startedAt, serverVersion, settings, wanted: executed },
+    { request, copy, startedAt, serverVersion, settings, wanted: executed },
     startedAt,
   );
-  const full = dataBytes === null ? null : await spaceProblem(folders, wish.to, dataBytes);
-  const method = await chooseMethod(options, { wish, copy: draft.copy, task, inventory });
+  const full = dataBytes === null ? null : await spaceProblem(folders, request.to, dataBytes);
+  const method = await chooseMethod(options, { request, copy: draft.copy, task, inventory });
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
@@ -183,16 +182,16 @@ async function spaceProblem(
 /** The first usable method, or the problems of all methods. */
 async function chooseMethod(
   { methods }: BackupOptions,
-  { wish, copy, task, inventory }: {
+  { request, copy, task, inventory }: {
     readonly inventory: Inventory | null;
-    readonly wish: BackupRequest;
+    readonly request: BackupRequest;
     readonly copy: CopyRequest;
     readonly task: BackupTask;
   },
 ): Promise<{ readonly method: CopyMethod | null; readonly problems: readonly string[] }> {
   const reasons: string[] = [];
   for (const method of methods) {
-    if (wish.method !== "auto" && wish.method !== method.name) continue;
+    if (request.method !== "auto" && request.method !== method.name) continue;
     const kind = { method: method.name, purpose: "backup" } as const;
     const problems = [
       ...inventory === null ? [] : inventoryProblems(inventory, kind),
@@ -212,7 +211,7 @@ function cannot(reasons: readonly string[]): Error {
  * Creates the hidden directory exclusively. If another host took the name, tries the next second.
  */
 async function reserve({ folders }: BackupOptions, chosen: Backup): Promise<Backup> {
-  const { to } = chosen.wish;
+  const { to } = chosen.request;
   // The server's user and the ssh user must be able to enter it.
   await Deno.mkdir(to, { recursive: true, mode: 0o755 });
   for (let second = 0; second < namesMax; second++) {
@@ -228,12 +227,12 @@ async function reserve({ folders }: BackupOptions, chosen: Backup): Promise<Back
 }
 
 /** Derives the backup's name and paths from a time. */
-function named<Nameless extends Pick<Backup, "wish" | "copy">>(
+function named<Nameless extends Pick<Backup, "request" | "copy">>(
   backup: Nameless,
   at: Date,
 ): Nameless & Pick<Backup, "name" | "part" | "copy"> {
   const name = backupName(at);
-  const part = `${backup.wish.to}/${partName(name)}`;
+  const part = `${backup.request.to}/${partName(name)}`;
   const copy = { ...backup.copy, target: `${part}/${dataName}`, workFolder: `${part}/work` };
   return { ...backup, name, part, copy };
 }
@@ -293,32 +292,32 @@ async function verify(
 /** Everything is on disk before the backup gets its name. */
 async function finish(
   { folders }: BackupOptions,
-  { wish, name, part, copy }: Backup,
+  { request, name, part, copy }: Backup,
   manifest: Manifest,
 ): Promise<void> {
   await folders.removeTree(copy.workFolder);
   await folders.write(`${part}/${manifestName}`, encodeManifest(manifest), copy.owner);
   await syncDirectory(part, { deep: true });
-  await Deno.rename(part, `${wish.to}/${name}`);
-  await syncDirectory(wish.to, { deep: false });
+  await Deno.rename(part, `${request.to}/${name}`);
+  await syncDirectory(request.to, { deep: false });
 }
 
 /** Applies the retention policy, after the new backup is complete. */
 async function removeExpired(
   { folders, retention, now }: BackupOptions,
-  { wish, name: made }: Backup,
+  { request, name: made }: Backup,
   task: BackupTask,
 ): Promise<void> {
   const names: string[] = [];
-  for (const name of backupsIn(await folders.list(wish.to) ?? [])) {
-    const manifest = `${wish.to}/${name}/${manifestName}`;
+  for (const name of backupsIn(await folders.list(request.to) ?? [])) {
+    const manifest = `${request.to}/${name}/${manifestName}`;
     if (await folders.realPath(manifest) !== null) names.push(name);
   }
   const old = expiredBackups({ names, made }, retention, now().getTime());
   for (const name of old) {
     // Rename first, so that a partly removed backup does not look valid.
-    const part = `${wish.to}/${partName(name)}`;
-    await Deno.rename(`${wish.to}/${name}`, part);
+    const part = `${request.to}/${partName(name)}`;
+    await Deno.rename(`${request.to}/${name}`, part);
     await folders.removeTree(part);
   }
   task.say(old.length === 0 ? "No expired backups" : `Removed expired backups: ${old.join(", ")}`);

@@ -3,7 +3,6 @@
  * every blocking problem in one list. Changes nothing on this node.
  */
 import {
-  contains,
   count,
   formatLine,
   type GtidSet,
@@ -49,7 +48,7 @@ export interface CheckOptions {
   /** In order of preference. */
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
-  readonly wish: RebuildRequest;
+  readonly request: RebuildRequest;
   readonly job: number;
   /** A manual rebuild discards at most this many errant transactions. */
   readonly localTransactionsMax: number;
@@ -60,7 +59,7 @@ export interface CheckOptions {
 }
 
 export interface Checked {
-  readonly memo: RebuildCheckpoint;
+  readonly checkpoint: RebuildCheckpoint;
   readonly method: CopyMethod;
   /** Transactions that the primary lacks; null if they cannot be determined. */
   readonly extra: GtidSet | null;
@@ -78,7 +77,7 @@ const spareBytes = 512 * 1024 * 1024;
  * Runs all checks that are independent of each other, so that one problem does not hide another.
  */
 export async function checkRebuild(options: CheckOptions): Promise<CheckResult> {
-  const { host, wish, control } = options;
+  const { host, request, control } = options;
   const [{ local, survey }, found] = await Promise.all([
     readClusterState(options),
     findLocations(options),
@@ -86,7 +85,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   control.say(
     survey.leader === null ? "The cluster has no primary" : `Primary: ${survey.leader.id}`,
   );
-  const choice = chooseDonor(survey.members, { self: host.self, from: wish.from });
+  const choice = chooseDonor(survey.members, { self: host.self, from: request.from });
   if (choice.kind === "donor") control.say(`Donor: ${choice.donor.id} (${choice.why})`);
   const extra = errantTransactions(local, survey);
   const problems = [
@@ -127,8 +126,8 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     );
   }
   const { method } = copying;
-  const memo = { ...draft, method: method.name };
-  return { kind: "ready", checked: { memo, method, extra, oldData: found.oldData } };
+  const checkpoint = { ...draft, method: method.name };
+  return { kind: "ready", checked: { checkpoint, method, extra, oldData: found.oldData } };
 }
 
 /**
@@ -142,9 +141,9 @@ function blockedProblem(donor: string, self: string, { members }: Survey): strin
 }
 
 /** Reads this node before the primary; see `errantTransactions`. */
-async function readClusterState({ host, wish }: CheckOptions) {
+async function readClusterState({ host, request }: CheckOptions) {
   const local = await freshLocal(host);
-  return { local, survey: await host.survey(wish.from) };
+  return { local, survey: await host.survey(request.from) };
 }
 
 /**
@@ -162,10 +161,17 @@ async function freshLocal(host: Host): Promise<LocalNode> {
   }
 }
 
-export function copyRequestOf(memo: RebuildCheckpoint, limits: CopyLimits): CopyRequest {
-  const { donor, owner } = memo;
-  const rebuild = { inPlace: true, externalTablespaces: hasTablespaces(memo) };
-  return { donor, target: targetOf(memo), workFolder: workOf(memo), owner, limits, ...rebuild };
+export function copyRequestOf(checkpoint: RebuildCheckpoint, limits: CopyLimits): CopyRequest {
+  const { donor, owner } = checkpoint;
+  const rebuild = { inPlace: true, externalTablespaces: hasTablespaces(checkpoint) };
+  return {
+    donor,
+    target: targetOf(checkpoint),
+    workFolder: workOf(checkpoint),
+    owner,
+    limits,
+    ...rebuild,
+  };
 }
 
 /**
@@ -177,7 +183,7 @@ function errantTransactions(local: LocalNode, survey: Survey): GtidSet | null {
 }
 
 function clusterProblems(
-  { host, wish }: CheckOptions,
+  { host, request }: CheckOptions,
   { local, survey }: { readonly local: LocalNode; readonly survey: Survey },
 ): readonly string[] {
   const problems: string[] = [];
@@ -190,7 +196,8 @@ function clusterProblems(
   const others = members.filter(({ id, seen }) =>
     id !== host.self && voters.includes(id) && isHealthy(seen, local)
   );
-  const matters = wish.automatic || (local.follows && voters.includes(host.self) && !wish.force);
+  const matters = request.automatic ||
+    (local.follows && voters.includes(host.self) && !request.force);
   if (matters && others.length < quorum) {
     problems.push(
       `Only ${plural(others.length, "other voter is", "other voters are")} healthy, but ` +
@@ -198,11 +205,11 @@ function clusterProblems(
     );
   }
   const before = members.find(({ id, seen }) => id < host.self && seen?.role === "INVALID");
-  if (wish.automatic && before !== undefined) {
+  if (request.automatic && before !== undefined) {
     problems.push(`${before.id} is also INVALID and will be rebuilt first`);
   }
   const rebuilding = members.filter(({ id, seen }) => id !== host.self && busy(seen));
-  if (rebuilding.length > 0 && !wish.force) {
+  if (rebuilding.length > 0 && !request.force) {
     const ids = rebuilding.map(({ id }) => id).join(", ");
     problems.push(
       `A rebuild or backup is running on ${ids}: wait for it to finish, or use --force`,
@@ -223,13 +230,13 @@ function busy(seen: DonorCandidate["seen"]): boolean {
 }
 
 async function errantProblems(
-  { host, wish, localTransactionsMax, control }: CheckOptions,
+  { host, request, localTransactionsMax, control }: CheckOptions,
   seen: { readonly local: LocalNode; readonly extra: GtidSet | null; readonly empty: boolean },
 ): Promise<readonly string[]> {
   const { extra, empty, local } = seen;
   if (empty) return [];
   if (extra === null) {
-    if (wish.force) return [];
+    if (request.force) return [];
     const why = local.alive ? "the cluster has no primary" : "MySQL on this node is not responding";
     return [
       `Cannot check this node for errant transactions because ${why}: ` +
@@ -241,15 +248,15 @@ async function errantProblems(
   const here = `This node has ${plural(number, "transaction")} that the primary lacks`;
   control.say(`${here}: ${formatLine(extra)}`);
   const problems: string[] = [];
-  if (local.onlyCopy !== null && !wish.force) problems.push(`${local.onlyCopy}, or use --force`);
+  if (local.onlyCopy !== null && !request.force) problems.push(`${local.onlyCopy}, or use --force`);
   const forced = await host.forcedShutdown().catch((error) => (error as Error).message);
-  if (forced !== null && !wish.force) {
+  if (forced !== null && !request.force) {
     problems.push(
       `Transactions that the primary lacks may have been acknowledged to clients (${forced}): ` +
         "review them, then use --force",
     );
   }
-  if (!wish.automatic && !wish.force && number > BigInt(localTransactionsMax)) {
+  if (!request.automatic && !request.force && number > BigInt(localTransactionsMax)) {
     problems.push(
       `${here}, but backup.max-allowed-local-trx-count is ` +
         `${localTransactionsMax}: use --force, which saves them to files first`,
@@ -299,18 +306,18 @@ type Copying =
 /** The first usable method, or the problems of all methods. */
 async function copyProblems(
   options: CheckOptions,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   inventory: Inventory | null,
 ): Promise<Copying> {
-  const { methods, wish, control, limits } = options;
-  const wanted = methods.filter(({ name }) => wish.method === "auto" || name === wish.method);
-  const space = await spaceProblems(options, memo);
+  const { methods, request, control, limits } = options;
+  const wanted = methods.filter(({ name }) => request.method === "auto" || name === request.method);
+  const space = await spaceProblems(options, checkpoint);
   const problems: string[] = [];
   for (const method of wanted) {
     const kind = { method: method.name, purpose: "rebuild" } as const;
     const found = [
       ...inventory === null ? [] : inventoryProblems(inventory, kind),
-      ...await method.check(copyRequestOf(memo, limits), control),
+      ...await method.check(copyRequestOf(checkpoint, limits), control),
     ];
     if (found.length === 0) {
       return space.length === 0
@@ -319,17 +326,19 @@ async function copyProblems(
     }
     problems.push(...found.map((problem) => `${method.name}: ${problem}`));
   }
-  if (wanted.length === 0) problems.push(`This agent does not support the method "${wish.method}"`);
+  if (wanted.length === 0) {
+    problems.push(`This agent does not support the method "${request.method}"`);
+  }
   return { kind: "problems", problems: [...problems, ...space] };
 }
 
 /** The old data is kept until the new server is verified, so the disk must hold both. */
 async function spaceProblems(
   { folders }: CheckOptions,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
-  const { dataBytes, id } = memo.donor;
-  const folder = memo.places[0]?.folder ?? "";
+  const { dataBytes, id } = checkpoint.donor;
+  const folder = checkpoint.places[0]?.folder ?? "";
   const free = await folders.freeBytes(folder);
   const needed = (dataBytes ?? 0) + spareBytes;
   if (free >= needed) return [];
@@ -338,10 +347,4 @@ async function spaceProblems(
     `The data of ${id} needs ${megabytes(needed)} in addition to the old data, but "${folder}" ` +
     `has only ${megabytes(free)} free: free up disk space`,
   ];
-}
-
-/** The part of `wanted` that `executed` lacks; null if nothing is missing. */
-export function missingFrom(executed: string, wanted: string): string | null {
-  const lacking = subtract(parse(wanted), parse(executed));
-  return contains(parse(executed), parse(wanted)) ? null : formatLine(lacking);
 }

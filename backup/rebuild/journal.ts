@@ -41,18 +41,18 @@ export class RebuildJournal {
   }
 
   /** Starts a phase; throws if the job was canceled. */
-  enter(memo: RebuildCheckpoint, phase: Phase, step: string): Promise<RebuildCheckpoint> {
+  enter(checkpoint: RebuildCheckpoint, phase: Phase, step: string): Promise<RebuildCheckpoint> {
     this.#task.signal.throwIfAborted();
-    return this.write({ ...memo, phase }, step);
+    return this.write({ ...checkpoint, phase }, step);
   }
 
-  async write(memo: RebuildCheckpoint, step: string): Promise<RebuildCheckpoint> {
-    const ours = memo.phase === "checking" || memo.phase === "following";
+  async write(checkpoint: RebuildCheckpoint, step: string): Promise<RebuildCheckpoint> {
+    const ours = checkpoint.phase === "checking" || checkpoint.phase === "following";
     const apart = ours
       ? null
-      : `job ${this.#task.number} is rebuilding it (${phaseTexts[memo.phase]})`;
-    this.#last = memo;
-    await this.#task.remember({ step, memo, word: busyStateOf(step), apart });
-    return memo;
+      : `job ${this.#task.number} is rebuilding it (${phaseTexts[checkpoint.phase]})`;
+    this.#last = checkpoint;
+    await this.#task.remember({ step, memo: checkpoint, word: busyStateOf(step), apart });
+    return checkpoint;
   }
 }

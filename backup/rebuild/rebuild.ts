@@ -25,23 +25,23 @@ export type { RebuildOptions } from "./steps.ts";
 export async function rebuild(
   options: RebuildOptions,
   task: Task,
-  wish: RebuildRequest,
+  request: RebuildRequest,
 ): Promise<string> {
   const startedAt = options.ticker.now();
   const run: Run = { options, task, record: new RebuildJournal(task), startedAt };
-  return task.resumed ? await resume(run, decodeCheckpoint(task.memo)) : await begin(run, wish);
+  return task.resumed ? await resume(run, decodeCheckpoint(task.memo)) : await begin(run, request);
 }
 
-async function begin(run: Run, wish: RebuildRequest): Promise<string> {
+async function begin(run: Run, request: RebuildRequest): Promise<string> {
   const { options, task } = run;
   const control = controlOf(task);
   // Mark this node busy before reading the others: if two nodes start at once, one sees the other.
-  if (!wish.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
-  const result = await checkRebuild({ ...options, wish, job: task.number, control });
+  if (!request.dryRun) await task.remember({ step: "S1", memo: null, word: busyStateOf("S1") });
+  const result = await checkRebuild({ ...options, request, job: task.number, control });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { method } = result.checked;
   task.say(`Preflight checks passed; method: ${method.name}`);
-  if (wish.dryRun) return printPlan(task, result.checked);
+  if (request.dryRun) return printPlan(task, result.checked);
   const saved = await save(run, result.checked);
   return await withRollback(run, saved, () => replace(run, saved, method));
 }
@@ -78,16 +78,16 @@ function refusal(task: Task, problems: readonly string[]): Error {
   );
 }
 
-function printPlan(task: Task, { memo, oldData, method }: Checked): string {
+function printPlan(task: Task, { checkpoint, oldData, method }: Checked): string {
   const plan = rebuildPlan({
     method: method.name,
-    donor: memo.donor.id,
-    runs: memo.ran,
+    donor: checkpoint.donor.id,
+    runs: checkpoint.ran,
     oldData,
-    aside: memo.aside,
+    aside: checkpoint.aside,
     prepares: method.prepare !== undefined,
-    member: memo.member,
-    keepOld: memo.keepOld,
+    member: checkpoint.member,
+    keepOld: checkpoint.keepOld,
   });
   for (const { does, notNeeded } of plan.slice(3)) {
     task.say(notNeeded === null ? `Would ${does}` : `Would skip (${notNeeded}): ${does}`);
@@ -97,24 +97,27 @@ function printPlan(task: Task, { memo, oldData, method }: Checked): string {
 
 /** Saves errant transactions to files while the old server is still running. */
 async function save({ options, task, record }: Run, checked: Checked): Promise<RebuildCheckpoint> {
-  const { extra, memo } = checked;
-  if (extra === null || isEmpty(extra)) return memo;
+  const { extra, checkpoint } = checked;
+  if (extra === null || isEmpty(extra)) return checkpoint;
   const saved = await options.host.saveTransactions(formatLine(extra), task.number);
   task.say(`Saved the transactions that the primary lacks to ${saved.folder}: ${saved.what}`);
-  return await record.write({ ...memo, keepOld: memo.keepOld || !saved.complete }, "S3");
+  return await record.write(
+    { ...checkpoint, keepOld: checkpoint.keepOld || !saved.complete },
+    "S3",
+  );
 }
 
 /** Runs the remaining steps, and rolls back as far as possible if they fail. */
 async function withRollback(
   run: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   work: () => Promise<string>,
 ): Promise<string> {
   try {
     return await work();
   } catch (error) {
     if (run.task.agentEnds()) throw error;
-    const now = run.record.last ?? memo;
+    const now = run.record.last ?? checkpoint;
     const because = messageOf(error);
     switch (rollbackPlan(now.phase)) {
       case "nothing":
@@ -129,20 +132,22 @@ async function withRollback(
   }
 }
 
-async function undo(run: Run, memo: RebuildCheckpoint, because: string): Promise<void> {
+async function undo(run: Run, checkpoint: RebuildCheckpoint, because: string): Promise<void> {
   try {
     const { methods, limits } = run.options;
-    const method: CopyMethod | undefined = methods.find(({ name }) => name === memo.method);
-    const at = await journalRollback(run, memo);
+    const method: CopyMethod | undefined = methods.find(({ name }) => name === checkpoint.method);
+    const at = await journalRollback(run, checkpoint);
     await method?.abandon?.(copyRequestOf(at, limits));
     await rollBack(run, at);
   } catch (error) {
     const why = messageOf(error);
-    const data = dataOf(memo).folder;
+    const data = dataOf(checkpoint).folder;
     throw new Error(
       `${because}; the rollback failed (${why}) and MySQL was not started. The old data is in ` +
-        `${data}/${memo.aside}. Fix the cause and restart the agent to retry the rollback; or stop ` +
-        `the agent, move the files back to ${data}, remove ${workOf(memo)}, and start the agent`,
+        `${data}/${checkpoint.aside}. Fix the cause and restart the agent to retry the rollback; or stop ` +
+        `the agent, move the files back to ${data}, remove ${
+          workOf(checkpoint)
+        }, and start the agent`,
     );
   }
 }
@@ -152,33 +157,33 @@ async function undo(run: Run, memo: RebuildCheckpoint, because: string): Promise
  */
 async function journalRollback(
   { record }: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
 ): Promise<RebuildCheckpoint> {
-  const { phase } = memo;
+  const { phase } = checkpoint;
   const complete = phase === "placing" || phase === "starting";
   // A clone writes external tablespaces to their final paths from the start.
-  const inPlace = complete || (phase === "copying" && hasTablespaces(memo));
-  return inPlace ? await record.write({ ...memo, phase: "undoing" }, "undo") : memo;
+  const inPlace = complete || (phase === "copying" && hasTablespaces(checkpoint));
+  return inPlace ? await record.write({ ...checkpoint, phase: "undoing" }, "undo") : checkpoint;
 }
 
 /** Restores the old data and returns control of the server to the agent. */
-async function rollBack(run: Run, memo: RebuildCheckpoint): Promise<void> {
+async function rollBack(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { options, record } = run;
   const { host, folders } = options;
-  const { phase } = memo;
-  let at = memo;
+  const { phase } = checkpoint;
+  let at = checkpoint;
   // Never move files under a running server, however it was started. If nothing was moved, it keeps
   // running.
-  const isAside = (await oldDirectories(folders, memo)).length > 0;
+  const isAside = (await oldDirectories(folders, checkpoint)).length > 0;
   if (isAside && await host.serverRuns()) await host.stopServer();
   if (phase === "undoing") {
     await host.stopServer();
-    await takeOut(folders, memo);
-    at = await record.write({ ...memo, phase: "movingAside" }, "undo");
+    await takeOut(folders, checkpoint);
+    at = await record.write({ ...checkpoint, phase: "movingAside" }, "undo");
   }
   if (phase === "stopping") await removeWork(folders, at);
   else await putBack(folders, at);
-  if (memo.ran) await startOld(run);
+  if (checkpoint.ran) await startOld(run);
   await record.write({ ...at, phase: "checking" }, "undo");
 }
 
@@ -193,10 +198,10 @@ async function startOld({ options, task }: Run): Promise<void> {
 
 async function noRollbackMessage(
   { options }: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   because: string,
 ): Promise<string> {
-  const old = await oldDirectories(options.folders, memo);
+  const old = await oldDirectories(options.folders, checkpoint);
   const kept = old.length === 0 ? "" : `; the old data is kept in ${old.join(", ")}`;
   return `${because}; not rolled back, because the new server may have acknowledged transactions` +
     `${kept}. Run "xenon cluster status" to see its state`;

@@ -3,7 +3,6 @@
  * new server. `rebuild.ts` decides when they run and handles failures.
  */
 import { parseVersion } from "../../mysql/version.ts";
-import { gtidsOfCopy } from "../xtrabackup/gtids.ts";
 import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
 import type { CopyControl, CopyLimits, CopyMethod } from "../copy_method.ts";
 import { problemOf } from "../donor.ts";
@@ -22,10 +21,10 @@ import {
 } from "../files/moves.ts";
 import { persistedSettings } from "./persisted.ts";
 import type { Directories, Host, LocalNode, Task, Ticker } from "../ports.ts";
-import { copyRequestOf, missingFrom } from "./checks.ts";
+import { copyRequestOf } from "./checks.ts";
 import type { RebuildJournal } from "./journal.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
-import { untilAnswers } from "../wait_for_server.ts";
+import { gtidsOfCopy, missingFrom, untilAnswers } from "../verify.ts";
 
 export interface RebuildOptions {
   readonly host: Host;
@@ -60,12 +59,12 @@ export interface Run {
 /** Stops the server, moves the old data, copies the new data, then calls `continueRebuild`. */
 export async function replace(
   run: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   method: CopyMethod,
 ): Promise<string> {
   const { host, folders } = run.options;
   const { task } = run;
-  let at = await run.record.enter(memo, "stopping", "S4");
+  let at = await run.record.enter(checkpoint, "stopping", "S4");
   task.say("This node is a learner during the rebuild: it does not vote or run for election");
   task.say("Automatic restarts of MySQL are paused");
   await folders.make(dataOf(at).folder, at.owner);
@@ -117,19 +116,19 @@ interface Early extends Disposable {
 }
 
 /** Starts the copy while the server is still stopping, if the method supports that. */
-function beginCopy(run: Run, memo: RebuildCheckpoint, method: CopyMethod): Early {
+function beginCopy(run: Run, checkpoint: RebuildCheckpoint, method: CopyMethod): Early {
   const over = new AbortController();
   const later = Promise.withResolvers<void>();
   const { signal } = run.task;
   // A clone writes external tablespaces to their final paths, which are free only after the old
   // data has moved.
-  const begin = hasTablespaces(memo) ? undefined : method.begin;
+  const begin = hasTablespaces(checkpoint) ? undefined : method.begin;
   if (begin !== undefined) {
     // A failure here may be transient. If it is not, `checkDonorAgain` reports it.
     const until = { maySend: false, signal: AbortSignal.any([signal, over.signal]) };
-    const donorReady = untilDonorReady(run, memo, until)
+    const donorReady = untilDonorReady(run, checkpoint, until)
       .catch(() => later.promise);
-    begin(copyRequestOf(memo, run.options.limits), { donorReady, signal });
+    begin(copyRequestOf(checkpoint, run.options.limits), { donorReady, signal });
   }
   return {
     begunAt: begin === undefined ? null : run.options.ticker.now(),
@@ -140,11 +139,11 @@ function beginCopy(run: Run, memo: RebuildCheckpoint, method: CopyMethod): Early
 
 async function checkDonorAgain(
   run: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   how: { readonly maySend: boolean },
 ): Promise<void> {
-  await untilDonorReady(run, memo, { ...how, signal: run.task.signal });
-  run.task.say(`Donor ${memo.donor.id} is ready`);
+  await untilDonorReady(run, checkpoint, { ...how, signal: run.task.signal });
+  run.task.say(`Donor ${checkpoint.donor.id} is ready`);
 }
 
 /**
@@ -153,10 +152,10 @@ async function checkDonorAgain(
  */
 async function untilDonorReady(
   { options: { host, ticker } }: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   { maySend, signal }: { readonly maySend: boolean; readonly signal: AbortSignal },
 ): Promise<void> {
-  const { id } = memo.donor;
+  const { id } = checkpoint.donor;
   const endsAt = ticker.now() + catchUpMsMax;
   for (;;) {
     const { members } = await host.survey(id);
@@ -165,7 +164,7 @@ async function untilDonorReady(
       ? `${id} is no longer a member`
       : problemOf(donor, { maySend });
     if (problem !== null) throw new Error(`The donor is no longer usable: ${problem}`);
-    const missing = missingFrom(donor?.seen?.executed ?? "", memo.wanted);
+    const missing = missingFrom(donor?.seen?.executed ?? "", checkpoint.wanted);
     if (missing === null) return;
     if (ticker.now() >= endsAt) {
       throw new Error(`The donor ${id} did not catch up with the primary: it lacks ${missing}`);
@@ -177,23 +176,23 @@ async function untilDonorReady(
 /** Copies and prepares the new data in the work directory. */
 async function copy(
   run: Run,
-  memo: RebuildCheckpoint,
+  checkpoint: RebuildCheckpoint,
   { method, begunAt }: { readonly method: CopyMethod; readonly begunAt: number | null },
 ): Promise<RebuildCheckpoint> {
   const { folders, limits, ticker } = run.options;
   const { task } = run;
-  let at = await run.record.enter(memo, "copying", "S9");
-  const wish = copyRequestOf(at, limits);
+  let at = await run.record.enter(checkpoint, "copying", "S9");
+  const request = copyRequestOf(at, limits);
   task.say(`Copying data from ${at.donor.id} with ${method.name}`);
   const startedAt = begunAt ?? ticker.now();
-  const copied = await method.copy(wish, controlOf(run.task));
+  const copied = await method.copy(request, controlOf(run.task));
   task.say(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
   at = { ...at, gtids: copied.gtids };
   if (method.prepare === undefined) {
     task.say("The new data needs no prepare phase");
   } else {
     await run.record.write(at, "S10");
-    await method.prepare(wish, controlOf(run.task));
+    await method.prepare(request, controlOf(run.task));
     task.say("Prepared the new data");
   }
   await prepareFirstStart(run, at);
@@ -204,22 +203,24 @@ async function copy(
 }
 
 /** Makes the first start use a new server_uuid, read-only and without replication. */
-async function prepareFirstStart(run: Run, memo: RebuildCheckpoint): Promise<void> {
+async function prepareFirstStart(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { folders, date } = run.options;
-  const target = targetOf(memo);
+  const target = targetOf(checkpoint);
   await folders.removeFile(`${target}/auto.cnf`);
-  const read = parseVersion(memo.donor.version);
-  const before = await folders.read(`${dataOf(memo).folder}/${memo.aside}/mysqld-auto.cnf`);
+  const read = parseVersion(checkpoint.donor.version);
+  const before = await folders.read(
+    `${dataOf(checkpoint).folder}/${checkpoint.aside}/mysqld-auto.cnf`,
+  );
   const text = read.ok
     ? persistedSettings(before, { version: read.version, timestampMs: date() })
     : null;
-  if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, memo.owner);
+  if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, checkpoint.owner);
 }
 
 /** Installs the completed copy and finishes the rebuild. Also the entry point for a resume. */
-export async function continueRebuild(run: Run, memo: RebuildCheckpoint): Promise<string> {
+export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): Promise<string> {
   const { folders, host } = run.options;
-  let at = memo;
+  let at = checkpoint;
   if (at.phase === "placing") {
     await ensureStopped(run);
     await putInPlace(folders, at);
@@ -240,19 +241,19 @@ export async function continueRebuild(run: Run, memo: RebuildCheckpoint): Promis
 }
 
 /** Starts the new server, verifies its data and resets its replication state. */
-async function start(run: Run, memo: RebuildCheckpoint): Promise<void> {
+async function start(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { host } = run.options;
   const { task } = run;
   await host.startServer();
   task.say("Started MySQL");
   const executed = await untilAnswers(run.options, task.signal);
   task.say("MySQL accepts connections");
-  const { set, serverLacksSome } = gtidsOfCopy(executed, memo.gtids);
-  const missing = missingFrom(set, memo.wanted);
+  const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
+  const missing = missingFrom(set, checkpoint.wanted);
   if (missing !== null) {
     throw new Error(`The new data lacks transactions of the primary: ${missing.slice(0, 500)}`);
   }
-  await refuseIncomplete(host, memo);
+  await refuseIncomplete(host, checkpoint);
   task.say("Verified: MySQL has every transaction that the primary had when the rebuild started");
   await host.forgetSource();
   task.say("Reset the replication settings copied from the donor");
@@ -277,22 +278,22 @@ async function refuseIncomplete(host: Host, { method }: RebuildCheckpoint): Prom
 }
 
 /** Waits for replication, which the agent configures. */
-async function follow(run: Run, memo: RebuildCheckpoint): Promise<void> {
+async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { task } = run;
-  if (!memo.member) {
+  if (!checkpoint.member) {
     task.say("Replication was not started: this node is not in a cluster yet");
     task.say(
       `Next: run "xenon cluster add ${run.options.host.self}" on a cluster member`,
     );
-    await run.record.write(memo, "S18");
+    await run.record.write(checkpoint, "S18");
     return;
   }
   await until(run, "start replicating", ({ follows }) => follows);
   task.say("Replicating from the primary");
-  await run.record.write(memo, "S17");
+  await run.record.write(checkpoint, "S17");
   await until(run, "catch up with the primary", ({ inStep }) => inStep);
   task.say("Caught up with the primary");
-  await run.record.write(memo, "S18");
+  await run.record.write(checkpoint, "S18");
 }
 
 async function until(
@@ -312,20 +313,20 @@ async function until(
   }
 }
 
-async function finish(run: Run, memo: RebuildCheckpoint): Promise<string> {
+async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> {
   const { folders, ticker } = run.options;
   const { task } = run;
-  if (memo.keepOld) {
-    const kept = await oldDirectories(folders, memo);
+  if (checkpoint.keepOld) {
+    const kept = await oldDirectories(folders, checkpoint);
     if (kept.length > 0) {
       task.say(`The old data is kept in ${kept.join(", ")}: remove it when no longer needed`);
     }
   } else {
-    const removed = await removeOld(folders, memo);
+    const removed = await removeOld(folders, checkpoint);
     if (removed.length > 0) task.say(`Removed the old data in ${removed.join(", ")}`);
   }
   const seconds = Math.round((ticker.now() - run.startedAt) / 1_000);
-  task.say(`This node was rebuilt from ${memo.donor.id} in ${seconds} s`);
+  task.say(`This node was rebuilt from ${checkpoint.donor.id} in ${seconds} s`);
   return completed;
 }
 

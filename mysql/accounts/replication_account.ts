@@ -11,6 +11,7 @@ import { type Statement, statement } from "../plans/plan.ts";
 import { has } from "../capabilities.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
+import { disableBinaryLog } from "../plans/statements.ts";
 
 /** One membership of a node; see `Replica` in raft/. */
 export interface ReplicaName {
@@ -185,7 +186,7 @@ export function givePassword(
   const names = accounts.map(({ user }) => user).join(", ");
   const on = { connection: "marker" } as const;
   return [
-    statement("SET SESSION sql_log_bin = 0", "disable binary logging for this session", on),
+    disableBinaryLog,
     statement(
       `ALTER USER ${changes.join(", ")}`,
       `set the password of replication account ${names}`,

@@ -21,6 +21,7 @@ import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
+import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
 
 export interface TemporaryAccountsParts {
   readonly sessions: Sessions;
@@ -145,19 +146,13 @@ async function unlogged(
   { superReadOnly }: Pick<ServerFacts, "superReadOnly">,
   statements: readonly Statement[],
 ): Promise<void> {
-  const noLogging = statement(
-    "SET SESSION sql_log_bin = 0",
-    "disable binary logging for this session",
-    ownSession,
-  );
-  if (!superReadOnly) return await runner.run([noLogging, ...statements]);
-  const allowAgent = "turn super_read_only off, keeping read_only on";
-  await runner.run([statement("SET GLOBAL super_read_only = OFF", allowAgent)]);
+  if (!superReadOnly) return await runner.run([disableBinaryLog, ...statements]);
+  await runner.run([superReadOnlyOff]);
   try {
-    await runner.run([noLogging, ...statements]);
+    await runner.run([disableBinaryLog, ...statements]);
   } finally {
     await runner.run([
-      statement("SET GLOBAL super_read_only = ON", "turn super_read_only back on"),
+      superReadOnlyOn,
     ]);
   }
 }

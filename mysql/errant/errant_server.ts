@@ -16,7 +16,7 @@ import {
   searchLog,
 } from "./log_search.ts";
 import { TableChecksums } from "./table_checksums.ts";
-import { ownedOf } from "../facts/facts.ts";
+import { ownedOf } from "../facts/decode.ts";
 
 export interface ErrantServerParts {
   readonly sessions: Sessions;

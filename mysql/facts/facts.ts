@@ -1,25 +1,14 @@
 /**
  * `ServerFacts`: the snapshot of a server that one poll produces, and the only input of the plans.
  *
- * `queries.ts` has the SQL, and `readFacts` validates and decodes the rows. The four queries take
+ * `queries.ts` has the SQL, and `decode.ts` decodes the rows. The four queries take
  * about 4 ms together on an idle server.
  */
 
-import type { Dialect, SemiSyncNames } from "../sql/dialect.ts";
-import { dialectOf } from "../sql/dialect.ts";
+import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
 import { type GtidSet, parse, subtract, union } from "../gtid.ts";
-import { allPrivileges, type PrivilegeFacts } from "../accounts/privileges.ts";
-import {
-  flag,
-  flagOf,
-  integer,
-  integerOrNull,
-  type Row,
-  rowsOf,
-  text,
-  words,
-} from "../sql/rows.ts";
-import { parseVersion, type Version } from "../version.ts";
+import type { PrivilegeFacts } from "../accounts/privileges.ts";
+import type { Version } from "../version.ts";
 
 /** GTID sets are in the server's own format, except `owned`. */
 export interface ServerFacts {
@@ -190,72 +179,6 @@ export interface DurabilityFacts {
   readonly skipReplicaStart: boolean | null;
 }
 
-/** The raw rows of one poll. Error 1381 (binary logging is off) counts as no rows. */
-export type FactRows = Readonly<
-  Record<"settings" | "semiSync" | "replication" | "binaryLog", unknown>
->;
-
-/**
- * Decodes one poll.
- *
- * @throws {SyntaxError} when a row lacks what every managed server has, or a GTID set cannot be read.
- */
-export function readFacts(rows: FactRows): ServerFacts {
-  const settings = rowsOf(rows.settings)[0];
-  if (settings === undefined) throw new SyntaxError("Cannot read facts: no row of settings");
-  const version = versionOf(settings);
-  const names = new Map(
-    rowsOf(rows.semiSync).map((row) => [text(row, "name").toLowerCase(), text(row, "value")]),
-  );
-  const channels = rowsOf(rows.replication);
-  const channel = channels.find((row) => text(row, "Channel_Name", "") === "");
-  const binaryLog = rowsOf(rows.binaryLog)[0];
-  const uptimeSeconds = Number(names.get("uptime") ?? 0);
-  return {
-    version,
-    serverUuid: text(settings, "server_uuid").toLowerCase(),
-    serverId: integer(settings, "server_id"),
-    ...gtidsOf(settings, channel),
-    relayLogBase: text(settings, "relay_log_basename", ""),
-    readOnly: flag(settings, "read_only"),
-    superReadOnly: flag(settings, "super_read_only"),
-    offlineMode: flag(settings, "offline_mode"),
-    gtidMode: text(settings, "gtid_mode").toUpperCase(),
-    enforceGtidConsistency: text(settings, "enforce_gtid_consistency").toUpperCase(),
-    logBin: flag(settings, "log_bin"),
-    logReplicaUpdates: flag(settings, "log_replica_updates"),
-    filters: filtersOf(settings, channels, binaryLog),
-    otherChannels: channels.map((row) => text(row, "Channel_Name", "")).filter((name) =>
-      name !== ""
-    ),
-    ...semiSyncOf(version, names),
-    replication: channel === undefined ? null : replicationOf(dialectOf(version), channel),
-    durability: {
-      syncBinlog: integer(settings, "sync_binlog"),
-      flushLogAtTrxCommit: integer(settings, "innodb_flush_log_at_trx_commit"),
-      relayLogRecovery: flag(settings, "relay_log_recovery"),
-      syncRelayLog: integer(settings, "sync_relay_log"),
-      skipReplicaStart: settings["skip_replica_start"] === null
-        ? null
-        : flag(settings, "skip_replica_start"),
-    },
-    performanceSchema: flag(settings, "performance_schema"),
-    connectAttributesBytes: integer(settings, "performance_schema_session_connect_attrs_size"),
-    dataFolder: text(settings, "datadir").replace(/(?<=.)\/+$/, ""),
-    lowerCaseTableNames: integer(settings, "lower_case_table_names"),
-    initConnect: text(settings, "init_connect", "").trim(),
-    logErrorVerbosity: integer(settings, "log_error_verbosity"),
-    commitDelayMicros: integer(settings, "binlog_group_commit_sync_delay"),
-    privileges: allPrivileges,
-    binlogEnd: binaryLog === undefined || binaryLog["File"] === null
-      ? null
-      : { file: text(binaryLog, "File"), position: integer(binaryLog, "Position") },
-    binlogHeld: null,
-    uptimeSeconds,
-    ...names.has("now") ? { startedAt: Number(names.get("now")) - uptimeSeconds } : {},
-  };
-}
-
 /** The executed plus retrieved GTID set. It excludes a primary's waiting commits. */
 export function heldSet(facts: ServerFacts): GtidSet {
   return union(parse(facts.executed), parse(facts.received));
@@ -268,114 +191,3 @@ export function dialectOfFacts(
   const { words } = facts.semiSyncSource;
   return dialectOf(facts.version, words, facts.semiSyncReplica.words ?? words);
 }
-
-function versionOf(settings: Row): Version {
-  const read = parseVersion(
-    `${text(settings, "version")} ${text(settings, "version_comment", "")}`,
-  );
-  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
-  return { ...read.version, text: text(settings, "version") };
-}
-
-function gtidsOf(settings: Row, channel: Row | undefined) {
-  const sets = {
-    executed: text(settings, "gtid_executed"),
-    owned: ownedOf(text(settings, "gtid_owned")),
-    purged: text(settings, "gtid_purged"),
-    received: channel === undefined ? "" : text(channel, "Retrieved_Gtid_Set", ""),
-  };
-  for (const set of Object.values(sets)) parse(set);
-  return sets;
-}
-
-/**
- * Parses `@@gtid_owned`: `uuid:5#11:6#12`, where #11 is the session. The server puts no separator
- * between sources, so a session ID runs into the next UUID.
- */
-export function ownedOf(printed: string): string {
-  const uuidBegins = /(?<=.)(?=[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:)/gi;
-  return printed.replaceAll(/[\s,]+/g, "").replaceAll(uuidBegins, ",").replaceAll(/(?:#\d+)+/g, "");
-}
-
-const filterColumns = [
-  "Replicate_Do_DB",
-  "Replicate_Ignore_DB",
-  "Replicate_Do_Table",
-  "Replicate_Ignore_Table",
-  "Replicate_Wild_Do_Table",
-  "Replicate_Wild_Ignore_Table",
-  "Replicate_Rewrite_DB",
-] as const;
-
-function filtersOf(settings: Row, channels: readonly Row[], binaryLog: Row | undefined): string[] {
-  const found = filterColumns.filter((name) => channels.some((row) => text(row, name, "") !== ""));
-  const logged = ["Binlog_Do_DB", "Binlog_Ignore_DB"].filter((name) =>
-    binaryLog !== undefined && text(binaryLog, name, "") !== ""
-  );
-  const hidden = found.length === 0 && integer(settings, "filter_count") > 0;
-  return [...found, ...logged, ...(hidden ? ["replication filter"] : [])];
-}
-
-function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
-  const has = (word: string) => names.has(`rpl_semi_sync_${word}_enabled`);
-  const namesOf = (older: string, newer: string): SemiSyncNames | undefined =>
-    has(older) ? "master" : has(newer) ? "source" : undefined;
-  const ofSource = namesOf("master", "source");
-  const ofReplica = namesOf("slave", "replica");
-  const dialect = dialectOf(version, ofSource ?? ofReplica, ofReplica ?? ofSource);
-  const source = dialect.semiSyncSource;
-  const replica = dialect.semiSyncReplica;
-  const value = (name: string) => names.get(name.toLowerCase()) ?? "";
-  return {
-    semiSyncSource: {
-      installed: names.has(source.enabled),
-      words: dialect.semiSyncWords,
-      enabled: flagOf(value(source.enabled)),
-      waitForCount: Number(value(source.waitCount) || 1),
-      timeoutMs: Number(value(source.timeout) || 10_000),
-      waitNoReplica: flagOf(value(source.waitNoReplica)),
-      waitPoint: value(source.waitPoint) || "AFTER_SYNC",
-      status: flagOf(value(source.status)),
-      clients: Number(value(source.clients) || 0),
-      waitSessions: Number(value(source.waitSessions) || 0),
-    },
-    semiSyncReplica: {
-      installed: names.has(replica.enabled),
-      ...(ofReplica === undefined || ofReplica === dialect.semiSyncWords
-        ? {}
-        : { words: ofReplica }),
-      enabled: flagOf(value(replica.enabled)),
-      status: flagOf(value(replica.status)),
-    },
-  };
-}
-
-function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
-  const columns = dialect.columns;
-  const until = text(row, "Until_Condition", "None");
-  return {
-    sourceHost: text(row, columns.sourceHost),
-    sourcePort: integer(row, columns.sourcePort),
-    sourceUser: text(row, columns.sourceUser, ""),
-    sourceUuid: text(row, columns.sourceUuid, "").toLowerCase(),
-    receiver: words(row, columns.receiverRunning, receiverStates),
-    applier: words(row, columns.applierRunning, applierStates),
-    receiverError: text(row, "Last_IO_Error", ""),
-    receiverErrorNumber: integerOrNull(row, "Last_IO_Errno") ?? 0,
-    applierError: text(row, "Last_SQL_Error", ""),
-    applierErrorNumber: integerOrNull(row, "Last_SQL_Errno") ?? 0,
-    workerError: "",
-    secondsBehind: integerOrNull(row, columns.secondsBehind),
-    delaySeconds: integerOrNull(row, "SQL_Delay") ?? 0,
-    ...until === "None" ? {} : { until },
-    autoPosition: flag(row, "Auto_Position"),
-    sourceLogFile: text(row, columns.sourceLogFile, ""),
-    readSourceLogPosition: integerOrNull(row, columns.readSourceLogPosition) ?? 0,
-    relaySourceLogFile: text(row, columns.relaySourceLogFile, ""),
-    relayLogFile: text(row, "Relay_Log_File", ""),
-    relayLogSpace: integerOrNull(row, "Relay_Log_Space"),
-  };
-}
-
-const receiverStates = { yes: "running", connecting: "connecting", no: "stopped" } as const;
-const applierStates = { yes: "running", no: "stopped" } as const;

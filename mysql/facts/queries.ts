@@ -1,8 +1,9 @@
 /** The SQL of a poll. */
 
 import type { Dialect } from "../sql/dialect.ts";
-import { dialectOfFacts, type FactRows, type ServerFacts } from "./facts.ts";
+import { dialectOfFacts, type ServerFacts } from "./facts.ts";
 import { quoteString } from "../sql/quote.ts";
+import type { FactRows } from "./decode.ts";
 
 type FactQueries = Readonly<Record<keyof FactRows, string>>;
 

@@ -5,11 +5,12 @@ import type { Connection, QueryOptions, Row } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { type Dialect, dialectOf } from "../sql/dialect.ts";
 import type { Sessions } from "../client/sessions.ts";
-import { applierHasFailed, ownedOf, readFacts, type ServerFacts } from "./facts.ts";
+import { applierHasFailed, type ServerFacts } from "./facts.ts";
 import { factQueries, namedSemiSyncQuery, shortPoll } from "./queries.ts";
 import { parse } from "../gtid.ts";
 import { flag, rowsOf, text } from "../sql/rows.ts";
 import { parseVersion } from "../version.ts";
+import { ownedOf, readFacts } from "./decode.ts";
 
 /** A connection's server version never changes. */
 const dialects = new WeakMap<Connection, Dialect>();

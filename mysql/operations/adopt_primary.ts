@@ -2,7 +2,7 @@
  * The steps on the primary when xenon adopts existing replication. It stays writable, and no
  * session is killed.
  */
-import { emptyTransaction, noopCommit } from "../sql/empty_transaction.ts";
+import { emptyTransaction, noopCommit, purposeUuid } from "../sql/empty_transaction.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { semiSyncTimeoutMs } from "../plans/primary_settings.ts";
 import {
@@ -14,7 +14,6 @@ import {
   tolerateRestarts,
 } from "../plans/plan_adopt.ts";
 import type { Plan } from "../plans/plan.ts";
-import { purposeUuid } from "../sql/purpose_uuid.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { ReplicaName } from "../accounts/replication_account.ts";
 import type { StatementRunner } from "./statement_runner.ts";

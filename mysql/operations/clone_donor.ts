@@ -13,6 +13,12 @@ import { has } from "../capabilities.ts";
 import { StatementRunner } from "./statement_runner.ts";
 import { quoteAccount, quoteString } from "../sql/quote.ts";
 import { parseVersion } from "../version.ts";
+import {
+  alreadyInstalled,
+  installPlugin,
+  superReadOnlyOff,
+  superReadOnlyOn,
+} from "../plans/statements.ts";
 
 export interface CloneDonorParts {
   readonly sessions: Sessions;
@@ -31,8 +37,6 @@ const accountChangeMs = 8_000;
  * A busy donor can be slow. The agent's usual timeout is tuned for failovers and too short here.
  */
 const connectMs = 5_000;
-/** Errors that mean the plugin is already loaded. */
-const installedAlready = [1125, 1968];
 
 export class CloneDonor {
   readonly #parts: CloneDonorParts;
@@ -118,7 +122,7 @@ export class CloneDonor {
       await connection.query("SET SESSION sql_log_bin = 0", { deadlineMs: accountChangeMs });
       for (const { sql, what } of statements) {
         await connection.query(sql, { deadlineMs: accountChangeMs }).catch((error) => {
-          if (error instanceof DatabaseError && installedAlready.includes(error.errno)) return;
+          if (error instanceof DatabaseError && alreadyInstalled.includes(error.errno)) return;
           throw new Error(`Cannot ${what}: ${secretReason(error)}`);
         });
       }
@@ -141,19 +145,7 @@ export class CloneDonor {
 const isLoaded = "(SELECT COUNT(*) > 0 FROM information_schema.PLUGINS " +
   "WHERE PLUGIN_NAME = 'clone' AND PLUGIN_STATUS = 'ACTIVE')";
 
-const installClone = statement(
-  "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
-  "load the clone plugin",
-  { deadline: "thread", allowedErrors: installedAlready },
-);
-const superReadOnlyOff = statement(
-  "SET GLOBAL super_read_only = OFF",
-  "turn super_read_only off, keeping read_only on",
-);
-const superReadOnlyOn = statement(
-  "SET GLOBAL super_read_only = ON",
-  "turn super_read_only back on",
-);
+const installClone = installPlugin({ plugin: "clone", library: "mysql_clone.so" });
 
 function accountStatements(
   { user, password }: { readonly user: string; readonly password: string },

@@ -1,17 +1,17 @@
 /**
  * Stops a replica's receiver before a vote, and reads its executed plus retrieved GTID set. See
- * `plan_freeze.ts`.
+ * `plan_apply.ts`.
  */
 
 import type { BinaryLogEnd } from "../binary_log/end.ts";
 import type { Connection } from "../client/client.ts";
 import { heldSet, type ServerFacts } from "../facts/facts.ts";
 import { contains, format, parse } from "../gtid.ts";
-import { freeze } from "../plans/plan_freeze.ts";
 import { relayLogEmptied } from "../binary_log/relay_log.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 import { refresh } from "../facts/read_facts.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { freeze } from "../plans/plan_apply.ts";
 
 export interface FreezingParts {
   readonly runner: StatementRunner;
@@ -41,7 +41,7 @@ const receivedPollMs = 3;
  */
 export async function freezeOnce(
   { runner, work, log, base, told, statementMs, now }: FreezingParts,
-  wish: { readonly until: string; readonly endsAt: number },
+  request: { readonly until: string; readonly endsAt: number },
 ): Promise<FreezeResult> {
   let facts = base;
   const run = () => refresh({ connection: work, log }, facts, statementMs);
@@ -49,12 +49,12 @@ export async function freezeOnce(
   facts = await poll();
   const refused = freeze({ ...facts, replication: null });
   if (refused.kind === "refuse") return { kind: "open", because: refused.because };
-  const until = parse(wish.until);
+  const until = parse(request.until);
   while (!contains(heldSet(facts), until)) {
     const receiver = facts.replication?.receiver ?? "stopped";
-    if (receiver === "stopped" || now() >= wish.endsAt) {
+    if (receiver === "stopped" || now() >= request.endsAt) {
       const why = receiver === "stopped" ? "the receiver is stopped" : "timed out";
-      throw new Error(`Cannot receive up to "${wish.until.slice(0, 200)}": ${why}`);
+      throw new Error(`Cannot receive up to "${request.until.slice(0, 200)}": ${why}`);
     }
     await pause(receivedPollMs);
     facts = await poll();

@@ -17,7 +17,7 @@ export interface ReconcileParts {
   readonly runner: StatementRunner;
   /** Aborted by a fence. */
   readonly signal: AbortSignal;
-  readonly wish: PrimaryGoal;
+  readonly goal: PrimaryGoal;
   readonly accounts: Pick<ReplicaAccounts, "knows" | "make" | "nameOf">;
   readonly events: Pick<EventScheduler, "keep" | "round">;
 }
@@ -30,12 +30,12 @@ export interface ReconcileResult extends Round {
 /** Whether nothing is left to do, apart from accounts, which the caller checks. */
 export function isReconciled(
   facts: ServerFacts,
-  wish: PrimaryGoal,
+  goal: PrimaryGoal,
   events: Pick<EventScheduler, "isDue">,
 ): boolean {
-  if (reconcilePrimary(facts, wish.k).kind !== "done") return false;
-  return wish.staysClosed === true ||
-    !events.isDue(wish.term) && cleanupPlan(facts, wish).kind === "done";
+  if (reconcilePrimary(facts, goal.k).kind !== "done") return false;
+  return goal.staysClosed === true ||
+    !events.isDue(goal.term) && cleanupPlan(facts, goal).kind === "done";
 }
 
 /** @throws {Error} if a statement fails; a second call continues. */
@@ -43,24 +43,24 @@ export async function reconcile(
   parts: ReconcileParts,
   facts: ServerFacts,
 ): Promise<ReconcileResult> {
-  const { runner, wish, accounts, events } = parts;
-  const settingsPlan = reconcilePrimary(facts, wish.k);
+  const { runner, goal, accounts, events } = parts;
+  const settingsPlan = reconcilePrimary(facts, goal.k);
   if (settingsPlan.kind === "refuse") return unsettled({ because: settingsPlan.because });
   // The round ends here: the next poll shows whether an account change could be acknowledged. This
   // must come first, because LOCK INSTANCE FOR BACKUP can block account changes for hours.
   if (settingsPlan.kind === "run") {
     return await restoreSettings(parts, { plan: settingsPlan, facts });
   }
-  if (!accounts.knows(wish.replicas)) await accounts.make(runner, { ...wish, facts });
-  if (wish.staysClosed === true) return { settled: true, because: null, mustClose: false };
-  const cleanup = cleanupPlan(facts, wish);
+  if (!accounts.knows(goal.replicas)) await accounts.make(runner, { ...goal, facts });
+  if (goal.staysClosed === true) return { settled: true, because: null, mustClose: false };
+  const cleanup = cleanupPlan(facts, goal);
   if (cleanup.kind === "refuse") return unsettled({ because: cleanup.because });
   if (cleanup.kind === "run") {
     await runner.run(cleanup.statements);
     return unsettled({});
   }
-  const [account = null] = wish.replicas.map((replica) => accounts.nameOf(replica)).sort();
-  await events.keep(runner, { facts, term: wish.term, account });
+  const [account = null] = goal.replicas.map((replica) => accounts.nameOf(replica)).sort();
+  await events.keep(runner, { facts, term: goal.term, account });
   return { ...events.round, mustClose: false };
 }
 
@@ -69,7 +69,7 @@ export async function reconcile(
  * fenced.
  */
 async function restoreSettings(
-  { runner, signal, wish }: ReconcileParts,
+  { runner, signal, goal }: ReconcileParts,
   { plan, facts }: { readonly plan: Plan & { readonly kind: "run" }; readonly facts: ServerFacts },
 ): Promise<ReconcileResult> {
   try {
@@ -78,7 +78,7 @@ async function restoreSettings(
     // A lost connection says nothing about the server; the next round reconnects.
     const isAnswer = error instanceof Error && error.cause instanceof DatabaseError &&
       (error.cause.kind === "sql" || error.cause.kind === "timeout");
-    if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, wish.k)) throw error;
+    if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, goal.k)) throw error;
     const mended =
       `Fencing the primary because it commits without replica acknowledgements: ${error.message}`;
     return unsettled({ mended, mustClose: true });

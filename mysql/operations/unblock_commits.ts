@@ -4,8 +4,7 @@
  */
 
 import type { BinaryLogEnd } from "../binary_log/end.ts";
-import { noopCommit } from "../sql/empty_transaction.ts";
-import { purposeUuid } from "../sql/purpose_uuid.ts";
+import { noopCommit, purposeUuid } from "../sql/empty_transaction.ts";
 import {
   connectionsOf,
   connectionsQuery,

@@ -3,12 +3,11 @@
 import type { Connection } from "../client/client.ts";
 import { type ReplicaRevocation, revokeReplica } from "../accounts/revoke_replica.ts";
 import type { DatabaseSettings } from "../database_types.ts";
-import { emptyTransaction } from "../sql/empty_transaction.ts";
+import { emptyTransaction, purposeUuid } from "../sql/empty_transaction.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { lastOf, parse, union } from "../gtid.ts";
 import type { Statement } from "../plans/plan.ts";
 import { reconcilePrimary } from "../plans/plan_wait_count.ts";
-import { purposeUuid } from "../sql/purpose_uuid.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 
 export interface WaitCountParts extends Pick<DatabaseSettings, "statementMs" | "replication"> {

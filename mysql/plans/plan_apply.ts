@@ -8,7 +8,7 @@ import {
   unapplied,
 } from "../facts/facts.ts";
 import { count, format, isEmpty } from "../gtid.ts";
-import { type Plan, refuse, run, statement, waitSliceSeconds } from "./plan.ts";
+import { done, type Plan, refuse, run, statement, waitSliceSeconds } from "./plan.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
 
 /** Errors from stopping the receiver on a server that has no source. */
@@ -49,4 +49,19 @@ export function startApplier(facts: ServerFacts) {
 export function applierFailed(replication: ReplicationFacts): string {
   const text = replication.applierError.replaceAll(/\s+/g, " ").slice(0, 160);
   return `the applier stopped with error ${replication.applierErrorNumber}: "${text}"`;
+}
+
+/**
+ * Before voting, a replica stops its receiver, so that it can acknowledge nothing more, and only
+ * then reads its GTID set. "done" means that the given facts were read with the receiver stopped. A
+ * writable server must be fenced first.
+ */
+export function freeze(facts: ServerFacts): Plan {
+  if (!facts.superReadOnly || !facts.readOnly) {
+    return refuse("super_read_only is OFF and must be ON before a vote: fence the server first");
+  }
+  if (facts.owned !== "" && facts.semiSyncSource.waitSessions > 0) {
+    return refuse("commits still wait for acknowledgements: fence the server first");
+  }
+  return stopReceiver(facts) ?? done;
 }

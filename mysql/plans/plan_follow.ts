@@ -26,8 +26,8 @@ import { applierFailed, applyReceived, startApplier, stopReceiver } from "./plan
 import { setDelay } from "./plan_hold.ts";
 import { delaySecondsOf, isApplierHeld, isReceiverHeld } from "../replication/operator_holds.ts";
 import { relayLogLost } from "../binary_log/relay_log.ts";
-import { quoteString } from "../sql/quote.ts";
 import { formatAddress } from "../../lib/format_address.ts";
+import { installPlugin, superReadOnlyOff, superReadOnlyOn } from "./statements.ts";
 
 /** The source's heartbeat period, well below replica_net_timeout (plan_prepare.ts). */
 const heartbeatSeconds = 1;
@@ -129,14 +129,7 @@ function replicaSettings(facts: ServerFacts, acknowledge: boolean): readonly Sta
   const statements: Statement[] = [...crashSafeSettings(facts)];
   const plugin = dialect.semiSyncReplica;
   const missing = acknowledge && !facts.semiSyncReplica.installed;
-  if (missing) {
-    const off = "SET GLOBAL super_read_only = OFF";
-    statements.push(statement(off, "turn super_read_only off, keeping read_only on"));
-    const sql = `INSTALL PLUGIN ${plugin.plugin} SONAME ${quoteString(plugin.library)}`;
-    const options = { deadline: "thread", allowedErrors: [1125, 1968] } as const;
-    statements.push(statement(sql, "install the semi-sync replica plugin", options));
-    statements.push(statement("SET GLOBAL super_read_only = ON", "turn super_read_only back on"));
-  }
+  if (missing) statements.push(superReadOnlyOff, installPlugin(plugin), superReadOnlyOn);
   if (facts.semiSyncSource.enabled) statements.push(sourceOff(facts));
   if (
     missing || (facts.semiSyncReplica.installed && facts.semiSyncReplica.enabled !== acknowledge)

@@ -10,7 +10,7 @@ import {
   statementsOf,
 } from "../../tests/fakes/mysql_server.ts";
 import { follow, type FollowGoal } from "./plan_follow.ts";
-import { freeze } from "./plan_freeze.ts";
+import { freeze } from "./plan_apply.ts";
 
 const source = { host: "10.0.0.2", port: 3306, user: "repl", password: "secret" } as const;
 const same: FollowGoal = { source, acknowledge: true };

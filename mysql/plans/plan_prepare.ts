@@ -7,15 +7,18 @@ import { type Plan, refuse, run, type Statement, statement } from "./plan.ts";
 import { has } from "../capabilities.ts";
 import { quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
+import {
+  disableBinaryLog,
+  installPlugin,
+  superReadOnlyOff,
+  superReadOnlyOn,
+} from "./statements.ts";
 
 /**
  * replica_net_timeout. MySQL's default of 60 s would leave a primary without acknowledgements for a
  * minute after a lost connection.
  */
 const netTimeoutSeconds = 4;
-
-/** Errors that mean the plugin is already loaded. */
-const installedAlready = [1125, 1968];
 
 /**
  * Persists a read-only start without replication, and installs both semi-sync plugins. Writes no
@@ -36,22 +39,18 @@ export function preparePlan(facts: ServerFacts): Plan {
     ...facts.semiSyncSource.installed ? [] : [dialect.semiSyncSource],
     ...facts.semiSyncReplica.installed ? [] : [dialect.semiSyncReplica],
   ];
-  const plugins: Statement[] = [...removeStaleEntries(facts.version, missing)];
-  for (const library of missing) {
-    const sql = `INSTALL PLUGIN ${library.plugin} SONAME ${quoteString(library.library)}`;
-    plugins.push(statement(sql, `install the plugin ${library.plugin}`, {
-      deadline: "thread",
-      allowedErrors: installedAlready,
-    }));
-  }
+  const plugins = [
+    ...removeStaleEntries(facts.version, missing),
+    ...missing.map((names) => installPlugin(names)),
+  ];
   if (plugins.length === 0) return run(...persist, netTimeout);
   // The server refuses plugins under super_read_only; read_only stays and keeps ordinary clients out.
   return run(
     ...persist,
     netTimeout,
-    statement("SET GLOBAL super_read_only = OFF", "turn super_read_only off, keeping read_only on"),
+    superReadOnlyOff,
     ...plugins,
-    statement("SET GLOBAL super_read_only = ON", "turn super_read_only back on"),
+    superReadOnlyOn,
   );
 }
 
@@ -84,14 +83,13 @@ function removeStaleEntries(
   if (names.length === 0 || !has(version, "the libraries semisync_source and semisync_replica")) {
     return [];
   }
-  const ownSession = { connection: "marker" } as const;
   const list = names.map(quoteString).join(", ");
   return [
-    statement("SET SESSION sql_log_bin = 0", "disable binary logging for this session", ownSession),
+    disableBinaryLog,
     statement(
       `DELETE FROM mysql.plugin WHERE name IN (${list})`,
       "remove stale semi-sync entries from mysql.plugin",
-      { ...ownSession, mayFail: true },
+      { connection: "marker", mayFail: true },
     ),
   ];
 }

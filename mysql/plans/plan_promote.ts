@@ -24,6 +24,7 @@ import type { Sysvars } from "../sql/sysvars.ts";
 import { createAccounts, givePassword } from "../accounts/replication_account.ts";
 import { whyIneligible } from "../eligibility.ts";
 import { plural } from "../../lib/plural.ts";
+import { superReadOnlyOff } from "./statements.ts";
 
 /** One replica's replication account. All share one password. */
 export interface ReplicationAccount {
@@ -181,10 +182,7 @@ function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Sta
 }
 
 function allowSuper(facts: ServerFacts): readonly Statement[] {
-  if (!facts.superReadOnly) return [];
-  return [
-    statement("SET GLOBAL super_read_only = OFF", "turn super_read_only off, keeping read_only on"),
-  ];
+  return facts.superReadOnly ? [superReadOnlyOff] : [];
 }
 
 /** Verifies the settings as the server reports them. */

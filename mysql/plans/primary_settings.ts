@@ -5,8 +5,8 @@
 
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { type Deadline, type Statement, statement } from "./plan.ts";
-import { quoteString } from "../sql/quote.ts";
 import { plural } from "../../lib/plural.ts";
+import { installPlugin } from "./statements.ts";
 
 /** 49 days, effectively infinite. The largest value that every version accepts. */
 export const semiSyncTimeoutMs = 4_294_967_295;
@@ -17,10 +17,7 @@ export const verbosityMin = 2;
 /** Installs the semi-sync source plugin if it is missing. super_read_only must be off. */
 export function installSource(facts: ServerFacts, deadline: Deadline): readonly Statement[] {
   if (facts.semiSyncSource.installed) return [];
-  const { plugin, library } = dialectOfFacts(facts).semiSyncSource;
-  const sql = `INSTALL PLUGIN ${plugin} SONAME ${quoteString(library)}`;
-  const options = { deadline, allowedErrors: [1125, 1968] } as const;
-  return [statement(sql, "install the semi-sync source plugin", options)];
+  return [installPlugin(dialectOfFacts(facts).semiSyncSource, deadline)];
 }
 
 /** Releases all waiting commits, and briefly stalls the server; see `OwnStalls`. */

@@ -3,11 +3,11 @@
  * need neither GTIDs nor a plugin.
  */
 import { dialectOf } from "../sql/dialect.ts";
-import { ownedOf } from "../facts/facts.ts";
 import { formatLine, parse } from "../gtid.ts";
 import { flag, flagOf, integer, integerOrNull, type Row, text, words } from "../sql/rows.ts";
 import { has } from "../capabilities.ts";
 import { parseVersion, type Version } from "../version.ts";
+import { ownedOf } from "../facts/decode.ts";
 
 /** Runs one query on the server. */
 export type Query = (sql: string) => Promise<readonly Row[]>;

@@ -6,17 +6,17 @@ import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { count, ofSource, parse } from "../../mysql/gtid.ts";
-import { purposeUuid } from "../../mysql/sql/purpose_uuid.ts";
 import { replicationAccount } from "../../mysql/accounts/replication_account.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
+import { purposeUuid } from "../../mysql/sql/empty_transaction.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;
 const quick = { deadlineMs: 30_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
-const giving = "configured password";
+const giving = "set the password of replication account";
 
 type Pair = readonly [DatabaseNode, DatabaseNode];
 type Step = (name: string, work: () => Promise<void>) => Promise<void>;
@@ -277,7 +277,7 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
     await root.query("UNINSTALL PLUGIN rpl_semi_sync_source", quick);
     await backup.query("LOCK INSTANCE FOR BACKUP", quick);
     const { mended } = await b.database.settle(upkeep([b, a]), await b.facts());
-    assert.match(mended ?? "", /^Fencing the primary.*install the semi-sync source plugin/);
+    assert.match(mended ?? "", /^Fencing the primary.*install the plugin rpl_semi_sync_source/);
     const facts = await b.facts();
     assert.ok(facts.superReadOnly && facts.readOnly);
   });

@@ -139,10 +139,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     await c.until("its account is locked", refused);
     assert.equal((await a.facts()).semiSyncSource.clients, 1);
     await timed("arrange again", () => a.database.arrange({ k: 1, cutOff }, endless));
-    await assert.rejects(
-      c.database.nudge(20_000),
-      /Cannot run a no-op commit: super_read_only is ON/,
-    );
+    await assert.rejects(c.database.nudge(20_000), /no-op commit: super_read_only is ON/);
   });
 
   await test.step("a replica that is added again uses a new account", async () => {

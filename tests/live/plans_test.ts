@@ -7,12 +7,11 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { noopCommit } from "../../mysql/sql/empty_transaction.ts";
 import { factQueries } from "../../mysql/facts/queries.ts";
-import { heldSet, readFacts, type ServerFacts } from "../../mysql/facts/facts.ts";
+import { heldSet, type ServerFacts } from "../../mysql/facts/facts.ts";
 import { compare, count, formatLine, subtract } from "../../mysql/gtid.ts";
 import { deadlinesMs, type Plan, type Statement } from "../../mysql/plans/plan.ts";
 import { fence, type FenceFacts, fenceSql, fenceStart } from "../../mysql/plans/plan_fence.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
-import { freeze } from "../../mysql/plans/plan_freeze.ts";
 import {
   afterRun,
   promote,
@@ -25,6 +24,8 @@ import { connectAsRoot } from "../../lab/sandbox.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { LabServer } from "./lab.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { readFacts } from "../../mysql/facts/decode.ts";
+import { freeze } from "../../mysql/plans/plan_apply.ts";
 
 const deadlineMs = 10_000;
 const asksMax = 60;

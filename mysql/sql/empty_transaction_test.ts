@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { purposeUuid } from "./purpose_uuid.ts";
+import { purposeUuid } from "./empty_transaction.ts";
 
 Deno.test("purposeUuid() differs from server_uuid and between servers", () => {
   const uuid = "5f3c1c4e-c867-11f0-9d3e-0242ac110002";

@@ -1,0 +1,86 @@
+/**
+ * Serializes changes to one server and reads its facts. All changes go through one queue, abandoned
+ * statements are killed before the next change, and facts count as stale once a change has run.
+ */
+import { missingPrivileges } from "../accounts/privileges.ts";
+import { BinaryLogEnd } from "../binary_log/end.ts";
+import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
+import type { Sessions } from "../client/sessions.ts";
+import type { DatabaseSettings, Leadership } from "../database_types.ts";
+import type { ServerFacts } from "../facts/facts.ts";
+import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
+import { type RunnerOptions, StatementRunner } from "./statement_runner.ts";
+import { WorkQueue } from "./work_queue.ts";
+
+/** A reconciliation commit that is not acknowledged within this time stops blocking the queue. */
+const reconcileCommitMs = 1_000;
+
+export class Executor {
+  readonly queue = new WorkQueue();
+  readonly log: BinaryLogEnd;
+  readonly #settings: DatabaseSettings;
+  readonly #sessions: Sessions;
+  /** The queue's change counter at the time each set of facts was read. */
+  readonly #readAt = new WeakMap<ServerFacts, number>();
+  #lastFacts: ServerFacts | null = null;
+
+  constructor(settings: DatabaseSettings, sessions: Sessions) {
+    this.#settings = settings;
+    this.#sessions = sessions;
+    this.log = new BinaryLogEnd(sessions);
+  }
+
+  /** The most recent result of `readFacts`. */
+  get lastFacts(): ServerFacts | null {
+    return this.#lastFacts;
+  }
+
+  /** Runs an operation in the queue, once all abandoned statements are confirmed dead. */
+  change<T>(
+    name: string,
+    options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: Leadership },
+    operation: (runner: StatementRunner, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const { scope, ...rest } = options;
+    return this.queue.run(name, async (queueSignal) => {
+      const signal = AbortSignal.any([queueSignal, ...scope === undefined ? [] : [scope.signal]]);
+      const entitled = scope === undefined ? {} : { entitled: scope.entitled };
+      await killOrphanedSessions(this.#sessions, this.#settings.statementMs);
+      await using runner = this.runner({ ...rest, ...entitled, signal });
+      return await operation(runner, signal);
+    });
+  }
+
+  /** A runner outside the queue. */
+  runner(options: Partial<RunnerOptions> & { readonly signal: AbortSignal }): StatementRunner {
+    const { statementMs, timing, warn = () => {} } = this.#settings;
+    return new StatementRunner({
+      sessions: this.#sessions,
+      statementMs,
+      patience: { kind: "bounded", deadlineMs: reconcileCommitMs },
+      warn,
+      ...(timing === undefined ? {} : { timing }),
+      ...options,
+    });
+  }
+
+  /** Reads all facts over the polling connection, or over that of the queue. */
+  async readFacts(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
+    const readAt = this.queue.changes;
+    const connection = await this.#sessions.get(name, deadlineMs);
+    const from = { connection, log: this.log, sessions: this.#sessions };
+    const read = await pollServer(from, deadlineMs ?? this.#settings.statementMs);
+    const seen = name === "look" && this.queue.workedSince(readAt)
+      ? isReadOnlyForClients(read)
+      : read;
+    const facts = { ...seen, privileges: missingPrivileges(this.#sessions.grants, seen.version) };
+    this.#readAt.set(facts, readAt);
+    this.#lastFacts = facts;
+    return facts;
+  }
+
+  /** False if the server was changed after these facts were read. */
+  isFresh(facts: ServerFacts): boolean {
+    return this.#readAt.get(facts) === this.queue.changes;
+  }
+}

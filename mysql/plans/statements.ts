@@ -1,0 +1,36 @@
+/** Statements that several plans and operations share. */
+import { quoteString } from "../sql/quote.ts";
+import { type Deadline, type Statement, statement } from "./plan.ts";
+
+/** Lets the agent change plugins and accounts. read_only stays on and still blocks clients. */
+export const superReadOnlyOff: Statement = statement(
+  "SET GLOBAL super_read_only = OFF",
+  "turn super_read_only off, keeping read_only on",
+);
+
+export const superReadOnlyOn: Statement = statement(
+  "SET GLOBAL super_read_only = ON",
+  "turn super_read_only back on",
+);
+
+/** Applies to the "marker" statements that follow it, which share its connection. */
+export const disableBinaryLog: Statement = statement(
+  "SET SESSION sql_log_bin = 0",
+  "disable binary logging for this session",
+  { connection: "marker" },
+);
+
+/** Errors of INSTALL PLUGIN that mean the plugin is already loaded. */
+export const alreadyInstalled: readonly number[] = [1125, 1968];
+
+/** super_read_only must be off. */
+export function installPlugin(
+  { plugin, library }: { readonly plugin: string; readonly library: string },
+  deadline: Deadline = "thread",
+): Statement {
+  const sql = `INSTALL PLUGIN ${plugin} SONAME ${quoteString(library)}`;
+  return statement(sql, `install the plugin ${plugin}`, {
+    deadline,
+    allowedErrors: alreadyInstalled,
+  });
+}
