@@ -71,7 +71,7 @@ function placeLines(options: SandboxOptions): readonly string[] {
 /** The settings required for lossless failover. */
 function replicationLines(version: Version): readonly string[] {
   const renamed = has(version, "variables with replica and source");
-  const ordered = has(version, "appliers that keep the order of commits by themselves");
+  const ordered = has(version, "ordered parallel apply by default");
   return [
     "log_bin=binlog",
     "gtid_mode=ON",

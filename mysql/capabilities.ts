@@ -19,7 +19,7 @@ const first = "5.7.9";
 const gone = { from: first, until: "8.4.0", source: notes("8.4.0") } as const;
 
 const spans = {
-  "all that an agent needs": { from: first, source: "the oldest release of this table" },
+  "the minimum for xenon": { from: first, source: "the oldest release of this table" },
 
   // Statements, by their first words.
   "SHOW REPLICA STATUS": { from: "8.0.22", source: notes("8.0.22") },
@@ -43,14 +43,14 @@ const spans = {
   // Clauses and limits.
   "GET_SOURCE_PUBLIC_KEY": { from: "8.0.4", source: `${notes("8.0.4")}, as GET_MASTER_PUBLIC_KEY` },
   "RETAIN CURRENT PASSWORD": { from: "8.0.14", source: notes("8.0.14") },
-  "attributes of accounts": { from: "8.0.21", source: notes("8.0.21") },
+  "account attributes": { from: "8.0.21", source: notes("8.0.21") },
   "host names of 255 bytes": { from: "8.0.17", source: `${notes("8.0.17")}, HOSTNAME_LENGTH` },
   "tags in GTIDs": { from: "8.3.0", source: notes("8.3.0") },
 
   // Variables and options.
   "variables with replica and source": { from: "8.0.26", source: notes("8.0.26") },
   "the variable skip_slave_start": { from: "8.0.24", source: notes("8.0.24") },
-  "appliers that keep the order of commits by themselves": {
+  "ordered parallel apply by default": {
     from: "8.0.27",
     source: `${notes("8.0.27")}, default of replica_parallel_type`,
   },
@@ -58,12 +58,12 @@ const spans = {
   "the variable innodb_log_file_size": {
     from: first,
     until: "9.7.0",
-    source: "absent from --verbose --help of 9.7.4; earlier releases of 9 were not looked at",
+    source: "absent from --verbose --help of 9.7.4; earlier 9.x releases were not checked",
   },
   "the variable slave_parallel_type": {
     from: first,
     until: "9.7.0",
-    source: "absent from --verbose --help of 9.7.4; earlier releases of 9 were not looked at",
+    source: "absent from --verbose --help of 9.7.4; earlier 9.x releases were not checked",
   },
   "the variable transaction_read_only": { from: "5.7.20", source: notes("5.7.20") },
   "the variable performance_schema_show_processlist": {
@@ -82,23 +82,23 @@ const spans = {
     source: "manual, Installing Semisynchronous Replication",
   },
   "the plugin clone": { from: "8.0.17", source: notes("8.0.17") },
-  "mysql_native_password without being asked for": {
+  "mysql_native_password enabled by default": {
     from: first,
     until: "8.4.0",
     source: `${notes("8.4.0")}; the plugin is gone from 9.0.0 on`,
   },
-  "mysqld-auto.cnf of form 2": { from: "8.0.30", source: "sql/persisted_variable.cc" },
+  "mysqld-auto.cnf format 2": { from: "8.0.30", source: "sql/persisted_variable.cc" },
   "GTIDs in the undo log": { from: "8.0.17", source: "storage/innobase/clone/clone0repl.cc" },
 
   // Tables.
-  "tables of replication filters": {
+  "replication filter tables": {
     from: "8.0.11",
     source: "manual, The replication_applier_filters Table",
   },
   "the table data_lock_waits": { from: "8.0.1", source: notes("8.0.1") },
   "the table INNODB_LOCK_WAITS": { from: first, until: "8.0.1", source: notes("8.0.1") },
   "the table variables_info": { from: "8.0.11", source: "manual, The variables_info Table" },
-  "what an applier applies": {
+  "the applier's current transaction": {
     from: "8.0.0",
     source: "manual, The replication_applier_status_by_worker Table",
   },
@@ -111,7 +111,7 @@ const spans = {
     until: "8.0.11",
     source: "manual, INNODB_TABLESPACES",
   },
-  "the summary tables of errors": { from: "8.0.11", source: "manual, Error Summary Tables" },
+  "error summary tables": { from: "8.0.11", source: "manual, Error Summary Tables" },
   "the table log_status": { from: "8.0.11", source: "manual, The log_status Table" },
   "the table keyring_component_status": {
     from: "8.0.24",

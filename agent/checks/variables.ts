@@ -126,7 +126,7 @@ function* replication(
     variables.get("binlog_format") ?? "ROW",
     "some statements can produce different rows on replicas",
   );
-  if (!has(version, "appliers that keep the order of commits by themselves")) {
+  if (!has(version, "ordered parallel apply by default")) {
     const ordered = { slave_parallel_type: "LOGICAL_CLOCK", slave_preserve_commit_order: "ON" };
     for (const [name, value] of Object.entries(ordered)) {
       const impact = "parallel workers do not commit in the primary's order";

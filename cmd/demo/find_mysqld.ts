@@ -37,7 +37,7 @@ export async function findMysqld(named: string | undefined, world: World): Promi
 async function whyUnusable(path: string): Promise<string | null> {
   try {
     const version = await versionOf(path);
-    return has(version, "all that an agent needs")
+    return has(version, "the minimum for xenon")
       ? null
       : `"${path}" is version ${version.text}, but ${requirement} is required`;
   } catch (error) {

@@ -197,7 +197,7 @@ export function givePassword(
 
 /** Whether this release disables the account's authentication plugin by default. */
 export function isOutdated(version: Version, { native }: Pick<AccountRow, "native">): boolean {
-  return native && !has(version, "mysql_native_password without being asked for");
+  return native && !has(version, "mysql_native_password enabled by default");
 }
 
 /**

@@ -26,7 +26,7 @@ const kinds = [
 
 /** Null for a server that does not count errors; its error log has the warnings. */
 export function violationsQuery(version: Version): string | null {
-  if (!has(version, "the summary tables of errors")) return null;
+  if (!has(version, "error summary tables")) return null;
   return "SELECT ERROR_NUMBER AS number, SUM_ERROR_RAISED AS raised, LAST_SEEN AS seen " +
     "FROM performance_schema.events_errors_summary_global_by_error " +
     `WHERE ERROR_NUMBER IN (${kinds.flatMap(({ numbers }) => numbers).join(", ")})`;

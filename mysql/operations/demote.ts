@@ -212,7 +212,9 @@ async function undoDemote(parts: DemoteParts, connection: Connection): Promise<v
       } else {
         const id = request.sessionId;
         const result = await killAndVerify(connection, { id, what: "connection", deadlineMs });
-        if (result.kind === "stillThere") throw new Error("SET super_read_only cannot be killed");
+        if (result.kind === "stillThere") {
+          throw new Error("the pending read-only request cannot be killed");
+        }
         await request.ended;
         await killOrphanedSessions(sessions, deadlineMs);
       }

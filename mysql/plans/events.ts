@@ -75,7 +75,7 @@ const attribute = "xenon_events";
 
 /** The query for all notes; null before 8.0.21, which has no account attributes. */
 export function notesQuery(version: Version): string | null {
-  if (!has(version, "attributes of accounts")) return null;
+  if (!has(version, "account attributes")) return null;
   return `SELECT JSON_EXTRACT(ATTRIBUTE, '$.${attribute}') AS note ` +
     `FROM information_schema.USER_ATTRIBUTES WHERE JSON_CONTAINS_PATH(ATTRIBUTE, 'one', '$.${attribute}')`;
 }

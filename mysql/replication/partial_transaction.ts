@@ -32,7 +32,7 @@ export async function killPartialAppliers(
 ): Promise<number> {
   const { version, deadlineMs } = how;
   // Older versions do not show what an applier is doing, so STOP REPLICA has to wait.
-  if (!has(version, "what an applier applies")) return 0;
+  if (!has(version, "the applier's current transaction")) return 0;
   const rows = await connection.query(partialTransactionQuery, { deadlineMs });
   for (const { id } of rows) {
     try {

@@ -145,7 +145,7 @@ export function dialectOf(
       skipReplicaStart: skipReplicaStart(version),
       replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout",
     },
-    hasFilterTables: has(version, "tables of replication filters"),
+    hasFilterTables: has(version, "replication filter tables"),
   };
 }
 

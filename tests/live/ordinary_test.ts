@@ -48,7 +48,7 @@ await testWithHosts("ordinary hosts survive what hits their leader", async (test
   assert.ok(await lab.whole(wholeMs), await lab.sentences());
   const [{ logPath }] = lab.nodes as [OrdinaryNode];
   // The package's unit does that, and this laboratory leaves it so: it is the harder case.
-  assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql by itself .*Restart=no/);
+  assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql automatically .*Restart=no/);
   const ledger = new Ledger();
   for (const fault of faults) {
     await test.step(`${fault.name}: ${fault.title}`, async () => {

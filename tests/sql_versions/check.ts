@@ -1,32 +1,34 @@
-/** Does a server of some release know what a text says to it? */
+/** Checks whether a MySQL release supports the statements and names in a text. */
 import { capabilities, type Capability, has } from "../../mysql/capabilities.ts";
 import type { Version } from "../../mysql/version.ts";
 import { everywhere, families, limited, optionsEverywhere } from "./names.ts";
 
 export interface Stranger {
   readonly name: string;
-  /** "absent": that release has no such thing. "unlisted": nobody has looked up which releases have it. */
+  /**
+   * "absent": the release lacks it. "unlisted": it is not in names.ts, so its support is unknown.
+   */
   readonly why: "absent" | "unlisted";
   readonly is: "statement" | "variable" | "table" | "column";
 }
 
-/** Stands for what is filled in at run time. */
+/** A placeholder for a value that is interpolated at run time. */
 export const hole = "…";
 
-/** Statements and phrases of the table: those in capital letters. The longest goes first. */
+/** The upper-case capabilities, which are statements or clauses. Longest first. */
 const phrases = capabilities.filter((word) => /^[A-Z_ ]+$/.test(word))
   .toSorted((one, other) => other.length - one.length)
   .map((word) => [word, new RegExp(`\\b${word}\\b`)] as const);
-/** Those that contain a word of a phrase and are older than all of them. */
+/** Older phrases that contain a word of one of those. */
 const oldPhrases = /\bREPLICATION (SLAVE|CLIENT)\b/g;
 
-/** The statements in a text, also in the middle of a sentence, that a server does not have. */
+/** The statements in a text, including in messages, that the release lacks. */
 export function absentStatements(text: string, version: Version): readonly Stranger[] {
   return phrases.filter(([phrase, whole]) => whole.test(text) && !has(version, phrase))
     .map(([name]) => ({ name, why: "absent", is: "statement" }));
 }
 
-/** What of a statement a server does not know; `limitedOnly` leaves out names that nobody looked up. */
+/** The parts of a statement that the release lacks. `limitedOnly` ignores unlisted names. */
 export function strangersIn(
   sql: string,
   version: Version,
@@ -49,7 +51,7 @@ export function strangersIn(
   return found;
 }
 
-/** Null for an option of mysqld that this release has, or may do without. */
+/** Null for a mysqld option that the release supports or ignores. */
 export function strangeOption(written: string, version: Version): Stranger | null {
   const [name = ""] = written.replace(/^--/, "").split("=");
   const key = name.replaceAll("-", "_").toLowerCase();
@@ -63,12 +65,12 @@ function wordOf(key: string): Capability | undefined {
   return limited[key] ?? families.find(([pattern]) => pattern.test(key))?.[1];
 }
 
-/** Values say nothing about the server; a comment for later releases does to them. */
+/** Removes values, and versioned comments for later releases. */
 function withoutValues(sql: string): string {
   return sql.replace(/'(?:[^'\\]|\\.|'')*'/g, "''").replace(/\/\*!50720([^*]*)\*\//g, " ");
 }
 
-/** Names that the statement gives to columns and tables itself, and the parts of accounts. */
+/** The statement's own column and table aliases, and parts of account names. */
 function ownNames(sql: string): ReadonlySet<string> {
   const given = [...sql.matchAll(/\bAS (\w+)|\b(\w{1,8})\.[A-Za-z_]+/g)]
     .flatMap(([, name, qualifier]) => [name, qualifier]);

@@ -1,13 +1,13 @@
 /**
- * What a MySQL server knows by name, as far as this program says it: one list of names that every supported
- * release has, and those that some lack, with their word in mysql/capabilities.ts. The lists were compared with the
- * sources of MySQL 5.7.18 and 8.0.40. A name that stands in neither is unknown until somebody looks it up.
+ * The MySQL names that xenon uses: those in every supported release, and the others with their
+ * capability in mysql/capabilities.ts. The lists were checked against the sources of MySQL 5.7.18
+ * and 8.0.40. A name in neither list fails the test until it is looked up and added.
  */
 import type { Capability } from "../../mysql/capabilities.ts";
 
 const list = (text: string): readonly string[] => text.trim().toLowerCase().split(/\s+/);
 
-/** Words of statements, functions, tables, columns and variables, without regard to case. */
+/** Keywords, functions, tables, columns and variables; case-insensitive. */
 export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
     account all alter and as attribute begin binary binlog by change commit connection convert create
@@ -56,7 +56,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     binlog_group_commit_sync_delay wait_timeout`),
 ]);
 
-/** Options of the server program, which are no variables. */
+/** mysqld options that are not variables. */
 export const optionsEverywhere: ReadonlySet<string> = new Set(list(`
   datadir enforce_gtid_consistency event_scheduler general_log gtid_mode init_file initialize_insecure
   innodb_buffer_pool_dump_at_shutdown innodb_buffer_pool_size innodb_doublewrite innodb_flush_method
@@ -67,10 +67,10 @@ export const optionsEverywhere: ReadonlySet<string> = new Set(list(`
   innodb_page_size innodb_data_file_path character_set_server character_set_filesystem collation_server
   defaults_file innodb_data_home_dir innodb_undo_directory innodb_log_group_home_dir`));
 
-/** Without regard to case. */
+/** Case-insensitive. */
 export const limited: Readonly<Record<string, Capability>> = {
-  applying_transaction: "what an applier applies",
-  processing_transaction: "what an applier applies",
+  applying_transaction: "the applier's current transaction",
+  processing_transaction: "the applier's current transaction",
   data_lock_waits: "the table data_lock_waits",
   blocking_thread_id: "the table data_lock_waits",
   requesting_thread_id: "the table data_lock_waits",
@@ -80,16 +80,16 @@ export const limited: Readonly<Record<string, Capability>> = {
   innodb_tablespaces: "the table INNODB_TABLESPACES",
   space_type: "the table INNODB_TABLESPACES",
   innodb_sys_tablespaces: "the table INNODB_SYS_TABLESPACES",
-  user_attributes: "attributes of accounts",
-  replication_applier_filters: "tables of replication filters",
-  replication_applier_global_filters: "tables of replication filters",
+  user_attributes: "account attributes",
+  replication_applier_filters: "replication filter tables",
+  replication_applier_global_filters: "replication filter tables",
   variables_info: "the table variables_info",
   variable_path: "the table variables_info",
   variable_source: "the table variables_info",
-  events_errors_summary_global_by_error: "the summary tables of errors",
-  error_number: "the summary tables of errors",
-  sum_error_raised: "the summary tables of errors",
-  last_seen: "the summary tables of errors",
+  events_errors_summary_global_by_error: "error summary tables",
+  error_number: "error summary tables",
+  sum_error_raised: "error summary tables",
+  last_seen: "error summary tables",
   persisted_globals_load: "SET PERSIST",
   persisted_variables: "SET PERSIST",
   log_status: "the table log_status",
@@ -120,7 +120,7 @@ export const limited: Readonly<Record<string, Capability>> = {
   skip_replica_start: "variables with replica and source",
 };
 
-/** Families of names, each told by its beginning. */
+/** Families of names, by prefix. */
 export const families: readonly (readonly [RegExp, Capability])[] = [
   [/^rpl_semi_sync_(source|replica)/, "the libraries semisync_source and semisync_replica"],
   [/^rpl_semi_sync_(master|slave)/, "the libraries semisync_master and semisync_slave"],

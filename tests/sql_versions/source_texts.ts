@@ -1,4 +1,4 @@
-/** Every text that stands in the sources of the program, with what is filled in at run time as a hole. */
+/** Extracts every string in the source, with a placeholder for each interpolated value. */
 import { listFiles } from "../tidy_lists.ts";
 import { hole } from "./check.ts";
 
@@ -16,7 +16,7 @@ export function sourceTexts(root: string): readonly SourceText[] {
     );
 }
 
-/** Texts that are joined by "+" are one. */
+/** Strings joined by "+" count as one. */
 export function textsOf(path: string, source: string): readonly string[] {
   const found: string[] = [];
   const keep = (node: Node & { readonly parent?: unknown }) => {
@@ -46,7 +46,7 @@ function asksTable(node: Node): boolean {
     node.callee.name === "has";
 }
 
-/** Null for what is no text. */
+/** Null if the node is not a string. */
 function textOf(node: Node): string | null {
   if (node.type === "Literal") return typeof node.value === "string" ? node.value : null;
   if (node.type === "TemplateLiteral") return node.quasis.map(({ cooked }) => cooked).join(hole);

@@ -1,4 +1,4 @@
-/** What the program says to a server of one release, by the file that decides it. */
+/** The SQL that xenon sends to a given release, by source file. */
 import { remedyFor } from "../../agent/checks/setting_fixes.ts";
 import { sizeQuery } from "../../backup/clone/offer.ts";
 import { fixedQuery } from "../../backup/fixed_settings.ts";
@@ -15,6 +15,7 @@ import { followerWith, statementsOf } from "../fakes/mysql_server.ts";
 import { killPartialAppliers } from "../../mysql/replication/partial_transaction.ts";
 import { installSource, semiSync, sourceOff } from "../../mysql/plans/primary_settings.ts";
 import { enableSemiSync, tolerateRestarts } from "../../mysql/plans/plan_adopt.ts";
+import * as shared from "../../mysql/plans/statements.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
 import { rowWaitsQuery } from "../../mysql/plans/plan_blocking_sessions.ts";
 import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
@@ -66,6 +67,13 @@ export async function saidTo(
       ...enableSemiSync(whole(facts), 1),
     ].map(({ sql }) => sql),
     "mysql/plans/plan_follow.ts": followed(facts),
+    "mysql/plans/statements.ts": [
+      shared.installPlugin(dialect.semiSyncSource),
+      shared.installPlugin(dialect.semiSyncReplica),
+      shared.superReadOnlyOff,
+      shared.superReadOnlyOn,
+      shared.disableBinaryLog,
+    ].map(({ sql }) => sql),
     "mysql/plans/plan_blocking_sessions.ts": [rowWaitsQuery(version)],
     "mysql/plans/plan_prepare.ts": statementsOf(preparePlan(facts)).map(({ sql }) => sql),
     "mysql/accounts/replication_account.ts": givePassword(account, "p", version).map(({ sql }) =>
@@ -129,7 +137,7 @@ function grantsIn(sentences: readonly string[]): readonly string[] {
 
 type Ask = (sql: string) => Promise<readonly Readonly<Record<string, unknown>>[]>;
 
-/** What a function asks of a server that gives one plain row. */
+/** The queries that a function sends to a server that returns one plain row. */
 async function heard(
   work: (ask: Ask) => Promise<unknown>,
   version: Version,
