@@ -34,9 +34,7 @@ export function persistedSettings(
   const readOnly: Entries = { super_read_only: on };
   const kept = parse(before);
   // Newer servers also read format 1, and convert it at the next SET PERSIST.
-  const isFirst = kept === null
-    ? !has(version, "mysqld-auto.cnf format 2")
-    : kept["Version"] === 1;
+  const isFirst = kept === null ? !has(version, "mysqld-auto.cnf format 2") : kept["Version"] === 1;
   return JSON.stringify(
     isFirst ? firstForm(kept, skipStart, readOnly) : secondForm(kept, skipStart, readOnly),
   );

@@ -31,7 +31,9 @@ export async function runPreparation(parts: PreparingParts, facts: ServerFacts):
 async function warmUp(parts: PreparingParts, facts: ServerFacts): Promise<void> {
   const { runner, work, statementMs: deadlineMs } = parts;
   const queries = [shortPoll(facts), serverLocksQuery];
-  if (has(facts.version, "the applier's current transaction")) queries.push(partialTransactionQuery);
+  if (has(facts.version, "the applier's current transaction")) {
+    queries.push(partialTransactionQuery);
+  }
   const run = () => Promise.all(queries.map((sql) => work.query(sql, { deadlineMs })));
   try {
     await runner.guarded(work, { what: "warm up the failover queries", run });
