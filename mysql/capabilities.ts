@@ -1,6 +1,6 @@
 /**
- * What depends on the release of a server, in one table: which one brought it, which one took it away, and
- * where MySQL's documents or sources say so. Whoever needs one of these asks `has`, and compares no version.
+ * The features that depend on the MySQL version, with the releases that added and removed each and
+ * a reference. Other code calls `has` instead of comparing versions.
  */
 import { atLeast, type Version } from "./version.ts";
 
@@ -9,7 +9,7 @@ type Release = `${number}.${number}.${number}`;
 interface Span {
   /** The first release that has it. */
   readonly from: Release;
-  /** The first release that has it no more. */
+  /** The first release without it. */
   readonly until?: Release;
   readonly source: string;
 }
@@ -19,7 +19,7 @@ const first = "5.7.9";
 const gone = { from: first, until: "8.4.0", source: notes("8.4.0") } as const;
 
 const spans = {
-  "all that an agent needs": { from: first, source: "the oldest release of this table" },
+  "the minimum for xenon": { from: first, source: "the oldest release of this table" },
 
   // Statements, by their first words.
   "SHOW REPLICA STATUS": { from: "8.0.22", source: notes("8.0.22") },
@@ -40,17 +40,17 @@ const spans = {
   "RESET MASTER": gone,
   "SET PERSIST": { from: "8.0.11", source: "manual, Persisted System Variables" },
 
-  // Words within statements.
+  // Clauses and limits.
   "GET_SOURCE_PUBLIC_KEY": { from: "8.0.4", source: `${notes("8.0.4")}, as GET_MASTER_PUBLIC_KEY` },
   "RETAIN CURRENT PASSWORD": { from: "8.0.14", source: notes("8.0.14") },
-  "attributes of accounts": { from: "8.0.21", source: notes("8.0.21") },
+  "account attributes": { from: "8.0.21", source: notes("8.0.21") },
   "host names of 255 bytes": { from: "8.0.17", source: `${notes("8.0.17")}, HOSTNAME_LENGTH` },
   "tags in GTIDs": { from: "8.3.0", source: notes("8.3.0") },
 
   // Variables and options.
   "variables with replica and source": { from: "8.0.26", source: notes("8.0.26") },
   "the variable skip_slave_start": { from: "8.0.24", source: notes("8.0.24") },
-  "appliers that keep the order of commits by themselves": {
+  "ordered parallel apply by default": {
     from: "8.0.27",
     source: `${notes("8.0.27")}, default of replica_parallel_type`,
   },
@@ -58,12 +58,12 @@ const spans = {
   "the variable innodb_log_file_size": {
     from: first,
     until: "9.7.0",
-    source: "absent from --verbose --help of 9.7.4; earlier releases of 9 were not looked at",
+    source: "absent from --verbose --help of 9.7.4; earlier 9.x releases were not checked",
   },
   "the variable slave_parallel_type": {
     from: first,
     until: "9.7.0",
-    source: "absent from --verbose --help of 9.7.4; earlier releases of 9 were not looked at",
+    source: "absent from --verbose --help of 9.7.4; earlier 9.x releases were not checked",
   },
   "the variable transaction_read_only": { from: "5.7.20", source: notes("5.7.20") },
   "the variable performance_schema_show_processlist": {
@@ -82,23 +82,23 @@ const spans = {
     source: "manual, Installing Semisynchronous Replication",
   },
   "the plugin clone": { from: "8.0.17", source: notes("8.0.17") },
-  "mysql_native_password without being asked for": {
+  "mysql_native_password enabled by default": {
     from: first,
     until: "8.4.0",
     source: `${notes("8.4.0")}; the plugin is gone from 9.0.0 on`,
   },
-  "mysqld-auto.cnf of form 2": { from: "8.0.30", source: "sql/persisted_variable.cc" },
+  "mysqld-auto.cnf format 2": { from: "8.0.30", source: "sql/persisted_variable.cc" },
   "GTIDs in the undo log": { from: "8.0.17", source: "storage/innobase/clone/clone0repl.cc" },
 
   // Tables.
-  "tables of replication filters": {
+  "replication filter tables": {
     from: "8.0.11",
     source: "manual, The replication_applier_filters Table",
   },
   "the table data_lock_waits": { from: "8.0.1", source: notes("8.0.1") },
   "the table INNODB_LOCK_WAITS": { from: first, until: "8.0.1", source: notes("8.0.1") },
   "the table variables_info": { from: "8.0.11", source: "manual, The variables_info Table" },
-  "what an applier applies": {
+  "the applier's current transaction": {
     from: "8.0.0",
     source: "manual, The replication_applier_status_by_worker Table",
   },
@@ -111,7 +111,7 @@ const spans = {
     until: "8.0.11",
     source: "manual, INNODB_TABLESPACES",
   },
-  "the summary tables of errors": { from: "8.0.11", source: "manual, Error Summary Tables" },
+  "error summary tables": { from: "8.0.11", source: "manual, Error Summary Tables" },
   "the table log_status": { from: "8.0.11", source: "manual, The log_status Table" },
   "the table keyring_component_status": {
     from: "8.0.24",
@@ -127,9 +127,9 @@ export type Capability = keyof typeof spans;
 
 export const capabilities = Object.keys(spans) as readonly Capability[];
 
-/** Does a server of this version have it? */
-export function has(version: Version, word: Capability): boolean {
-  const { from, until }: Span = spans[word];
+/** Whether a server of this version has the capability. */
+export function has(version: Version, capability: Capability): boolean {
+  const { from, until }: Span = spans[capability];
   return isFrom(version, from) && (until === undefined || !isFrom(version, until));
 }
 

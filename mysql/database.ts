@@ -1,18 +1,17 @@
 /**
- * The MySQL beside an agent, as operations: look, freeze, promote, fence, follow and what a leader needs.
+ * The agent's operations on its local MySQL server: poll, stop the receiver, promote, demote,
+ * fence, replicate, and reconcile a primary.
  *
- * Decisions are the plans' (`plan*.ts`). Here they meet connections, deadlines and one another: all
- * changes go through one queue, a fence ends whatever is in it, and nothing given up is forgotten.
+ * The pure functions in `plans/` decide which statements to run, and `operations/` runs them. All
+ * changes go through the queue of `operations/executor.ts`; a fence aborts whatever is in it.
  */
 import { Administration } from "./accounts/administration.ts";
 import { AdoptingPrimary } from "./operations/adopt_primary.ts";
 import { AdoptingReplica } from "./operations/adopt_replica.ts";
 import { changeWaitCount, type WaitCountChange } from "./operations/wait_count.ts";
-import { Channel } from "./replication/channel.ts";
 import { CloneDonor, type CloneDonorParts } from "./operations/clone_donor.ts";
 import { demote, DemoteRequest } from "./operations/demote.ts";
 import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
-import { BinaryLogEnd } from "./binary_log/end.ts";
 import type {
   DatabaseSettings,
   FenceResult,
@@ -28,97 +27,94 @@ import { runFence } from "./operations/fence.ts";
 import { freezeOnce, type FreezeResult } from "./operations/freeze.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/logins.ts";
-import { killOrphanedSessions, killOtherAgents } from "./client/orphaned_sessions.ts";
+import { killOtherAgents } from "./client/orphaned_sessions.ts";
 import { throttleCommits } from "./plans/plan_throttle.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
 import { runPreparation } from "./operations/prepare.ts";
-import { missingPrivileges } from "./accounts/privileges.ts";
 import { EventScheduler } from "./operations/event_scheduler.ts";
 import { runPromotion } from "./operations/promote.ts";
 import { ReplicaAccounts } from "./accounts/replica_accounts.ts";
 import { Sessions } from "./client/sessions.ts";
 import { isReconciled, reconcile } from "./operations/reconcile.ts";
 import { replicasCanLogIn } from "./client/slow_logins.ts";
-import {
-  type CommitTimeout,
-  type RunnerOptions,
-  StatementRunner,
-} from "./operations/statement_runner.ts";
-import { sqlOf } from "./sql/sysvars.ts";
-import { isReadOnlyForClients, latePoll, pollServer } from "./facts/read_facts.ts";
+import type { CommitTimeout, StatementRunner } from "./operations/statement_runner.ts";
+import { latePoll } from "./facts/read_facts.ts";
 import { endOf, within } from "../lib/real_clock.ts";
 import { TemporaryAccounts, type TemporaryAccountsParts } from "./accounts/temporary_accounts.ts";
 import { commitNoop, raiseConnections } from "./operations/unblock_commits.ts";
-import { busy, settledRound, WorkQueue } from "./operations/work_queue.ts";
+import { busy } from "./operations/work_queue.ts";
+import { Executor } from "./operations/executor.ts";
+import { ReplicaReconciler } from "./operations/follow.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
-/** A marker of upkeep that is not acknowledged by then goes on waiting without the queue. */
-const upkeepMs = 1_000;
-/** Longer than it takes to switch semi-sync off and to begin following, as a leader does that handed over. */
+/** Enough for a demoted primary to turn semi-sync off and start replicating. */
 const finishMs = 3_000;
 
-/** The database port over real connections. */
+/** The agent's `Database` port over real connections. */
 export function createDatabase(settings: DatabaseSettings): MysqlDatabase {
   return new MysqlDatabase(settings);
 }
 
-/** One server, as its agent sees and changes it. */
 export class MysqlDatabase implements AsyncDisposable {
-  /** What an operator asks of this server besides the protocol. */
+  /** Operator commands outside the election protocol. */
   readonly administration: Administration;
-  /** What others need to copy this server. */
+  /** The donor side of a clone. */
   readonly cloning: CloneDonor;
-  /** New logins that prove what a failover needs: of others here, and of this agent everywhere. */
+  /** Temporary accounts and login probes, which verify the logins that a failover needs. */
   readonly trials: TemporaryAccounts;
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
-  readonly #channel: Channel;
+  readonly #replica: ReplicaReconciler;
   readonly #events: EventScheduler;
-  readonly #log: BinaryLogEnd;
-  readonly #queue = new WorkQueue();
+  readonly #executor: Executor;
   readonly #request = new DemoteRequest();
-  /** How many changes the queue had seen when these facts were read. */
-  readonly #readAt = new WeakMap<ServerFacts, number>();
-  #facts: ServerFacts | null = null;
-  /** The last look that was asked for. */
-  #told: ServerFacts | null = null;
-  #followerSysvars: string | null = null;
-  #brakes = false;
+  /** The last facts that `look` returned to the agent. */
+  #lastPoll: ServerFacts | null = null;
+  #throttled = false;
   #fencing: Promise<FenceResult> | null = null;
-  /** Aborted by the next fence, for what goes beside the queue. */
+  /** Aborted by the next fence; for work that bypasses the queue. */
   #unfenced = new AbortController();
 
   constructor(settings: DatabaseSettings) {
     this.#settings = settings;
     this.#sessions = new Sessions(settings);
-    this.#log = new BinaryLogEnd(this.#sessions);
+    this.#executor = new Executor(settings, this.#sessions);
     const limits = { connectMs: () => settings.connectMs, statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);
-    this.#channel = new Channel({ ...own, accounts: this.#accounts });
+    this.#replica = new ReplicaReconciler(settings, {
+      executor: this.#executor,
+      sessions: this.#sessions,
+      accounts: this.#accounts,
+    });
     this.#events = new EventScheduler(own);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
       ...own,
       unfenced: () => this.#unfenced.signal,
-      queued: (name, statements) => this.#change(name, {}, (runner) => runner.run(statements)),
-      facts: () => this.#lookOver("look"),
+      queued: (name, statements) =>
+        this.#executor.change(name, {}, (runner) => runner.run(statements)),
+      facts: () => this.#executor.readFacts("look"),
     };
     const { endpoint: { user: agentUser }, replication: { user: replicationUser } } = settings;
     this.administration = new Administration({ ...parts, agentUser, replicationUser });
     this.cloning = new CloneDonor(parts);
     const changed: TemporaryAccountsParts["changed"] = (name, work) =>
-      this.#change(name, {}, async (runner) => work(runner, await this.#lookOver("work")));
+      this.#executor.change(
+        name,
+        {},
+        async (runner) => work(runner, await this.#executor.readFacts("work")),
+      );
     this.trials = new TemporaryAccounts({ ...settings, ...parts, changed });
     const adopting = {
       ...parts,
       changed,
       accounts: this.#accounts,
       logins: this.logins,
-      facts: () => this.#lookOver("work"),
+      facts: () => this.#executor.readFacts("work"),
       follow: (following: Following, facts: ServerFacts) => this.follow(following, facts),
       leaderSysvars: () => settings.leaderSysvars,
     };
@@ -128,150 +124,129 @@ export class MysqlDatabase implements AsyncDisposable {
     };
   }
 
-  /** Reads all facts; about 4 ms on an idle server. Never rejects. */
+  /** Polls the server; about 4 ms when it is idle. Never rejects. */
   async look(deadlineMs: number): Promise<PollResult> {
     const late = () => latePoll(deadlineMs);
-    const parts = { sessions: this.#sessions, log: this.#log };
-    const looking = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
+    const parts = { sessions: this.#sessions, log: this.#executor.log };
+    const poll = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
     try {
-      const facts = await within(deadlineMs, this.#lookOver("look", deadlineMs), late);
-      this.#told = facts;
+      const facts = await within(deadlineMs, this.#executor.readFacts("look", deadlineMs), late);
+      this.#lastPoll = facts;
       this.#sessions.warm();
-      const stalled = this.#sessions.stalls.since(looking.begunAt);
+      const stalled = this.#sessions.stalls.since(poll.begunAt);
       const connection = await this.#sessions.get("look");
       const entering = await replicasCanLogIn(facts, connection, this.#settings.statementMs);
       return { kind: "seen", facts, stalled, replicasEnter: entering };
     } catch (error) {
-      return explainPollFailure(error, looking);
+      return explainPollFailure(error, poll);
     }
   }
 
-  /** Stops the receiver and gives the held set, read afterwards. An open server is fenced first. */
-  async freeze(wish: { readonly until: string; readonly untilMs: number }): Promise<string> {
-    const endsAt = this.#settings.now() + wish.untilMs;
-    const first = await this.#freezeOnce({ ...wish, endsAt });
+  /**
+   * Stops the receiver, then returns the executed plus retrieved GTID set. Fences a writable server
+   * first.
+   */
+  async freeze(request: { readonly until: string; readonly untilMs: number }): Promise<string> {
+    const endsAt = this.#settings.now() + request.untilMs;
+    const first = await this.#freezeOnce({ ...request, endsAt });
     if (first.kind === "held") return first.set;
     const fenced = await this.fence(this.#settings.fenceMs);
     if (fenced.kind === "mustKill") {
-      throw new Error(`Cannot freeze: ${first.because}; SQL cannot close it: ${fenced.because}`);
+      throw new Error(
+        `Cannot stop the receiver: ${first.because}; fencing by SQL failed: ${fenced.because}`,
+      );
     }
-    const second = await this.#freezeOnce({ ...wish, endsAt });
+    const second = await this.#freezeOnce({ ...request, endsAt });
     if (second.kind === "held") return second.set;
-    throw new Error(`Cannot freeze: ${second.because}`);
+    throw new Error(`Cannot stop the receiver: ${second.because}`);
   }
 
-  /** Opens the server for a term: the whole promotion, verified. */
-  async promote(wish: PromoteRequest, scope: Leadership): Promise<void> {
-    const patience: CommitTimeout = { kind: "unbounded", progress: wish.progress };
-    this.#followerSysvars = null;
+  /** Promotes the server to primary for a term, and verifies the result. */
+  async promote(request: PromoteRequest, scope: Leadership): Promise<void> {
+    const patience: CommitTimeout = { kind: "unbounded", progress: request.progress };
+    this.#replica.invalidateSysvars();
     this.#accounts.forget();
-    await this.#change("promote", { patience, scope }, async (runner) => {
+    await this.#executor.change("promote", { patience, scope }, async (runner) => {
       const work = await this.#sessions.get("work");
-      const run = () => this.#lookOver("work");
+      const run = () => this.#executor.readFacts("work");
       await runPromotion({
-        ...wish,
+        ...request,
         runner,
         work,
         spare: this.#sessions,
         goal: {
-          clusterUuid: wish.clusterUuid,
-          term: BigInt(wish.term),
-          k: wish.k,
+          clusterUuid: request.clusterUuid,
+          term: BigInt(request.term),
+          k: request.k,
           leaderSysvars: this.#settings.leaderSysvars,
           leaderSysvarsApplied: false,
-          staysClosed: wish.staysClosed ?? false,
-          replicationAccounts: this.#accounts.wanted(wish.replicas),
+          staysClosed: request.staysClosed ?? false,
+          replicationAccounts: this.#accounts.wanted(request.replicas),
           xaPending: 0,
         },
         accounts: this.#accounts,
-        look: () => runner.guarded(work, { what: "look at the server", run }),
+        look: () => runner.guarded(work, { what: "read the server status", run }),
         statementMs: this.#settings.statementMs,
       });
     });
   }
 
-  /** Closes the server at any price, within the deadline, or says that only SIGKILL can. */
+  /** Makes the server read-only within the deadline, or reports that it must be killed. */
   fence(deadlineMs: number): Promise<FenceResult> {
     this.#fencing ??= this.#fence(deadlineMs).finally(() => this.#fencing = null);
     return this.#fencing;
   }
 
-  /** Closes an open server for a switchover and gives its executed set; reopens it when it cannot. */
+  /**
+   * Demotes the primary for a switchover and returns `gtid_executed`. On failure it is writable
+   * again.
+   */
   async close(deadlineMs: number, scope: Leadership): Promise<string> {
     const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
     const work = (_: StatementRunner, signal: AbortSignal) =>
       demote({ ...scope, ...parts, signal });
-    return await this.#change("close", { scope }, work);
+    return await this.#executor.change("demote", { scope }, work);
   }
 
   /**
-   * Switches semi-sync off behind a planned close, while the candidate still reads here: its leaving wakes
-   * the thread for which that waits, and it may need this server's acknowledgements at once. Never rejects.
+   * Turns semi-sync off after a demotion, while the candidate is still connected. The statement
+   * waits for the ack receiver thread, which the candidate's disconnect wakes up, and the new
+   * primary may need this server's acknowledgements immediately. Never rejects.
    */
   async release(): Promise<void> {
     try {
-      await this.#change("release", {}, async (runner) => {
-        const facts = await this.#lookOver("work");
+      await this.#executor.change("turn semi-sync off", {}, async (runner) => {
+        const facts = await this.#executor.readFacts("work");
         const closed = facts.superReadOnly && facts.readOnly && facts.owned === "";
         if (closed) await runner.run(semiSync(facts, 0));
       });
     } catch {
-      // Nobody waits for it: whoever follows sees to it again.
+      // Best effort: `follow` turns it off in any case.
     }
   }
 
-  /** One round of following; nothing is sent when all is well. */
-  async follow(wish: Following, facts: ServerFacts): Promise<Round> {
-    const { followerSysvars } = this.#settings;
-    const sysvarsDue = wish.source !== null && this.#followerSysvars !== sqlOf(followerSysvars);
-    const fresh = this.#isFresh(facts);
-    const own = this.#accounts.nameOf(wish.replica);
-    const isOwn = wish.source === null || facts.replication?.sourceUser === own;
-    const isDone = () => this.#channel.plan(wish, facts, own).kind === "done";
-    if (!sysvarsDue && fresh && isOwn && isDone()) {
-      if (wish.source !== null) await this.#accounts.tryLogins(wish.replicas ?? [], facts);
-      return settledRound;
-    }
-    if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
-    const warnings: string[] = [];
-    const warn = (sentence: string) => void warnings.push(sentence);
-    return await this.#change("follow", { warn }, async (runner) => {
-      const seen = fresh ? facts : await this.#lookOver("work");
-      const user = isOwn || wish.mayShareAccount !== true
-        ? own
-        : await this.#accounts.login(wish.replica, seen);
-      const plan = this.#channel.plan(wish, seen, user);
-      if (plan.kind === "refuse") return { settled: false, because: plan.because };
-      if (sysvarsDue) {
-        await runner.run(followerSysvars.statements);
-        this.#followerSysvars = sqlOf(followerSysvars);
-      }
-      if (plan.kind === "run") {
-        await runner.run(plan.statements);
-        if (wish.source !== null) this.#channel.told(plan, { ...wish.source, user });
-      }
-      for (const sentence of warnings) this.#settings.warn?.(sentence);
-      return { settled: plan.kind === "done", because: warnings[0] ?? null };
-    });
+  /** Reconciles a replica once. Sends no statement if it is already configured correctly. */
+  follow(request: Following, facts: ServerFacts): Promise<Round> {
+    return this.#replica.follow(request, facts);
   }
 
   /**
-   * One round of a leader's upkeep: its settings, accounts, the forgotten source, lower markers. A server
-   * that goes on confirming commits that nobody else has is fenced.
+   * Reconciles the primary once: settings, replication accounts, stale source settings and missing
+   * term markers. Fences a server that keeps committing without acknowledgements.
    */
-  async settle(wish: PrimaryGoal, facts: ServerFacts): Promise<Round> {
-    const fresh = this.#isFresh(facts);
-    const known = this.#accounts.knows(wish.replicas);
-    if (known && fresh && isReconciled(facts, wish, this.#events)) return this.#events.round;
-    if (this.#queue.busyWith !== null) return busy(this.#queue.busyWith);
+  async settle(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+    const fresh = this.#executor.isFresh(facts);
+    const known = this.#accounts.knows(goal.replicas);
+    if (known && fresh && isReconciled(facts, goal, this.#events)) return this.#events.round;
+    if (this.#executor.queue.busyWith !== null) return busy(this.#executor.queue.busyWith);
     let because: string | null = null;
-    const warn = (sentence: string) => void (because = sentence);
-    const { mustClose, ...round } = await this.#change(
-      "settle",
+    const warn = (message: string) => void (because = message);
+    const { mustClose, ...round } = await this.#executor.change(
+      "reconcile",
       { warn },
       async (runner, signal) => {
-        const seen = fresh ? facts : await this.#lookOver("work");
-        const parts = { runner, signal, wish, accounts: this.#accounts, events: this.#events };
+        const seen = fresh ? facts : await this.#executor.readFacts("work");
+        const parts = { runner, signal, goal, accounts: this.#accounts, events: this.#events };
         return await reconcile(parts, seen);
       },
     );
@@ -280,145 +255,107 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /**
-   * Changes how many acknowledgements commits need and cuts off a replica, then proves it by a commit.
+   * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */
-  async arrange(wish: WaitCountChange, scope: Leadership): Promise<void> {
+  async arrange(request: WaitCountChange, scope: Leadership): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
-    await this.#change("arrange", { patience, scope }, async (runner) => {
-      const facts = await this.#lookOver("work");
+    await this.#executor.change("set the wait count", { patience, scope }, async (runner) => {
+      const facts = await this.#executor.readFacts("work");
       const work = await this.#sessions.get("work");
-      if (wish.cutOff !== null) this.#accounts.forget();
-      await changeWaitCount({ ...this.#settings, runner, work, facts }, wish);
+      if (request.cutOff !== null) this.#accounts.forget();
+      await changeWaitCount({ ...this.#settings, runner, work, facts }, request);
     });
   }
 
-  /** Slows commits down for a successor that is behind, or ends that. */
+  /** Turns commit throttling on or off. It lets a lagging switchover candidate catch up. */
   async brake(wanted: boolean, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
-    this.#brakes ||= wanted;
-    await this.#change("brake", {}, (runner) => runner.run(throttleCommits(facts, wanted)));
-    this.#brakes = wanted;
+    this.#throttled ||= wanted;
+    await this.#executor.change(
+      "throttle commits",
+      {},
+      (runner) => runner.run(throttleCommits(facts, wanted)),
+    );
+    this.#throttled = wanted;
   }
 
-  /** Ends other agents' work, and makes a server that does not lead ready; once for each of its runs. */
+  /**
+   * Kills sessions of earlier agents and prepares a replica for failover. Once per mysqld process.
+   */
   async prepare(leads = false): Promise<void> {
-    this.#followerSysvars = null;
+    this.#replica.invalidateSysvars();
     await this.#sessions.open();
-    await this.#change("prepare", {}, async (runner) => {
+    await this.#executor.change("prepare", {}, async (runner) => {
       await killOtherAgents(this.#sessions, this.#settings.statementMs);
-      if (leads) return await runner.run(persistReadOnly(await this.#lookOver("work")));
+      if (leads) return await runner.run(persistReadOnly(await this.#executor.readFacts("work")));
       await this.trials.sweep(runner);
-      const facts = await this.#lookOver("work");
+      const facts = await this.#executor.readFacts("work");
       const work = await this.#sessions.get("work");
       await runPreparation({ ...this.#settings, runner, work }, facts);
-      this.#channel.prepared();
+      this.#replica.prepared();
     });
   }
 
   /**
-   * Commits an empty transaction on a fresh connection. It goes beside the queue, because what it
-   * releases may be the very commit that the queue waits for.
+   * Commits an empty transaction on a new connection. It bypasses the queue, because the commit
+   * that it releases may be the one that blocks the queue.
    */
   nudge(deadlineMs: number): Promise<void> {
-    const runner = (signal: AbortSignal) => this.#runner({ signal });
-    const parts = { sessions: this.#sessions, log: this.#log, runner };
+    const runner = (signal: AbortSignal) => this.#executor.runner({ signal });
+    const parts = { sessions: this.#sessions, log: this.#executor.log, runner };
     return commitNoop({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
   }
 
-  /** Lets so many more connections in where all are taken, until the server's next start. */
+  /** Raises max_connections by `more` if the limit is reached. The change is not persisted. */
   makeRoom(more: number): Promise<number | null> {
     return raiseConnections(this.#sessions, { more, deadlineMs: this.#settings.statementMs });
   }
 
-  /** Lets what is under way come to its end: a server that is stopped during START REPLICA never ends. */
+  /** Waits for the queue to drain. A server that is shut down during START REPLICA hangs. */
   finish(): Promise<void> {
-    return endOf(this.#queue.run("finish", () => Promise.resolve()), finishMs);
+    return endOf(this.#executor.queue.run("finish", () => Promise.resolve()), finishMs);
   }
 
-  /** Has the server told to stop between two operations, and closes the connections that it would wait for. */
+  /**
+   * Calls `stop` between two operations, then closes the connections that would delay the shutdown.
+   */
   letGo(stop: () => Promise<void>): Promise<void> {
-    return this.#queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
+    return this.#executor.queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // An agent that handed over in order to end takes no further look.
-    const unbrake = async () => await this.brake(false, await this.#lookOver("look"));
-    if (this.#brakes) await endOf(unbrake(), finishMs);
+    // An agent that switches over in order to exit does not poll again, so throttling is removed
+    // here.
+    const unthrottle = async () => await this.brake(false, await this.#executor.readFacts("look"));
+    if (this.#throttled) await endOf(unthrottle(), finishMs);
     await this.finish();
-    this.#queue.pause(new Error("Cannot go on as the agent ends"));
+    this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));
     this.#sessions.abandonWork();
     await this.#sessions[Symbol.asyncDispose]();
   }
 
   async #fence(deadlineMs: number): Promise<FenceResult> {
-    const running = this.#queue.running;
+    const running = this.#executor.queue.running;
     this.#unfenced.abort();
     this.#unfenced = new AbortController();
-    this.#queue.pause(new Error("Cannot go on: the server is being fenced"));
+    this.#executor.queue.pause(new Error("Canceled because the server is being fenced"));
     if (running) this.#sessions.abandonWork();
     else this.#sessions.abandonFresh();
-    this.#followerSysvars = null;
+    this.#replica.invalidateSysvars();
     try {
       const { waiting = "released" } = this.#settings;
       const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
       return await runFence({ ...parts, waiting });
     } finally {
-      this.#queue.resume();
+      this.#executor.queue.resume();
     }
   }
 
-  #freezeOnce(wish: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
-    return this.#change("freeze", {}, async (runner) => {
+  #freezeOnce(request: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {
+    return this.#executor.change("stop the receiver", {}, async (runner) => {
       const work = await this.#sessions.get("work");
-      const base = this.#facts ?? await this.#lookOver("work");
-      const parts = { runner, work, log: this.#log, base, told: this.#told };
-      return await freezeOnce({ ...this.#settings, ...parts }, wish);
+      const base = this.#executor.lastFacts ?? await this.#executor.readFacts("work");
+      const parts = { runner, work, log: this.#executor.log, base, told: this.#lastPoll };
+      return await freezeOnce({ ...this.#settings, ...parts }, request);
     });
-  }
-
-  /** Runs an operation in the queue, after the end of all abandoned statements was seen. */
-  #change<T>(
-    name: string,
-    options: Partial<Pick<RunnerOptions, "patience" | "warn">> & { readonly scope?: Leadership },
-    operation: (runner: StatementRunner, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const { scope, ...rest } = options;
-    return this.#queue.run(name, async (queueSignal) => {
-      const signal = AbortSignal.any([queueSignal, ...scope === undefined ? [] : [scope.signal]]);
-      const entitled = scope === undefined ? {} : { entitled: scope.entitled };
-      await killOrphanedSessions(this.#sessions, this.#settings.statementMs);
-      await using runner = this.#runner({ ...rest, ...entitled, signal });
-      return await operation(runner, signal);
-    });
-  }
-
-  #runner(options: Partial<RunnerOptions> & { readonly signal: AbortSignal }): StatementRunner {
-    const { statementMs, timing, warn = () => {} } = this.#settings;
-    return new StatementRunner({
-      sessions: this.#sessions,
-      statementMs,
-      patience: { kind: "bounded", deadlineMs: upkeepMs },
-      warn,
-      ...(timing === undefined ? {} : { timing }),
-      ...options,
-    });
-  }
-
-  async #lookOver(name: "look" | "work", deadlineMs?: number): Promise<ServerFacts> {
-    const readAt = this.#queue.changes;
-    const connection = await this.#sessions.get(name, deadlineMs);
-    const from = { connection, log: this.#log, sessions: this.#sessions };
-    const read = await pollServer(from, deadlineMs ?? this.#settings.statementMs);
-    const seen = name === "look" && this.#queue.workedSince(readAt)
-      ? isReadOnlyForClients(read)
-      : read;
-    const facts = { ...seen, privileges: missingPrivileges(this.#sessions.grants, seen.version) };
-    this.#readAt.set(facts, readAt);
-    this.#facts = facts;
-    return facts;
-  }
-
-  /** Facts that were read before the last change may be refuted by it. */
-  #isFresh(facts: ServerFacts): boolean {
-    return this.#readAt.get(facts) === this.#queue.changes;
   }
 }

@@ -1,42 +1,37 @@
 /**
- * What one look at a server found, as one snapshot: the only thing that plans and decisions see.
+ * `ServerFacts`: the snapshot of a server that one poll produces, and the only input of the plans.
  *
- * `queries.ts` has the SQL texts, `readFacts` turns their rows, of which nothing is believed, into
- * `ServerFacts`. The four queries together take about 4 ms on an idle server.
+ * `queries.ts` has the SQL, and `decode.ts` decodes the rows. The four queries take
+ * about 4 ms together on an idle server.
  */
 
-import type { Dialect, SemiSyncNames } from "../sql/dialect.ts";
-import { dialectOf } from "../sql/dialect.ts";
+import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
 import { type GtidSet, parse, subtract, union } from "../gtid.ts";
-import { allPrivileges, type PrivilegeFacts } from "../accounts/privileges.ts";
-import {
-  flag,
-  flagOf,
-  integer,
-  integerOrNull,
-  type Row,
-  rowsOf,
-  text,
-  words,
-} from "../sql/rows.ts";
-import { parseVersion, type Version } from "../version.ts";
+import type { PrivilegeFacts } from "../accounts/privileges.ts";
+import type { Version } from "../version.ts";
 
-/** One look at a server. GTID sets are text as the server printed it, except `owned`. */
+/** GTID sets are in the server's own format, except `owned`. */
 export interface ServerFacts {
   readonly version: Version;
   readonly serverUuid: string;
   readonly serverId: number;
-  /** GTIDs that are committed; a commit that still waits for its acknowledgement is left out. */
+  /** `gtid_executed`. It excludes commits that are waiting for an acknowledgement. */
   readonly executed: string;
-  /** GTIDs that running sessions hold now, above all commits that wait for their acknowledgement. */
+  /**
+   * `gtid_owned`: GTIDs of running transactions, including commits that wait for an
+   * acknowledgement.
+   */
   readonly owned: string;
   /** GTIDs that the receiver wrote to the relay log; empty without replication. */
   readonly received: string;
   readonly purged: string;
-  /** Path of the files of the relay log, without their numbers; "" without one. */
+  /** `relay_log_basename`; "" if there is none. */
   readonly relayLogBase: string;
   readonly readOnly: boolean;
-  /** True also while a request for it still hangs: closed for certain only when readOnly is true too. */
+  /**
+   * Also true while the SET is pending. Writes are certainly blocked only if `readOnly` is true
+   * too.
+   */
   readonly superReadOnly: boolean;
   readonly offlineMode: boolean;
   readonly gtidMode: string;
@@ -45,37 +40,36 @@ export interface ServerFacts {
   readonly logReplicaUpdates: boolean;
   /** Names of the filters found, such as "Replicate_Do_DB"; empty when nothing is filtered. */
   readonly filters: readonly string[];
-  /** Channels other than the default one: replication from several sources, or group replication. */
+  /** Non-default channels: multi-source replication or Group Replication. */
   readonly otherChannels: readonly string[];
   readonly semiSyncSource: SemiSyncSourceFacts;
   readonly semiSyncReplica: SemiSyncReplicaFacts;
   readonly replication: ReplicationFacts | null;
   readonly durability: DurabilityFacts;
   readonly performanceSchema: boolean;
-  /** How many bytes of its connection attributes a session may show others. */
+  /** `performance_schema_session_connect_attrs_size`. */
   readonly connectAttributesBytes: number;
-  /** Without a slash at its end. */
+  /** `datadir` without a trailing slash. */
   readonly dataFolder: string;
   readonly lowerCaseTableNames: number;
-  /** What the server runs at each login of an ordinary account; "" for nothing. */
+  /** `init_connect`; "" if unset. */
   readonly initConnect: string;
   /** 1 for errors only, 2 with warnings, 3 with notes. */
   readonly logErrorVerbosity: number;
-  /** How long each group of commits waits before its sync. */
+  /** `binlog_group_commit_sync_delay`. */
   readonly commitDelayMicros: number;
   readonly privileges: PrivilegeFacts;
-  /** The end of the binary log, null when it is off or not known now. */
+  /** The binary log position; null if binary logging is off or the position is unknown. */
   readonly binlogEnd: { readonly file: string; readonly position: number } | null;
   /**
-   * While the server does not say that end, as something holds its binary log: how far that is written,
-   * in a text that is another one as soon as it moved. Null while nothing holds it, and where nobody can
-   * tell how far it is written.
+   * While the position query is blocked, a token that changes whenever the binary log grows. Null
+   * if it is not blocked or the files are inaccessible.
    */
   readonly binlogHeld: string | null;
   readonly uptimeSeconds: number;
-  /** When this run of the server began, in Unix seconds. */
+  /** When mysqld started, in Unix seconds. */
   readonly startedAt?: number;
-  /** Left out where nothing tracks the replication threads. */
+  /** Absent if the replication threads are not tracked. */
   readonly operator?: OperatorHolds;
 }
 
@@ -90,7 +84,7 @@ export interface OperatorHolds {
   readonly delaySeconds: number;
 }
 
-/** The source half of semi-synchronous replication; the settings are defaults when not installed. */
+/** Semi-sync on the source side. The settings are defaults if the plugin is not installed. */
 export interface SemiSyncSourceFacts {
   readonly installed: boolean;
   readonly words: SemiSyncNames;
@@ -104,10 +98,13 @@ export interface SemiSyncSourceFacts {
   readonly waitSessions: number;
 }
 
-/** The replica half. `status` says whether the running receiver acknowledges, `enabled` what the next one will do. */
+/**
+ * Semi-sync on the replica side. `status` applies to the running receiver, `enabled` to its next
+ * start.
+ */
 export interface SemiSyncReplicaFacts {
   readonly installed: boolean;
-  /** Whose names it has; left out where they are of the same kind as the source half's. */
+  /** The spelling of its variables; absent if it matches the source plugin's. */
   readonly words?: SemiSyncNames;
   readonly enabled: boolean;
   readonly status: boolean;
@@ -126,9 +123,9 @@ export interface ReplicationFacts {
   readonly receiverErrorNumber: number;
   readonly applierError: string;
   readonly applierErrorNumber: number;
-  /** What the worker said that stopped it, where there are several; "" otherwise. */
+  /** The error of the parallel worker that stopped the applier; otherwise "". */
   readonly workerError: string;
-  /** Null while the server does not know. */
+  /** Null if unknown. */
   readonly secondsBehind: number | null;
   /** The delay that SOURCE_DELAY asks for. */
   readonly delaySeconds: number;
@@ -140,39 +137,39 @@ export interface ReplicationFacts {
   readonly relaySourceLogFile: string;
   /** The file that the applier reads. */
   readonly relayLogFile: string;
-  /** The bytes of all files; 0 when the server did not find the one that the applier read. */
+  /** Relay_Log_Space; 0 if the server did not find the file that the applier was reading. */
   readonly relayLogSpace: number | null;
 }
 
-/** What was received and not applied. Of a transaction that came only in part nothing counts as received. */
+/** Received but unapplied transactions. A partially received one does not count. */
 export function unapplied({ received, executed }: ServerFacts): GtidSet {
   return subtract(parse(received), parse(executed));
 }
 
-/** The coordinator stopped because a worker was ended from outside; a start clears it. */
-const workerEnded = 1756;
+/** The coordinator stopped because a worker was killed. A start clears the error. */
+const workerKilled = 1756;
 
 /**
- * Did the applier stop with an error of its own? One without a number was stopped by somebody; one that
- * a promotion ended in the middle of a half-received transaction starts again as if nothing had been.
+ * Whether the applier stopped on an error. A manual stop has no error number, and an applier that a
+ * promotion killed in a partial transaction restarts normally.
  */
 export function applierHasFailed(replication: ReplicationFacts): boolean {
   const { applier, applierErrorNumber } = replication;
-  return applier === "stopped" && applierErrorNumber !== 0 && applierErrorNumber !== workerEnded;
+  return applier === "stopped" && applierErrorNumber !== 0 && applierErrorNumber !== workerKilled;
 }
 
 /**
- * Errors of an applier that may be gone later: no space left (1021, 1026, 1030, 1114), no memory (1037,
- * 1041), or a lock that a local session held (1205, 1213). Numbers of the server's error reference.
+ * Transient applier errors: no disk space (1021, 1026, 1030, 1114), no memory (1037, 1041), or a
+ * lock held by a local session (1205, 1213).
  */
-const passing: readonly number[] = [1021, 1026, 1030, 1037, 1041, 1114, 1205, 1213];
+const transientErrors: readonly number[] = [1021, 1026, 1030, 1037, 1041, 1114, 1205, 1213];
 
-/** Did the applier stop for want of something that may be there later? */
+/** Whether the applier stopped on a transient error. */
 export function applierMayResume(replication: ReplicationFacts): boolean {
-  return applierHasFailed(replication) && passing.includes(replication.applierErrorNumber);
+  return applierHasFailed(replication) && transientErrors.includes(replication.applierErrorNumber);
 }
 
-/** Settings that decide what a crash leaves. */
+/** Settings that determine what survives a crash. */
 export interface DurabilityFacts {
   readonly syncBinlog: number;
   readonly flushLogAtTrxCommit: number;
@@ -182,73 +179,7 @@ export interface DurabilityFacts {
   readonly skipReplicaStart: boolean | null;
 }
 
-/** Rows of one look as the driver gave them. A binary log query refused (1381, log off) counts as no rows. */
-export type FactRows = Readonly<
-  Record<"settings" | "semiSync" | "replication" | "binaryLog", unknown>
->;
-
-/**
- * Decodes one look.
- *
- * @throws {SyntaxError} when a row lacks what every managed server has, or a GTID set cannot be read.
- */
-export function readFacts(rows: FactRows): ServerFacts {
-  const settings = rowsOf(rows.settings)[0];
-  if (settings === undefined) throw new SyntaxError("Cannot read facts: no row of settings");
-  const version = versionOf(settings);
-  const names = new Map(
-    rowsOf(rows.semiSync).map((row) => [text(row, "name").toLowerCase(), text(row, "value")]),
-  );
-  const channels = rowsOf(rows.replication);
-  const channel = channels.find((row) => text(row, "Channel_Name", "") === "");
-  const binaryLog = rowsOf(rows.binaryLog)[0];
-  const uptimeSeconds = Number(names.get("uptime") ?? 0);
-  return {
-    version,
-    serverUuid: text(settings, "server_uuid").toLowerCase(),
-    serverId: integer(settings, "server_id"),
-    ...gtidsOf(settings, channel),
-    relayLogBase: text(settings, "relay_log_basename", ""),
-    readOnly: flag(settings, "read_only"),
-    superReadOnly: flag(settings, "super_read_only"),
-    offlineMode: flag(settings, "offline_mode"),
-    gtidMode: text(settings, "gtid_mode").toUpperCase(),
-    enforceGtidConsistency: text(settings, "enforce_gtid_consistency").toUpperCase(),
-    logBin: flag(settings, "log_bin"),
-    logReplicaUpdates: flag(settings, "log_replica_updates"),
-    filters: filtersOf(settings, channels, binaryLog),
-    otherChannels: channels.map((row) => text(row, "Channel_Name", "")).filter((name) =>
-      name !== ""
-    ),
-    ...semiSyncOf(version, names),
-    replication: channel === undefined ? null : replicationOf(dialectOf(version), channel),
-    durability: {
-      syncBinlog: integer(settings, "sync_binlog"),
-      flushLogAtTrxCommit: integer(settings, "innodb_flush_log_at_trx_commit"),
-      relayLogRecovery: flag(settings, "relay_log_recovery"),
-      syncRelayLog: integer(settings, "sync_relay_log"),
-      skipReplicaStart: settings["skip_replica_start"] === null
-        ? null
-        : flag(settings, "skip_replica_start"),
-    },
-    performanceSchema: flag(settings, "performance_schema"),
-    connectAttributesBytes: integer(settings, "performance_schema_session_connect_attrs_size"),
-    dataFolder: text(settings, "datadir").replace(/(?<=.)\/+$/, ""),
-    lowerCaseTableNames: integer(settings, "lower_case_table_names"),
-    initConnect: text(settings, "init_connect", "").trim(),
-    logErrorVerbosity: integer(settings, "log_error_verbosity"),
-    commitDelayMicros: integer(settings, "binlog_group_commit_sync_delay"),
-    privileges: allPrivileges,
-    binlogEnd: binaryLog === undefined || binaryLog["File"] === null
-      ? null
-      : { file: text(binaryLog, "File"), position: integer(binaryLog, "Position") },
-    binlogHeld: null,
-    uptimeSeconds,
-    ...names.has("now") ? { startedAt: Number(names.get("now")) - uptimeSeconds } : {},
-  };
-}
-
-/** Everything a server holds: executed joined with received. A leader's commits that wait are not in it. */
+/** The executed plus retrieved GTID set. It excludes a primary's waiting commits. */
 export function heldSet(facts: ServerFacts): GtidSet {
   return union(parse(facts.executed), parse(facts.received));
 }
@@ -260,114 +191,3 @@ export function dialectOfFacts(
   const { words } = facts.semiSyncSource;
   return dialectOf(facts.version, words, facts.semiSyncReplica.words ?? words);
 }
-
-function versionOf(settings: Row): Version {
-  const read = parseVersion(
-    `${text(settings, "version")} ${text(settings, "version_comment", "")}`,
-  );
-  if (!read.ok) throw new SyntaxError(`Cannot manage server: ${read.because}`);
-  return { ...read.version, text: text(settings, "version") };
-}
-
-function gtidsOf(settings: Row, channel: Row | undefined) {
-  const sets = {
-    executed: text(settings, "gtid_executed"),
-    owned: ownedOf(text(settings, "gtid_owned")),
-    purged: text(settings, "gtid_purged"),
-    received: channel === undefined ? "" : text(channel, "Retrieved_Gtid_Set", ""),
-  };
-  for (const set of Object.values(sets)) parse(set);
-  return sets;
-}
-
-/**
- * Reads `@@gtid_owned`: `uuid:5#11:6#12`, where #11 is the session. The server sets nothing between one
- * source and the next, so that the number of a session runs into the UUID that follows it.
- */
-export function ownedOf(printed: string): string {
-  const uuidBegins = /(?<=.)(?=[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:)/gi;
-  return printed.replaceAll(/[\s,]+/g, "").replaceAll(uuidBegins, ",").replaceAll(/(?:#\d+)+/g, "");
-}
-
-const filterColumns = [
-  "Replicate_Do_DB",
-  "Replicate_Ignore_DB",
-  "Replicate_Do_Table",
-  "Replicate_Ignore_Table",
-  "Replicate_Wild_Do_Table",
-  "Replicate_Wild_Ignore_Table",
-  "Replicate_Rewrite_DB",
-] as const;
-
-function filtersOf(settings: Row, channels: readonly Row[], binaryLog: Row | undefined): string[] {
-  const found = filterColumns.filter((name) => channels.some((row) => text(row, name, "") !== ""));
-  const logged = ["Binlog_Do_DB", "Binlog_Ignore_DB"].filter((name) =>
-    binaryLog !== undefined && text(binaryLog, name, "") !== ""
-  );
-  const hidden = found.length === 0 && integer(settings, "filter_count") > 0;
-  return [...found, ...logged, ...(hidden ? ["replication filter"] : [])];
-}
-
-function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
-  const has = (word: string) => names.has(`rpl_semi_sync_${word}_enabled`);
-  const wordsOf = (older: string, newer: string): SemiSyncNames | undefined =>
-    has(older) ? "master" : has(newer) ? "source" : undefined;
-  const ofSource = wordsOf("master", "source");
-  const ofReplica = wordsOf("slave", "replica");
-  const dialect = dialectOf(version, ofSource ?? ofReplica, ofReplica ?? ofSource);
-  const source = dialect.semiSyncSource;
-  const replica = dialect.semiSyncReplica;
-  const value = (name: string) => names.get(name.toLowerCase()) ?? "";
-  return {
-    semiSyncSource: {
-      installed: names.has(source.enabled),
-      words: dialect.semiSyncWords,
-      enabled: flagOf(value(source.enabled)),
-      waitForCount: Number(value(source.waitCount) || 1),
-      timeoutMs: Number(value(source.timeout) || 10_000),
-      waitNoReplica: flagOf(value(source.waitNoReplica)),
-      waitPoint: value(source.waitPoint) || "AFTER_SYNC",
-      status: flagOf(value(source.status)),
-      clients: Number(value(source.clients) || 0),
-      waitSessions: Number(value(source.waitSessions) || 0),
-    },
-    semiSyncReplica: {
-      installed: names.has(replica.enabled),
-      ...(ofReplica === undefined || ofReplica === dialect.semiSyncWords
-        ? {}
-        : { words: ofReplica }),
-      enabled: flagOf(value(replica.enabled)),
-      status: flagOf(value(replica.status)),
-    },
-  };
-}
-
-function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
-  const columns = dialect.columns;
-  const until = text(row, "Until_Condition", "None");
-  return {
-    sourceHost: text(row, columns.sourceHost),
-    sourcePort: integer(row, columns.sourcePort),
-    sourceUser: text(row, columns.sourceUser, ""),
-    sourceUuid: text(row, columns.sourceUuid, "").toLowerCase(),
-    receiver: words(row, columns.receiverRunning, receiverWords),
-    applier: words(row, columns.applierRunning, applierWords),
-    receiverError: text(row, "Last_IO_Error", ""),
-    receiverErrorNumber: integerOrNull(row, "Last_IO_Errno") ?? 0,
-    applierError: text(row, "Last_SQL_Error", ""),
-    applierErrorNumber: integerOrNull(row, "Last_SQL_Errno") ?? 0,
-    workerError: "",
-    secondsBehind: integerOrNull(row, columns.secondsBehind),
-    delaySeconds: integerOrNull(row, "SQL_Delay") ?? 0,
-    ...until === "None" ? {} : { until },
-    autoPosition: flag(row, "Auto_Position"),
-    sourceLogFile: text(row, columns.sourceLogFile, ""),
-    readSourceLogPosition: integerOrNull(row, columns.readSourceLogPosition) ?? 0,
-    relaySourceLogFile: text(row, columns.relaySourceLogFile, ""),
-    relayLogFile: text(row, "Relay_Log_File", ""),
-    relayLogSpace: integerOrNull(row, "Relay_Log_Space"),
-  };
-}
-
-const receiverWords = { yes: "running", connecting: "connecting", no: "stopped" } as const;
-const applierWords = { yes: "running", no: "stopped" } as const;
