@@ -1,6 +1,7 @@
 /**
- * Stories about the node `a`, as text: a command, below it what came of it, at the end of a block the state.
- * Run with REWRITE=1 they print what the core does now; read the difference before you keep it.
+ * Scenarios for node `a`, as text: each command is followed by its effects, and each block ends
+ * with the state. With REWRITE=1 they are regenerated from the core; review the diff before keeping
+ * it.
  *
  *     leading 3040 members=a,b,c term=2 held=m1
  *     = leader ...
@@ -9,8 +10,8 @@
  *       arrange ...
  *     = leader ...
  *
- * A story begins in the state that it is about: `start` is the first moment of an agent, `started` has closed and
- * seen its server, and `leading` was elected by `by=b` and is open for writes.
+ * The first command sets the initial state: `start` is a new agent process, `started` has fenced
+ * and polled its server, and `leading` was elected with the vote of `by=b` and is writable.
  */
 import { describeEffect, describeState } from "../raft/describe.ts";
 import type { Effect } from "../raft/effect.ts";
@@ -40,14 +41,14 @@ interface Told {
   readonly effects: readonly Effect[];
 }
 
-/** The same story with its effects and states replaced by what the core does. */
+/** The same scenario with the effects and states that the core produces. */
 export function retell(story: string): string {
   let node: Node | null = null;
   const told: string[] = [];
   for (const block of story.trim().split(/\n\n+/)) {
     const lines: string[] = [];
     for (const line of block.split("\n")) {
-      // What was told before is told anew.
+      // Earlier output is regenerated.
       if (line.startsWith("= ") || line.startsWith(indent)) continue;
       lines.push(line);
       if (line.startsWith("#")) continue;
@@ -61,7 +62,7 @@ export function retell(story: string): string {
   return `${told.join("\n\n")}\n`;
 }
 
-/** Runs one command. Of an opening only the state that it leads to is told. */
+/** Runs one command. For the first command, only the resulting state is printed. */
 function tell(node: Node | null, command: string): Told {
   const words = readWords(command);
   if (node !== null) {
@@ -85,7 +86,7 @@ function tell(node: Node | null, command: string): Told {
   return { node: opened, effects: [] };
 }
 
-/** The commands that lead to the state that a story begins with. */
+/** The commands that produce a scenario's initial state. */
 function opening({ name, at, given }: Words): readonly string[] {
   const { held = "", by = "b", term = "1", ...rest } = Object.fromEntries(given);
   const others = Object.entries(rest).map(([key, value]) => `${key}=${value}`).join(" ");

@@ -1,4 +1,4 @@
-/** The commands of a story, each one event for the node that it tells about. */
+/** Parses scenario commands. Each one is an event for the node under test. */
 import type { Event, MemberChange } from "../raft/event.ts";
 import type { Message, PauseNotice } from "../raft/message.ts";
 import type { Policy } from "../raft/priority.ts";
@@ -14,7 +14,7 @@ import type {
   Source,
 } from "../raft/types.ts";
 
-/** The words of one command line: `heartbeat 900 from=b term=2`. */
+/** The arguments of one command line: `heartbeat 900 from=b term=2`. */
 export interface Words {
   readonly name: string;
   readonly at: number;
@@ -32,7 +32,7 @@ export function readWords(line: string): Words {
   return { name, at: Number(at ?? 0), given: new Map(pairs) };
 }
 
-/** The event of a command, seen from `state`. Throws a RangeError for a word that is not known. */
+/** The event of a command in `state`. Throws a RangeError for an unknown command. */
 export function toEvent(words: Words, state: State): Event {
   const { name, at } = words;
   const op = number(words, "op", state.op);
@@ -88,7 +88,9 @@ export function toEvent(words: Words, state: State): Event {
   }
 }
 
-/** `a,b,c:witness` becomes a member list of epoch 1 (or `epoch=`); `former=b,c` were given up for it. */
+/**
+ * `a,b,c:witness` becomes a member list of epoch 1 (or `epoch=`). `former=b,c` lists evicted nodes.
+ */
 export function members(words: Words): Membership {
   const list = text(words, "members", "a,b,c").split(",").map((entry) => {
     const [name = "", kind = "voter"] = entry.split(":");
@@ -146,7 +148,7 @@ function run(words: Words): Incarnation {
   return { boot: text(words, "boot", "1"), process: text(words, "run", "1") };
 }
 
-/** What is left out of a `server` command stays as the node saw it last. */
+/** Fields omitted from a `server` command keep their last values. */
 function view(words: Words, state: State): ServerView {
   const from = words.given.get("receiving");
   const forgets = words.given.has("forgets") ? "relay_log_recovery is ON" : null;
@@ -180,7 +182,7 @@ function view(words: Words, state: State): ServerView {
   };
 }
 
-/** `relay=name/3`: the file that is applied. */
+/** `relay=name/3`: the file being applied. */
 function relayLog(words: Words): ServerView["relayLog"] {
   const [name = "", file = "1"] = text(words, "relay", "").split("/");
   return name === "" ? null : { name, file: Number(file) };
@@ -252,7 +254,7 @@ function toMessage(words: Words, state: State): Message {
   }
 }
 
-/** `pause=2/5000`: the second word, and it is to last another 5000 ms. */
+/** `pause=2/5000`: pause number 2, with 5000 ms left. */
 function pauseWord(words: Words): { readonly pause?: PauseNotice } {
   const [number, leftMs] = text(words, "pause", "").split("/").map(Number);
   return number && leftMs !== undefined ? { pause: { number, leftMs, reason: "" } } : {};
@@ -265,7 +267,7 @@ function policyWord(words: Words): Policy {
   };
 }
 
-/** A step of a founding: `founding=u1 members=a,b,c`. */
+/** A bootstrap step: `founding=u1 members=a,b,c`. */
 function foundingStep(words: Words): Message {
   const cluster = text(words, "founding", "u1");
   const list = { ...members(words), cluster };
@@ -290,7 +292,7 @@ function foundingStep(words: Words): Message {
   }
 }
 
-/** With the word "vote", the old leader's vote for the next term travels along. */
+/** With the flag "vote", the grant includes the old leader's vote for the next term. */
 function consent(
   words: Words,
   told: { readonly term: number; readonly held: Position },
@@ -311,7 +313,7 @@ function consent(
   return { kind: "consent", term, until, vote: given ? vote : null, released: given };
 }
 
-/** The list that a voter sends along, where the story names one. */
+/** The list in a voter's reply, if the scenario names one. */
 function listOf(words: Words): Membership | null {
   return words.given.has("members") ? members(words) : null;
 }

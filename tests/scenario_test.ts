@@ -7,7 +7,7 @@ const names = [...Deno.readDirSync(folder)].map((entry) => entry.name).filter((n
 ).sort();
 
 for (const name of names) {
-  Deno.test(`the story ${name} still goes as it is told`, () => {
+  Deno.test(`scenario ${name} matches the core's behavior`, () => {
     const path = new URL(name, folder);
     const story = Deno.readTextFileSync(path);
     const now = retell(story);
@@ -16,6 +16,6 @@ for (const name of names) {
   });
 }
 
-Deno.test("a story with a word that is not known is refused", () => {
+Deno.test("a scenario with an unknown command is refused", () => {
   assert.throws(() => retell("start\n\ndance 100\n"), /dance/);
 });

@@ -229,7 +229,7 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     const log = await Deno.readTextFile(leader.sandbox.errorLog);
     assert.doesNotMatch(log, /Forced shutdown/, "nobody was told a commit that nobody else has");
     await restartAgent(leader);
-    await settled(leader, ({ sentence }) => /an operator stopped MySQL: "xenon my/.test(sentence));
+    await settled(leader, ({ sentence }) => /an operator stopped MySQL: start it/.test(sentence));
     assert.equal(await leader.serverProcess(), null);
     const held = await lab.nodes.find((node) => node !== leader)?.status();
     assert.equal(held?.mysqld.monitor, "ON");

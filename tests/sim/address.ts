@@ -1,29 +1,28 @@
 /**
- * The virtual address of one host, as the kernel has it: with a lifetime that only a command can
- * lengthen. And the commands: each takes a moment, one that was sent lands also when its agent is dead,
- * and a freeze may hold it up together with its agent.
+ * The kernel's view of one host's virtual IP, whose lifetime only a command can renew. Commands
+ * take time, complete even if their agent has died, and can be delayed by a freeze of the agent.
  */
 import { kernelLateMs } from "../../agent/vip/vip.ts";
 import type { Clock } from "./clock.ts";
 import type { Random } from "./random.ts";
 
-/** A command on its way. */
+/** A running command. */
 export interface AddressCommand {
   killed: boolean;
   landsAt: number;
-  /** A freeze held it up, and no kill ended it: it may bring an address back that nobody wants. */
+  /** A freeze delayed it and it survived the kill, so it may bring back an unwanted address. */
   late: boolean;
-  /** Its agent died meanwhile: nobody learns how it ended. */
+  /** Its agent has died, so its result is never seen. */
   orphaned: boolean;
 }
 
-/** How long the address of a host may stay beside that of a successor, as safety.md says. */
+/** How long a host may keep the address after a successor has taken it. */
 export interface Excuse {
-  /** The age of the word on which it was renewed, and the time of the command. */
+  /** The age of the confirmation behind the last renewal, plus the command's duration. */
   readonly ms: number;
-  /** Brought back by a command that a freeze held up: until the agent sees it, for a lease at most. */
+  /** A delayed command restored it. It stays until the agent notices, for at most one lease. */
   readonly late: boolean;
-  /** Nobody learned of that: it stays for the whole lease. */
+  /** The agent never noticed, so it stays for the whole lease. */
   readonly orphaned: boolean;
 }
 
@@ -34,9 +33,9 @@ export class HostAddress {
   readonly index: number;
   readonly #clock: Clock;
   readonly #dice: Random;
-  /** Told whenever a command has added the address or lengthened its life. */
+  /** Called whenever a command has added or renewed the address. */
   onLanded: (host: HostAddress) => void = () => {};
-  /** When the kernel removes it by itself. */
+  /** When the lease expires. */
   #until = -Infinity;
   #excuse: Excuse = { ms: 0, late: false, orphaned: false };
   #command: AddressCommand | null = null;
@@ -51,7 +50,7 @@ export class HostAddress {
     return this.#clock.now < this.#until;
   }
 
-  /** How long it stays from now on unless somebody does something. */
+  /** The remaining lifetime. */
   get leftMs(): number {
     return Math.max(0, this.#until - this.#clock.now);
   }
@@ -64,7 +63,9 @@ export class HostAddress {
     return this.#command !== null;
   }
 
-  /** `ip address replace`: `wordAgeMs` is how old the word of the majority is that it was sent on. */
+  /**
+   * `ip address replace`. `wordAgeMs` is the age of the quorum confirmation that it is based on.
+   */
   replace(
     how: { readonly leaseMs: number; readonly wordAgeMs: number },
     returned: () => void,
@@ -91,26 +92,26 @@ export class HostAddress {
     this.#clock.after(command.landsAt - now, land);
   }
 
-  /** A freeze of the agent holds its command up as well, and a little longer, or it does not. */
+  /** A freeze of the agent may also delay its command, slightly beyond the freeze. */
   freeze(forMs: number): void {
     if (this.#command === null || this.#dice.chance(0.3)) return;
     this.#command.landsAt += forMs + this.#dice.between(0, stuckMsMax);
     this.#command.late = true;
   }
 
-  /** The agent died; its command goes on. */
+  /** The agent died; its command keeps running. */
   orphan(): void {
     if (this.#command !== null) this.#command.orphaned = true;
   }
 
-  /** The host lost its power. */
+  /** The host lost power. */
   powerOff(): void {
     if (this.#command !== null) this.#command.killed = true;
     this.#command = null;
     this.#until = -Infinity;
   }
 
-  /** Removes the address. The command on its way is killed, unless it is stuck. */
+  /** Removes the address and kills the running command, unless that is stuck. */
   remove(): void {
     if (this.#command?.late === false) {
       this.#command.killed = true;

@@ -1,7 +1,7 @@
 /**
- * What one life of an agent does about the virtual address: takes it as a winner, renews it on the word
- * of a majority, gives it up. The decisions are the real ones of `agent/vip/vip.ts`. There is no probe for
- * a duplicate here: a network that hides the old leader would hide its answer too.
+ * One agent process's handling of the virtual IP: take, renew and release. It uses the real rules
+ * of `agent/vip/vip.ts`. There is no conflict probe, because a partition that hides the old leader
+ * would hide its reply too.
  */
 import {
   addressLifeMs,
@@ -22,7 +22,7 @@ import type { Flaws } from "./flaws.ts";
 const freshEveryMs = 10;
 
 export interface KeptBy {
-  /** The agent may lead on, so that the address is left as it is. */
+  /** The agent may resume its leadership, so the address is kept. */
   readonly stays: boolean;
   readonly config: Config;
   readonly flaws: Flaws;
@@ -31,22 +31,22 @@ export interface KeptBy {
   /** The agent's own clock. */
   readonly now: () => number;
   readonly state: () => State | null;
-  /** Tells the faults that a command was sent. */
+  /** Notifies the fault injector that a command was sent. */
   readonly sent: () => void;
-  /** Later, in this life of the agent; a frozen one does it when it goes on. */
+  /** Schedules work in this agent process. A frozen agent runs it when it resumes. */
   readonly later: (afterMs: number, action: () => void) => void;
 }
 
 export class AddressKeeper {
   readonly #agent: KeptBy;
-  /** Counts takings and droppings, so that a late one knows that it is no longer meant. */
+  /** Incremented by each take and drop, so that a late one can detect that it was superseded. */
   #turn = 0;
   #wanted = false;
   #freeAt = Infinity;
   #waitsLong = false;
   #renewedFor = -Infinity;
   #renewedAt = -Infinity;
-  /** Commands that have ended and of which this agent does not know yet. */
+  /** Finished commands whose results the agent has not seen yet. */
   #unseen = 0;
 
   constructor(agent: KeptBy) {
@@ -58,17 +58,17 @@ export class AddressKeeper {
     return this.#unseen > 0;
   }
 
-  /** The address that the last life left is renewed from now on. */
+  /** Resumes renewing the address that the previous process left. */
   leadOn(): void {
     this.#turn++;
     this.#wanted = true;
   }
 
-  /** Won: the wait for the old leader's address runs beside the opening. */
+  /** After an election: waits for the old leader's lease in parallel with the promotion. */
   take(promotion: Promotion): void {
     const { flaws, addressMs, now, config } = this.#agent;
     this.#turn++;
-    // After a pause the address lives so long that only the probe finds it, which is missing here.
+    // After a pause the lease is so long that only the probe would find it, and the model has none.
     const waits = config.knowsAddress || promotion.sincePauseMs !== null;
     const atOnce = flaws.addressTakenAtOnce || !waits;
     const waitMs = atOnce ? 0 : waitBeforeAddMs(promotion, addressMs);
@@ -77,20 +77,20 @@ export class AddressKeeper {
   }
 
   /**
-   * A promotion ends with the address; only after a pause that takes so long that it matters here, or where the next
+   * A promotion ends with the virtual IP. That matters here only after a pause, or if the next
    * leader is told that the address is free.
    */
   get openAfterMs(): number {
     return this.#waitsLong ? Math.max(0, this.#freeAt - this.#agent.now()) : 0;
   }
 
-  /** The server is open: the address is added once it is free. */
+  /** The server is writable: adds the address once it is free. */
   opened(): void {
     const turn = this.#turn;
     this.#agent.later(Math.max(0, this.#freeAt - this.#agent.now()), () => this.#addWhenSure(turn));
   }
 
-  /** After every step of a leader. */
+  /** Called after every step of a leader. */
   renew(): void {
     const { flaws, now, host } = this.#agent;
     const underWay = host.commandUnderWay;
@@ -107,7 +107,7 @@ export class AddressKeeper {
     if (due) this.#replace();
   }
 
-  /** Gives the address up, and is sure that it is gone. */
+  /** Releases the address and verifies that it is gone. */
   drop(): void {
     this.#turn++;
     if (this.#agent.flaws.addressKept) return;

@@ -1,6 +1,6 @@
 /**
- * One agent: feeds events to the core one at a time and interprets its effects in order. Writing to
- * disk takes time; whatever stands behind a `persist` waits for it, and a crash may come in between.
+ * A simulated agent: feeds events to the core one at a time and executes its effects in order. Disk
+ * writes take time, effects after a `persist` wait for it, and a crash can come in between.
  */
 import type { Effect, Following } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
@@ -39,11 +39,11 @@ export class SimAgent {
   readonly #world: Surroundings;
   disk: Durable;
   state: State | null = null;
-  /** Counts the lives of the agent; 0 before the first. */
+  /** Number of the agent's current process; 0 before the first. */
   run = 0;
   alive = false;
   pausedUntil = 0;
-  /** How long a durable write takes at most. */
+  /** The maximum duration of a durable write. */
   diskMs = 2;
   readonly #askers = new Askers();
   #effects: Effect[] = [];
@@ -54,9 +54,9 @@ export class SimAgent {
   #tickAt = Infinity;
   readonly #watch: Watch;
   #keeper: AddressKeeper | null = null;
-  /** When the present life began. */
+  /** When the current process started. */
   startedAt = -Infinity;
-  /** The term that this agent opened its server for, until the fence. */
+  /** The term for which this agent promoted its server, until the fence. */
   #leads: number | null = null;
   readonly #clockOffset: number;
 
@@ -75,7 +75,7 @@ export class SimAgent {
     });
   }
 
-  /** Begins a new life with what is on disk. */
+  /** Starts a new process from the state on disk. */
   boot(): void {
     const { clock, core, config, dice } = this.#world;
     this.run++;
@@ -87,14 +87,14 @@ export class SimAgent {
     this.#work = new Work(clock, {
       ended: (op, outcome) => this.#ended(op, outcome),
       failed: (op, because) => {
-        // Later, because a fence ends other work while the core's effects are being performed.
+        // Deferred, because a fence aborts other work while the core's effects are running.
         if (op === null) return;
         clock.after(0, () => this.run === run && this.happens({ kind: "opFailed", op, because }));
       },
       frozenForMs: () => Math.max(0, this.pausedUntil - clock.now),
     });
     this.#note(() => "agent starts");
-    // What an earlier life sent is ended and seen gone before anything else is sent.
+    // Kill the previous process's statements before sending any.
     this.#work.add({ scope: "plain", op: null, begin: () => endLeft(this.#world.site.server) });
     const seed = 1 + dice.below(2 ** 31);
     const from = { at: this.localNow(), date: this.localNow() + dayMs, seed };
@@ -103,7 +103,7 @@ export class SimAgent {
     this.#look(run);
   }
 
-  /** Looks at the server now and then; the core hears of it when it changed. */
+  /** Polls the server periodically and reports changes to the core. */
   #look(run: number): void {
     if (this.run !== run) return;
     this.lookNow();
@@ -149,7 +149,7 @@ export class SimAgent {
     return this.#world.clock.now + this.#clockOffset;
   }
 
-  /** Something happened; a frozen agent hears of it when it goes on. */
+  /** Queues an event. A frozen agent handles it when it resumes. */
   happens(happening: Happening): void {
     if (!this.alive || this.state === null) return;
     const { clock, core, config, dice } = this.#world;
@@ -166,7 +166,7 @@ export class SimAgent {
     this.#adopt(state, effects);
   }
 
-  /** A message of another agent, or of a founding; the answer is spoken to whoever waits for it. */
+  /** Delivers a message from another agent or a bootstrap, and routes the reply to its sender. */
   hears(
     envelope: Envelope,
     answer = (message: Message) => this.#say(envelope.from, message),
@@ -304,7 +304,7 @@ export class SimAgent {
     }
   }
 
-  /** Does the dead server stay down for now? What may be taken back goes before the start that is due. */
+  /** Whether the stopped server must stay down for now. Any rewind runs before the start. */
   holdsStart(deadMs: number): boolean {
     if (this.state === null || this.#world.clock.now < this.pausedUntil) return false;
     return this.#takingBack.holdsStart(this.#world, { agent: this, state: this.state, deadMs });
@@ -327,7 +327,7 @@ export class SimAgent {
     if (op === null || outcome === null) return;
     const laterMs = outcome.kind === "promoted" ? this.#keeper?.openAfterMs ?? 0 : 0;
     if (laterMs > 0) return this.#later(laterMs, () => this.#ended(op, outcome));
-    // "Fenced" and "closed" say that the address is gone as well.
+    // The "fenced" and "closed" events also promise that the address is gone.
     if (outcome.kind === "fenced" || outcome.kind === "closed") this.#keeper?.drop();
     this.happens({ ...outcome, op } as Happening);
     if (outcome.kind === "frozen") this.#world.hook("frozen", this.index);
@@ -339,7 +339,7 @@ export class SimAgent {
     }
   }
 
-  /** Leads, or is only just closing, or has not seen yet what a late command did. */
+  /** The agent leads, is still fencing, or has not yet seen the result of a late command. */
   get mayHoldAddress(): boolean {
     const role = this.state?.role;
     return role === "leader" || role === "fencing" || this.#keeper?.unseen === true;
@@ -353,7 +353,7 @@ export class SimAgent {
     return this.#world.config;
   }
 
-  /** In this life; a frozen agent does it when it goes on. */
+  /** Schedules work in this process. A frozen agent runs it when it resumes. */
   #later(afterMs: number, action: () => void): void {
     const { run } = this;
     const { clock } = this.#world;

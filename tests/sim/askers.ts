@@ -1,4 +1,4 @@
-/** Requests that the core of an agent may still answer. */
+/** Requests that are waiting for a reply from an agent's core. */
 import type { Message } from "../../raft/message.ts";
 
 const waitingMax = 200;
@@ -7,7 +7,7 @@ export class Askers {
   readonly #waiting = new Map<number, (answer: Message) => void>();
   #request = 0;
 
-  /** The number under which the answer comes. */
+  /** Returns the request number. */
   add(answer: (message: Message) => void): number {
     if (this.#waiting.size >= waitingMax) this.#waiting.clear();
     this.#waiting.set(++this.#request, answer);

@@ -1,4 +1,6 @@
-/** A question of one agent to another on an operator's behalf, with its answer, over the network of the model. */
+/**
+ * A request and its reply between two agents on an operator's behalf, over the simulated network.
+ */
 import type { Message } from "../../raft/message.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
@@ -13,15 +15,15 @@ export interface AskingWorld {
 }
 
 export interface Asked {
-  /** The node on which the operator is. */
+  /** The operator's node. */
   readonly at: number;
   readonly to: number;
-  /** Null in a founding. */
+  /** Null during a bootstrap. */
   readonly cluster: string | null;
   readonly message: Message;
 }
 
-/** The answer may come more than once, or never. */
+/** The reply may arrive more than once, or never. */
 export function ask(
   { clock, network, agents }: AskingWorld,
   { at, to, cluster, message }: Asked,
@@ -31,7 +33,7 @@ export function ask(
   const { member } = own.disk;
   const [from, target] = [at, to].map((index) => nameOf(index) as NodeId) as [NodeId, NodeId];
   const envelope = { cluster, from, member, to: target, message };
-  // An agent asks itself without a network.
+  // A request to the same agent bypasses the network.
   if (to === at) return own.hears(envelope, hear);
   for (const delayMs of network.arrivals(at, to)) {
     clock.after(delayMs, () =>

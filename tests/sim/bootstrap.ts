@@ -1,6 +1,6 @@
 /**
- * "cluster add" on fresh nodes, as one agent serves it: promise, store, go, each step everywhere before
- * the next one anywhere. It stops where its own agent dies, and an operator begins again.
+ * The coordinator of "cluster add" on new nodes: reserve, store, start, each step on all nodes
+ * before the next. It stops if its agent dies, and the operator runs it again.
  */
 import type { BootstrapMessage, Verdict } from "../../raft/message.ts";
 import type { Bootstrap, Member, NodeId } from "../../raft/types.ts";
@@ -13,7 +13,7 @@ export interface FounderWorld extends AskingWorld {
   readonly dice: Random;
 }
 
-/** What the members answered, null where one did not in time. */
+/** The members' replies; null after a timeout. */
 type Heard = (verdicts: readonly (Verdict | null)[]) => void;
 
 const roundMs = 400;
@@ -22,14 +22,14 @@ const againMsMax = 1200;
 
 export class Founder {
   readonly #world: FounderWorld;
-  /** The node on which the operator says "cluster add". */
+  /** The node on which the operator runs "cluster add". */
   readonly #at: number;
   readonly #members: readonly Member[];
-  /** The operator gives up then. */
+  /** When the operator gives up. */
   readonly #untilMs: number;
   readonly #mark: string;
   #drawn = 0;
-  /** Turns in which others had promised themselves elsewhere. */
+  /** Attempts that found nodes reserved for another bootstrap. */
   #vain = 0;
 
   constructor(
@@ -38,7 +38,7 @@ export class Founder {
       readonly at: number;
       readonly members: readonly Member[];
       readonly untilMs: number;
-      /** Tells the clusters that it draws from those of another operator on this node. */
+      /** Distinguishes its cluster ids from those of another operator on this node. */
       readonly mark?: string;
     },
   ) {
@@ -49,13 +49,13 @@ export class Founder {
     this.#members = wanted.members;
   }
 
-  /** Says it, and says it again later until this node is in a cluster. */
+  /** Runs the command, and repeats it until this node is in a cluster. */
   run(): void {
     const { clock, dice } = this.#world;
     clock.after(dice.between(50, againMsMax), () => {
       const agent = this.#agent(this.#at);
       const disks = this.#members.map((member) => this.#agent(indexOf(member.id)).disk);
-      // What is stored somewhere has to be finished.
+      // A list that any node has stored must be completed.
       if (clock.now > this.#untilMs && disks.every((disk) => disk.membership === null)) return;
       const done = disks.every((disk) => disk.membership !== null && disk.founding === null);
       if (done) return;
@@ -82,7 +82,7 @@ export class Founder {
     });
   }
 
-  /** After a few vain turns the founders of other foundings are asked to give them up. */
+  /** After a few failed attempts, asks the coordinators of other bootstraps to cancel them. */
   #givenUp(cluster: string, verdicts: readonly (Verdict | null)[]): void {
     this.#release(cluster);
     const rivals = verdicts.flatMap((verdict) =>
@@ -91,7 +91,9 @@ export class Founder {
     if (rivals.length > 0 && ++this.#vain % vainMax === 0) rivals.forEach((one) => this.#end(one));
   }
 
-  /** Without the founder's own promise its list is never stored, so all may be free of it. */
+  /**
+   * Once the coordinator is released, its list is never stored, so the others can be released too.
+   */
   #end({ cluster, founder, members }: Bootstrap): void {
     const release = { kind: "foundingRelease", cluster } as const;
     const named = (wanted: (id: NodeId) => boolean) =>
@@ -120,7 +122,7 @@ export class Founder {
     });
   }
 
-  /** The own node first, and nobody else where it refuses. */
+  /** Asks the coordinator's own node first, and no other if it refuses. */
   #tellHereFirst(message: BootstrapMessage, then: Heard): void {
     const others = this.#members.filter(({ id }) => indexOf(id) !== this.#at);
     const own = this.#members.filter(({ id }) => indexOf(id) === this.#at);
@@ -134,7 +136,7 @@ export class Founder {
     this.#tellEach(this.#members, message, then);
   }
 
-  /** Goes on when all answered or the round is over, if the own agent still lives. */
+  /** Continues when all have replied or the round times out, if the agent is still running. */
   #tellEach(members: readonly Member[], message: BootstrapMessage, then: Heard): void {
     const { clock } = this.#world;
     const run = this.#agent(this.#at).run;

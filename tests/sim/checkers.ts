@@ -1,4 +1,4 @@
-/** The promises, checked while a run goes on. Each broken one has a name. */
+/** The safety properties, checked throughout a run. Each has a name. */
 import type { Envelope } from "../../raft/message.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { Durable } from "../../raft/types.ts";
@@ -30,7 +30,7 @@ export type CheckerName =
   | "divergedStaysReadOnly"
   | "liveness";
 
-/** A broken promise ends the run. */
+/** A violated property ends the run. */
 export class Violation extends Error {
   override readonly name = "Violation";
   readonly checker: CheckerName;
@@ -63,16 +63,16 @@ export class Checkers implements Observer {
   readonly #votes = new Map<string, string>();
   readonly #openings: Opening[] = [];
   readonly #foundings = new Map<string, readonly string[]>();
-  /** The newest number that each origin gave out. */
+  /** The highest transaction number that each origin has assigned. */
   readonly #numbered = new Map<string, number>();
-  /** Every acknowledged write, newest of each origin: sets have no gaps. */
+  /** The latest acknowledged write of each origin, which suffices because sets have no gaps. */
   readonly #acknowledged = new Map<string, number>();
-  /** Of the newest leader: the origin of its writes, and what it opened with. */
+  /** The newest leader's origin, and its GTID set at the promotion. */
   #began: { readonly origin: string; readonly held: TransactionSet } | null = null;
   readonly #tookBack = new Set<number>();
   acknowledgedCount = 0;
   lastAcknowledgedAt = 0;
-  /** Requests of operators that were answered, as `node/request`. */
+  /** Answered operator requests, as `node/request`. */
   readonly answers = new Map<string, Reason | null>();
   isOff: (index: number) => boolean = () => false;
   onAnswered: (index: number, request: number, refused: Reason | null) => void = () => {};
@@ -94,7 +94,7 @@ export class Checkers implements Observer {
     return this.#leaders.size;
   }
 
-  /** The leader that opened last, by term. */
+  /** The promoted leader with the highest term. */
   get newestOpening(): Opening | undefined {
     return this.#openings.reduce<Opening | undefined>(
       (best, opening) => best === undefined || opening.term > best.term ? opening : best,
@@ -102,7 +102,7 @@ export class Checkers implements Observer {
     );
   }
 
-  /** A leader acts: what it decided in memory alone, before a crash, does not count. */
+  /** Records a leader when it acts. A decision that a crash erased from memory does not count. */
   leads = (index: number, run: number, term: number): void => {
     const leader = `${nameOf(index)} (life ${run})`;
     const known = this.#leaders.get(term);
@@ -131,7 +131,8 @@ export class Checkers implements Observer {
     if (former !== null && (list === null || isNewer(former, list))) went("the list became older");
     if (after.resigned < before.resigned) went("a resignation was taken back");
     this.#foundedOnce(after.membership);
-    // In step with the leader of a later marker, a node gives up what that one opened without.
+    // After catching up with a later leader, a node drops the promised transactions that this
+    // leader lacked.
     const healed = compactPositions.markerTerm(after.promised, "") >
       compactPositions.markerTerm(before.promised, "");
     const givenUp = (list?.override?.term ?? 0) > (former?.override?.term ?? 0);
@@ -143,7 +144,7 @@ export class Checkers implements Observer {
 
   tookBack = (index: number): void => void this.#tookBack.add(index);
 
-  /** Two clusters of which one node is a member of both must never come to be. */
+  /** No node may be a member of two clusters. */
   #foundedOnce(membership: Durable["membership"]): void {
     if (membership === null || membership.epoch !== 1) return;
     const ids = membership.members.map((member) => member.id as string);
@@ -194,7 +195,7 @@ export class Checkers implements Observer {
     }
     this.#openings.push({ index, term, at: this.#clock.now });
     const newest = this.newestOpening;
-    // One that opens late, after a newer one, can acknowledge nothing: that is checked elsewhere.
+    // A leader promoted after a newer one cannot acknowledge anything, which is checked elsewhere.
     if (newest?.term === term) {
       this.#demandAll(server, `leader ${nameOf(index)} of term ${term}`);
       this.#demandUnmixed(server);
@@ -210,10 +211,10 @@ export class Checkers implements Observer {
     this.onAnswered(index, request, refused);
   };
 
-  /** A receiver reached a source: could an old leader acknowledge again? */
+  /** A receiver has connected. Checks that no old leader could commit again. */
   connected = (connection: Connection): void => this.#demandStarved(connection.source);
 
-  /** An operator gave a lost majority up: what none of these servers holds may be lost, and no more. */
+  /** A forced failover may lose only the writes that none of these servers has. */
   givenUp(left: readonly FakeServer[]): void {
     this.#began = null;
     for (const [origin, number] of this.#acknowledged) {
@@ -222,12 +223,12 @@ export class Checkers implements Observer {
     }
   }
 
-  /** At the end, everything acknowledged is in the leader. */
+  /** At the end, the leader must have every acknowledged write. */
   finish(leader: FakeServer): void {
     this.#demandAll(leader, `final leader ${nameOf(leader.index)}`);
   }
 
-  /** Two transactions of one number look the same in every comparison of sets. */
+  /** A GTID must never be reused, because set comparisons could not tell the transactions apart. */
   #numberedOnce({ origin, number }: Transaction): void {
     if (number <= (this.#numbered.get(origin) ?? 0)) {
       throw new Violation("numberedOnce", `${origin}${number} was given to a second transaction`);
@@ -284,21 +285,24 @@ export class Checkers implements Observer {
     }
   }
 
-  /** What a leader opened without stays out: it would be applied after writes that never saw it. */
+  /**
+   * A transaction that a promoted leader lacked must stay out, or it would be applied after writes
+   * that never saw it.
+   */
   #demandUnmixed(server: FakeServer): void {
     const before = this.#began;
     this.#began = { origin: server.origin, held: server.held.clone() };
     if (before === null) return;
     for (const origin of this.#acknowledged.keys()) {
       const number = server.held.count(origin);
-      // A server that still has this name may commit something by itself.
+      // A server that still has this origin may create an errant transaction.
       const writes = [before, ...this.#servers].some((one) => one.origin === origin);
       if (writes || number <= before.held.count(origin)) continue;
       throw new Violation("neverMixed", `${nameOf(server.index)} brings ${origin}${number} back`);
     }
   }
 
-  /** An opened server of an older term must not reach enough running receivers. */
+  /** A writable server of an older term must not have enough connected receivers to commit. */
   #demandStarved(server: FakeServer): void {
     const newest = this.newestOpening;
     const term = server.openedFor;

@@ -1,6 +1,7 @@
 /**
- * Writers. Each believes that some server is the open leader and is not told when that ends: some
- * look around soon, some stay with an old leader as long as its socket lives.
+ * Simulated writers. Each believes that one server is the primary and is not notified of a
+ * failover. Some search again soon; others stay with an old primary as long as the connection
+ * lasts.
  */
 import type { Clock } from "./clock.ts";
 import type { Random } from "./random.ts";
@@ -8,13 +9,16 @@ import type { FakeServer, Session } from "./fake_mysql.ts";
 
 export interface Habits {
   readonly betweenMs: number;
-  /** How long a client waits for an answer before it gives up and looks around. */
+  /** How long a client waits for a reply before it searches for the primary. */
   readonly patienceMs: number;
-  /** Chance that it stays with its server after a refusal. */
+  /** The probability that it stays with its server after a refusal. */
   readonly loyalty: number;
 }
 
-/** Nobody stays for longer with a server that takes nothing: else two loyal ones may write no more in a run. */
+/**
+ * The longest stay with a server that accepts no writes. Without it, two persistent clients could
+ * stop writing for a whole run.
+ */
 const stayMsMax = 5000;
 
 export class Client {
@@ -23,7 +27,7 @@ export class Client {
   readonly #servers: readonly FakeServer[];
   readonly #habits: Habits;
   #server: FakeServer | null = null;
-  /** When its server was chosen, or took a write. */
+  /** When its server was chosen or last accepted a write. */
   #contentAt = 0;
 
   constructor(
@@ -36,7 +40,7 @@ export class Client {
     this.#habits = world.habits;
   }
 
-  /** Writes for ever. */
+  /** Writes until the run ends. */
   run(): void {
     this.#clock.after(this.#habits.betweenMs * this.#dice.between(0.5, 1.5), () => this.#write());
   }

@@ -1,4 +1,6 @@
-/** Simulated time: a heap of things to come. Two of the same moment run in the order of asking. */
+/**
+ * Simulated time as a heap of timers. Timers for the same instant run in the order of scheduling.
+ */
 export type Action = () => void;
 
 interface Entry {

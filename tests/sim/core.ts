@@ -1,4 +1,4 @@
-/** The protocol as the simulator drives it; planted bugs wrap one of these functions. */
+/** The Raft core as the simulator drives it. Injected bugs wrap these functions. */
 import { describeEffect, describeEvent, describeState } from "../../raft/describe.ts";
 import type { Effect } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";

@@ -1,4 +1,7 @@
-/** Errant transactions in the model: what an agent remembers of them (see agent/errant/), and how they arise. */
+/**
+ * Errant transactions in the model: how they arise, and an agent's record of them (see
+ * agent/errant/).
+ */
 import type { Position, ServerView } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { FakeServer } from "./fake_mysql.ts";

@@ -1,7 +1,8 @@
 /**
- * A model of one MySQL server: what was measured on real ones, and nothing friendlier. Commits that
- * wait for an acknowledgement are in the binary log (replicas may get them) but not yet executed;
- * super_read_only hangs behind them; every way to end the wait has its own consequences.
+ * A model of one MySQL server, following the behavior measured on real ones. Commits that wait for
+ * an acknowledgement are in the binary log, where replicas can get them, but are not yet executed.
+ * Setting super_read_only blocks behind them, and each way of ending the wait has different
+ * consequences.
  */
 import { RelayLog } from "./relay_log.ts";
 import { ErrantRecord } from "./errant.ts";
@@ -9,34 +10,34 @@ import { MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Connection } from "./replication.ts";
 
-/** One client's connection with at most one write in it. */
+/** A client connection with at most one write. */
 export interface Session {
   /** When the server accepted it. */
   readonly born: number;
   /** When the client sent its write. */
   readonly began: number;
   phase: "executing" | "blocked" | "waiting" | "over";
-  /** The write, once it has its number. */
+  /** The write, once it has a GTID. */
   transaction: Transaction | null;
-  /** Told to the client. refused: certainly not committed. */
+  /** The result that the client sees. refused: certainly not committed. */
   readonly done: (outcome: "acknowledged" | "refused" | "unknown") => void;
 }
 
 export interface RelaySettings {
-  /** relay_log_recovery: a restart throws away what was received and not yet applied. */
+  /** relay_log_recovery: a restart discards received but unapplied transactions. */
   readonly relayLogRecovery: boolean;
-  /** sync_relay_log=1: a power loss keeps what was received. */
+  /** sync_relay_log=1: received transactions survive a power loss. */
   readonly syncRelayLog: boolean;
 }
 
-/** What a server replicates from, and the account that it logs in with there. */
+/** A server's replication source and account. */
 export interface Receiver {
   readonly source: number | null;
   readonly account: string;
   readonly running: boolean;
 }
 
-/** How many commits a server loses at most that does not sync them. */
+/** The maximum number of commits lost without syncing. */
 const unsyncedMax = 3;
 
 const nobody: Receiver = { source: null, account: "", running: false };
@@ -44,18 +45,20 @@ const nobody: Receiver = { source: null, account: "", running: false };
 export class FakeServer {
   readonly index: number;
   readonly settings: RelaySettings;
-  /** Name in transactions; a rebuilt server has a new one. */
+  /** The server_uuid. A rebuilt server has a new one. */
   origin: string;
   alive = true;
-  /** The process exists and does nothing. */
+  /** The process exists but does not run. */
   hung = false;
-  /** Statements of the agent take up to this long; 0 when the server is quick. */
+  /** The maximum duration of an agent's statement; 0 for a fast server. */
   statementMs = 0;
   process = 1;
   boot = 1;
-  /** sync_relay_log as it is set now; a restart sets it as its option file has it. */
+  /** The current sync_relay_log. A restart restores the option file's value. */
   syncsRelayLog: boolean;
-  /** Since the host began, something was received while that was off: it may be in memory only. */
+  /**
+   * Since the last boot, something was received without syncing and may be only in the page cache.
+   */
   unsynced = false;
 
   binlog: Transaction[] = [];
@@ -64,19 +67,19 @@ export class FakeServer {
   executed = new TransactionSet();
   /** Executed and received together. */
   held = new TransactionSet();
-  /** Replication accounts that nobody can log in with here. */
+  /** Locked replication accounts. */
   readonly locked = new Set<string>();
 
   readOnly = true;
   superReadOnly = true;
-  /** super_read_only was requested and hangs behind waiting commits. */
+  /** super_read_only was requested and is blocked behind waiting commits. */
   superPending = false;
   semiSync = { on: false, k: 0 };
-  /** Where in the binary log each replica's acknowledgements are. */
+  /** The binary log position that each replica has acknowledged. */
   readonly #acknowledged = new Map<number, number>();
   readonly #waiting: { readonly index: number; readonly session: Session | null }[] = [];
   readonly sessions = new Set<Session>();
-  /** Statements of an agent that were sent and have not ended; a dead agent's still land. */
+  /** An agent's running statements. They complete even if the agent dies. */
   inFlight = 0;
 
   relay: Transaction[] = [];
@@ -86,17 +89,17 @@ export class FakeServer {
   receiver: Receiver = nobody;
   /** rpl_semi_sync_replica_enabled; a running receiver keeps what it started with. */
   acknowledges = false;
-  /** Own connection as a replica. */
+  /** This server's connection to its source. */
   upstream: Connection | null = null;
   /** Connections of replicas. */
   readonly downstream = new Set<Connection>();
 
-  /** What its agent remembers about errant transactions. */
+  /** Its agent's record of errant transactions. */
   readonly errant = new ErrantRecord();
-  /** Bookkeeping of the observer, unknown to MySQL: the term that this process was opened for. */
+  /** For the checkers only: the term for which this process was promoted. */
   openedFor: number | null = null;
   onAppended: () => void = () => {};
-  /** A new transaction of this server got its number. */
+  /** Called when a new local transaction gets its GTID. */
   onNumbered: (transaction: Transaction) => void = () => {};
   onExecuted: (transaction: Transaction) => void = () => {};
   onAcknowledged: (session: Session) => void = () => {};
@@ -114,7 +117,7 @@ export class FakeServer {
     return this.committed < this.binlog.length;
   }
 
-  /** Among them are commits of clients, not the agent's own marker alone. */
+  /** Whether client commits are waiting, and not only the term marker. */
   get clientsWait(): boolean {
     return this.binlog.slice(this.committed).some(({ origin }) => origin !== MARKER);
   }
@@ -124,7 +127,7 @@ export class FakeServer {
     return this.alive && !this.readOnly && !this.superReadOnly && !this.superPending;
   }
 
-  /** A client says COMMIT. */
+  /** A client sends COMMIT. */
   commit(session: Session): void {
     if (this.readOnly || this.superReadOnly) {
       this.#finish(session, "refused");
@@ -137,13 +140,13 @@ export class FakeServer {
     }
   }
 
-  /** The agent's own commit: the marker of a term. Returns its place in the binary log. */
+  /** Commits the term marker, and returns its binary log position. */
   commitMarker(term: number): number {
     this.#append({ origin: MARKER, number: term }, null);
     return this.binlog.length;
   }
 
-  /** The agent's own empty transaction. */
+  /** Commits the agent's no-op transaction. */
   commitEmpty(): number {
     this.#append(this.#numbered(), null);
     return this.binlog.length;
@@ -155,7 +158,7 @@ export class FakeServer {
     this.#append(this.errant.create(this, changesData), null);
   }
 
-  /** ALTER USER ... ACCOUNT LOCK: it holds where it is executed. */
+  /** ALTER USER ... ACCOUNT LOCK, which takes effect on each server that executes it. */
   commitLock(account: string): number {
     this.#append({ ...this.#numbered(), locks: account }, null);
     return this.binlog.length;
@@ -181,7 +184,7 @@ export class FakeServer {
     this.#release();
   }
 
-  /** A replica says that it has the binary log up to `place`. */
+  /** A replica acknowledges the binary log up to `place`. */
   acknowledge(replica: number, place: number): void {
     const before = this.#acknowledged.get(replica) ?? 0;
     if (place > before) this.#acknowledged.set(replica, place);
@@ -193,7 +196,7 @@ export class FakeServer {
     this.#settleSuperReadOnly();
   }
 
-  /** The pending request is killed: what stood behind it goes on. */
+  /** Kills the pending super_read_only request, which unblocks the statements behind it. */
   cancelSuperReadOnly(): void {
     this.superPending = false;
     for (const session of this.sessions) if (session.phase === "blocked") this.commit(session);
@@ -219,8 +222,8 @@ export class FakeServer {
   }
 
   /**
-   * The process ends. A clean stop tells waiting clients OK, which is why a leader's server is
-   * never stopped that way before it is fenced.
+   * Ends the process. A clean shutdown reports waiting commits as successful, which is why a
+   * primary is always fenced first.
    */
   die(how: "killed" | "stopped" | "host"): void {
     if (!this.alive) return;
@@ -235,15 +238,18 @@ export class FakeServer {
   }
 
   /**
-   * The end of the binary log is cut off before the start: what was only prepared is gone, and what the
-   * engine had committed shows in what is executed. New transactions carry another name.
+   * Truncates the binary log before the start. Prepared transactions disappear, while those that
+   * the engine had committed stay executed. New transactions get a new origin.
    */
   takeBack(kept: number, origin: string): void {
     this.binlog = this.binlog.slice(0, kept);
     this.origin = origin;
   }
 
-  /** Crash recovery commits the flushed tail; `relayKept` is how much of the relay log is still there. */
+  /**
+   * Crash recovery commits the flushed end of the binary log. `relayKept` is how much of the relay
+   * log survived.
+   */
   start(relayKept: number): void {
     this.alive = true;
     this.#resetSettings();
@@ -268,26 +274,26 @@ export class FakeServer {
     this.receiver = { ...this.receiver, running };
   }
 
-  /** CHANGE REPLICATION SOURCE. With a stopped applier it throws received transactions away. */
+  /** CHANGE REPLICATION SOURCE. With a stopped applier it discards received transactions. */
   changeSource(source: number | null, account = ""): void {
     this.receiver = { source, account, running: false };
     if (!this.applierRunning) this.emptyRelayLog();
   }
 
-  /** RESET REPLICA: what was not applied is gone, and the log begins anew. */
+  /** RESET REPLICA discards unapplied transactions and starts a new relay log. */
   emptyRelayLog(): void {
     this.forgetReceived(this.applied);
     this.relayLog.empty();
   }
 
-  /** Drops the relay log behind `kept` entries. */
+  /** Truncates the relay log after `kept` entries. */
   forgetReceived(kept: number): void {
     this.relay = this.relay.slice(0, kept);
     this.held = this.executed.clone();
     for (const transaction of this.relay) this.held.add(transaction);
   }
 
-  /** The data folder is replaced by a copy of what the donor has executed; the server is new. */
+  /** Rebuilds the server from the donor's executed transactions. */
   rebuildFrom(donor: FakeServer): void {
     this.origin = `${this.origin}r`;
     this.errant.reset();
@@ -304,7 +310,7 @@ export class FakeServer {
     this.acknowledges = false;
   }
 
-  /** The host boots: the unsynced part of the relay log was lost by then. */
+  /** The host boots without the unsynced part of the relay log. */
   reboot(): void {
     this.boot++;
     this.unsynced = false;
@@ -325,7 +331,7 @@ export class FakeServer {
     return transaction;
   }
 
-  /** What it wrote itself and had not synced; what it replicated would come again. */
+  /** Loses the server's own unsynced commits. Replicated ones would be fetched again. */
   #loseTail(): void {
     for (let lost = 0; lost < unsyncedMax && this.binlog.at(-1)?.origin === this.origin; lost++) {
       this.binlog.pop();

@@ -1,6 +1,6 @@
 /**
- * Faults of one run, drawn before it begins, so that a failing run can be shrunk fault by fault.
- * Each seed draws its own mix: some runs are calm, some are cruel. Aimed ones wait for a moment.
+ * The faults of one run. They are drawn in advance, so that a failing run can be shrunk fault by
+ * fault. Each seed draws its own mix and intensity, and targeted faults wait for a trigger.
  */
 import type { HookPoint } from "./surroundings.ts";
 import type { Random } from "./random.ts";
@@ -22,20 +22,20 @@ export type FaultKind =
   | "slowNetwork"
   | "slowApplier"
   | "lateAnswers"
-  /** Somebody sets sync_relay_log at runtime, which no option file says. */
+  /** sync_relay_log is changed at runtime, without a change to the option file. */
   | "looseRelayLog"
-  /** The host returns with another name, and its relay log is called after it. */
+  /** The host returns with a new name, which changes the name of its relay log. */
   | "renamedHost"
-  /** Somebody resets the replica, and starts it again. */
+  /** An operator resets and restarts replication. */
   | "emptiedRelayLog"
   /** Only in targeted faults: see docs/internals/protocol.md#known-availability-limits. */
   | "localCommit"
   | "localWrite"
   | "acceptErrant"
   | "forceErrant"
-  /** Only aimed: an operator gives up whom this node does not reach, as if they were lost. */
+  /** Targeted only: an operator forces a failover without the nodes that this one cannot reach. */
   | "giveUp"
-  /** Only aimed: the agent dies, and its state file is gone when it returns. */
+  /** Targeted only: the agent dies and returns without its state file. */
   | "stateLost"
   /** Operators pause failovers. */
   | "pause"
@@ -46,35 +46,37 @@ export type FaultKind =
   | "add"
   | "addIdle"
   | "remove"
-  /** Drawn in late_witnesses.ts alone. */
+  /** Drawn only in late_witnesses.ts. */
   | "addWitness";
 
 export interface Fault {
   readonly kind: FaultKind;
-  /** A moment in milliseconds, or the n-th time after it that a node passes a point of interest. */
+  /** A time in milliseconds, or the n-th time after it that a node passes a trigger point. */
   readonly when: {
     readonly at: number;
     readonly on: HookPoint | null;
     readonly count: number;
-    /** How long after the moment it strikes; at once when left out. */
+    /** The delay after the trigger; 0 if omitted. */
     readonly afterMs?: number;
   };
-  /** The node that is hit: a fixed one, the present leader, or the one that passes the point. */
+  /**
+   * The affected node: a fixed one, the current leader, or the one that passed the trigger point.
+   */
   readonly node: number | "leader" | "passing";
-  /** The other end of a cut. */
+  /** The other end of a partition. */
   readonly other: number;
   readonly forMs: number;
 }
 
 export interface FaultWorld {
   readonly nodes: number;
-  /** Operators add, remove and switch nodes. */
+  /** Operators add, remove, disable and enable nodes. */
   readonly changes: boolean;
   /** No fault begins later. */
   readonly untilMs: number;
 }
 
-/** What operators do to members; drawn only where they are about to. */
+/** Membership operations, drawn only in runs that have them. */
 const operations: readonly FaultKind[] = ["disable", "enable", "add", "addIdle", "remove"];
 
 const kinds: readonly FaultKind[] = [
@@ -121,7 +123,7 @@ export function drawFaults(dice: Random, world: FaultWorld): readonly Fault[] {
   const done = operations.filter(() => dice.chance(0.7));
   if (mix.length === 0) return [];
   const aim = dice.pick([0, 0.3, 0.6]);
-  // Faults come in bursts, so that one strikes into the consequences of another.
+  // Faults come in bursts, so that one hits the recovery from another.
   const bursts = Array.from(
     { length: 1 + dice.below(6) },
     () => dice.between(0, world.untilMs - 2000),
@@ -139,8 +141,8 @@ export function drawFaults(dice: Random, world: FaultWorld): readonly Fault[] {
 }
 
 /**
- * Faults of parts that were added later, drawn from a source of their own: the runs that do not meet
- * them stay as they were.
+ * Faults for features added later. They use a separate generator, so that other runs stay
+ * unchanged.
  */
 export function drawLateAnswers(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(laterPart)) return [];
@@ -153,7 +155,7 @@ export function drawLateAnswers(dice: Random, world: FaultWorld): readonly Fault
   }));
 }
 
-/** Only where a cluster need not do without some of its hosts in the end: see `drawShape`. */
+/** Only for runs in which every host returns in the end; see `drawShape`. */
 export function drawLooseness(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(loosePart)) return [];
   return Array.from({ length: 1 + dice.below(world.nodes) }, (): Fault => ({
@@ -165,7 +167,7 @@ export function drawLooseness(dice: Random, world: FaultWorld): readonly Fault[]
   }));
 }
 
-/** Drawn where looseness is, and for the same reason. */
+/** Drawn under the same condition as unsafe settings, for the same reason. */
 export function drawForgetting(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(forgettingPart)) return [];
   return Array.from({ length: 1 + dice.below(3) }, (): Fault => ({
@@ -177,7 +179,7 @@ export function drawForgetting(dice: Random, world: FaultWorld): readonly Fault[
   }));
 }
 
-/** Pauses, and agents that are stopped in them, the leader's most of all. */
+/** Pauses, and agents that stop during them, most often the leader's. */
 export function drawPauses(dice: Random, world: FaultWorld): readonly Fault[] {
   if (!dice.chance(pausedPart)) return [];
   const at = dice.between(1000, world.untilMs - 4000);
@@ -216,8 +218,8 @@ function drawFault(
 }
 
 /**
- * Faults that belong together: the leader's agent goes silent while its server runs on, and whoever
- * passes a point of interest of the election that follows is hit twice at the same moment.
+ * Correlated faults: the leader's agent stops responding while its server runs, and a node that
+ * passes a trigger point of the following election is hit twice at once.
  */
 function drawRecipe(dice: Random, at: number): readonly Fault[] {
   const silence = dice.pick(["agentCrash", "isolateAgent", "agentPause", "isolate"] as const);
@@ -263,7 +265,7 @@ function duration(dice: Random, kind: FaultKind): number {
   ]);
 }
 
-/** For the story of a failing run. */
+/** Describes a fault for the trace of a failing run. */
 export function describeFault(fault: Fault): string {
   const node = typeof fault.node === "number" ? nameOf(fault.node) : `the ${fault.node} node`;
   const moment = `${Math.round(fault.when.at)} ms`;

@@ -1,64 +1,68 @@
-/** Mistakes that can be planted in the model's servers and procedures; each must be found. */
+/**
+ * Bugs that can be injected into the model's servers and procedures. The simulator must find each.
+ */
 export interface Flaws {
-  /** A restarted server takes writes at once. */
+  /** A restarted server is writable at once. */
   readonly bootsOpen: boolean;
-  /** A restarted server goes on replicating from its old source. */
+  /** A restarted server keeps replicating from its old source. */
   readonly bootsReplicating: boolean;
   /** The vote does not stop the receiver. */
   readonly freezeLeavesReceiver: boolean;
-  /** A position is what was executed; what was only received is left out. */
+  /** The reported GTID set omits received but unapplied transactions. */
   readonly heldIsExecuted: boolean;
-  /** A position is read first and the receiver stopped afterwards. */
+  /** The GTID set is read before the receiver is stopped. */
   readonly freezeReadsFirst: boolean;
-  /** A relay log that was emptied since the last look passes for one that is whole. */
+  /** A relay log that was purged since the last poll counts as complete. */
   readonly freezeTrustsEmptied: boolean;
-  /** A relay log that cannot be read is thrown away although others may count on it. */
+  /** An unreadable relay log is discarded although others may depend on it. */
   readonly emptiesFreely: boolean;
-  /** Semi-sync goes off while clients still wait, which tells them OK. */
+  /** Semi-sync is disabled while clients wait, which reports their commits as successful. */
   readonly fenceReleasesFirst: boolean;
-  /** A fence that takes too long ends in a clean stop, which tells waiting clients OK. */
+  /** A slow fence ends in a clean shutdown, which reports waiting commits as successful. */
   readonly fenceStopsCleanly: boolean;
-  /** The fence does not wait for the end of a statement that is under way. */
+  /** The fence does not wait for a running statement. */
   readonly fenceForgetsLate: boolean;
-  /** The fence ends nothing that runs in the leadership's scope. */
+  /** The fence does not abort the leadership's operations. */
   readonly fenceKeepsScope: boolean;
-  /** A server is opened with semi-sync switched off. */
+  /** A server is promoted without semi-sync. */
   readonly opensWithoutSemiSync: boolean;
-  /** A server is opened before what it received is applied. */
+  /** A server is promoted before its relay log is applied. */
   readonly opensBeforeApplied: boolean;
-  /** A planned close tells its position while commits wait. */
+  /** A demotion reports its GTID set while commits wait. */
   readonly closeReadsEarly: boolean;
-  /** A fence says that it is done before it has begun. */
+  /** A fence reports success before it starts. */
   readonly fenceLies: boolean;
-  /** Only super_read_only is switched off, and read_only is not looked at. */
+  /** A promotion turns off super_read_only but ignores read_only. */
   readonly opensHalf: boolean;
-  /** The source is changed beside a stopped applier. */
+  /** The source is changed while the applier is stopped. */
   readonly changesBesideStopped: boolean;
-  /** The number of acknowledgements is neither changed nor proven when a vote moves. */
+  /** A membership change neither sets nor verifies the wait count. */
   readonly arrangesNothing: boolean;
-  /** A removal ends the connection of the replica and leaves its account open. */
+  /** A removal kills the replica's connection but does not lock its account. */
   readonly removesWithoutLock: boolean;
-  /** Nothing is committed to release commits whose acknowledgement was lost. */
+  /** No no-op commit releases commits whose acknowledgement was lost. */
   readonly neverNudges: boolean;
-  /** A promotion goes on against another run of the server, as a reconnecting pool would. */
+  /** A promotion continues on a restarted server, as with a reconnecting pool. */
   readonly reconnects: boolean;
-  /** sync_binlog is not 1: a loss of power takes the last commits of a leader out of its binary log. */
+  /**
+   * sync_binlog is not 1, so a power loss removes the primary's last commits from its binary log.
+   */
   readonly binlogUnsynced: boolean;
-  /** What a follower's server committed by itself is a part of its position. */
+  /** A replica's errant transactions count as part of its GTID set. */
   readonly errantCounts: boolean;
   /** A replica connects to a leader without first committing its errant transactions as empty ones. */
   readonly skipsNothing: boolean;
   /** An errant transaction is forgotten as soon as the primary has its GTID. */
   readonly forgetsAccepted: boolean;
-  /** A server from which something was taken back gives the same numbers out again. */
+  /** A rewound server reuses the rewound GTIDs. */
   readonly takesBackUnderItsName: boolean;
-  /** A former leader takes its own writes back before a later leader can tell what was promised. */
+  /** A former leader rewinds before a later leader shows which writes were acknowledged. */
   readonly takesBackUnasked: boolean;
-  /** A leader that steps down keeps the virtual address until its lifetime is over. */
+  /** A resigning leader keeps the virtual IP until its lease expires. */
   readonly addressKept: boolean;
-  /** The virtual address is renewed without a fresh word of a majority. */
+  /** The virtual IP is renewed without a fresh quorum confirmation. */
   readonly addressUnverified: boolean;
-  /** A winner does not wait for the lease of the old leader's address. */
+  /** A new leader does not wait for the old leader's virtual IP lease. */
   readonly addressTakenAtOnce: boolean;
   /** An address that a late command brought back is not removed again. */
   readonly addressBroughtBack: boolean;

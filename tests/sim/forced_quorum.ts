@@ -1,6 +1,6 @@
 /**
- * A majority that never comes back, and an operator who gives it up on one of the nodes that are left, as
- * `agent/members/failover_steps.ts` does it. Later the others return all the same, with all that they had.
+ * A majority is lost, and an operator forces a failover on a survivor, as in
+ * `agent/members/failover_steps.ts`. Later the lost nodes return with all their data.
  */
 import { assess, listWithout, type SurveyResult } from "../../raft/forced_quorum.ts";
 import type { Message, SurveyReply } from "../../raft/message.ts";
@@ -26,12 +26,12 @@ export interface GivenUpWorld extends AskingWorld {
 const roundMs = 400;
 const againMs = 900;
 const returnMs = 500;
-/** Requests of operators are numbered from 1. */
+/** Operator requests are numbered from 1. */
 const firstRequest = 1_000_000;
 const givenUpPart = 0.1;
 const config: Pick<Config, "positions"> = { positions: compactPositions };
 
-/** The hosts that are lost for good: too many for an election, but for one server at least. */
+/** The lost hosts: enough to prevent an election, while at least one server survives. */
 export function drawMajority(seed: number, shape: Shape, wanted?: boolean): readonly number[] {
   const dice = Random.aside(seed, 19);
   const { founders, witness, lateWitnesses, lost, fresh, changes, rivals } = shape;
@@ -46,7 +46,7 @@ export function drawMajority(seed: number, shape: Shape, wanted?: boolean): read
   return others.slice(0, n - 1 - dice.below(q - 1));
 }
 
-/** An operator on one node after the other, until somebody leads. */
+/** An operator who tries one node after another until there is a leader. */
 export class GivenUp {
   readonly #world: GivenUpWorld;
   readonly #lost: readonly number[];
@@ -59,7 +59,7 @@ export class GivenUp {
     world.hosts.onGivenUp = (at) => this.say(at, () => {});
   }
 
-  /** Looks again and again; begins on the node `at`. */
+  /** Keeps trying, starting on the node `at`. */
   run(at: number): void {
     const { clock, agents, hosts } = this.#world;
     clock.after(againMs, () => {
@@ -79,7 +79,10 @@ export class GivenUp {
     });
   }
 
-  /** "cluster failover --allow-data-loss" on this node. Ends with the one that should be named instead. */
+  /**
+   * Runs "cluster failover --allow-data-loss" on this node. Reports the node to name instead, if
+   * any.
+   */
   say(at: number, then: (better: number | null) => void): void {
     const own = this.#world.agents[at] as SimAgent;
     const { membership } = own.disk;
@@ -115,12 +118,12 @@ export class GivenUp {
     });
   }
 
-  /** Whoever came back knows that the cluster went on without it. */
+  /** Every returned node must know that it was evicted. */
   demandKnown(): void {
     const { agents } = this.#world;
     for (const index of this.#lost) {
       const knows = ({ disk }: SimAgent) => wasEvicted(disk.membership, nameOf(index) as NodeId);
-      // A leader of two goes on alone, and then nobody was given up.
+      // The leader of two voters continues alone, so no failover was forced.
       if (knows(agents[index] as SimAgent) || !agents.some(knows)) continue;
       throw new Violation("liveness", `${nameOf(index)} was left out and does not know it`);
     }

@@ -1,4 +1,7 @@
-/** What the simulator once found, by the seed that showed it. `tests/scenarios` tells what was wrong in the core. */
+/**
+ * Regression tests for bugs that the simulator found, by seed. `tests/scenarios` documents those of
+ * the core.
+ */
 import assert from "node:assert/strict";
 import { twoFounders } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
@@ -6,39 +9,45 @@ import { shortStory } from "./trace.ts";
 import { restartedVoter } from "./injected_time_faults.ts";
 import { run, type RunOptions } from "./world.ts";
 
-/** Mistakes of the core. */
+/** Bugs in the core. */
 const found: readonly (readonly [number, string])[] = [
-  [32, "the second server beside a witness was removed, and writes stopped for good"],
-  [135, "the same, in a leader that was still opening"],
-  [329, "a founding was stored on some nodes while another one's promises were given back"],
-  [322, "an unfinished founding was mixed with another list of the same nodes"],
-  [7386, "the last word of a founding was lost, and nobody said it again"],
-  [900, "two candidates of different member lists refused each other for ever"],
+  [32, "the second server beside a witness was removed, and writes stopped permanently"],
+  [135, "the same, during a promotion"],
+  [329, "a bootstrap list was stored on some nodes while another bootstrap was released"],
+  [322, "an unfinished bootstrap was mixed with another list of the same nodes"],
+  [7386, "the last step of a bootstrap was lost and never repeated"],
+  [900, "two candidates of different member lists refused each other forever"],
   [2858, "a new voter did not know of its vote, and refused the candidate that brought the list"],
   [102_028, "a candidate never learned of the newer list, as only votes brought it"],
-  [237_341, "a voter that was cut off and removed came back and acknowledged what only it held"],
-  [229_122, "a node was on again by its disk, and lost its power before it said so"],
+  [237_341, "a removed, partitioned voter returned and was the only one to acknowledge writes"],
+  [229_122, "a node persisted an enable and lost power before it replied"],
   [231_563, "the same"],
-  [827_040, "an uncertain node stood first, and took the full vote from the leader that needed it"],
-  [839_513, "a founding was taken over while its founder gave it up, and one node kept its list"],
+  [
+    827_040,
+    "an uncertain node campaigned first, and took the full vote from the leader that needed it",
+  ],
+  [
+    839_513,
+    "a bootstrap was taken over while its coordinator cancelled it, and one node kept its list",
+  ],
   [
     86_928,
-    "a node was removed while a commit proved its vote, and nobody acknowledged that commit",
+    "a node was removed while a commit verified its vote, and that commit hung",
   ],
-  [84_981, "the node with the newest data was one term behind the one that stood, for ever"],
+  [84_981, "the node with the newest data was always one term behind the candidate"],
   [100_804, "a follower with a list that no majority has did not acknowledge for its leader"],
 ];
 
-/** Mistakes of the model, and of a checker: nothing of the program was wrong, so no scenario tells them. */
+/** Bugs in the model or a checker, which therefore have no scenario. */
 const foundInModel: readonly (readonly [number, string])[] = [
   [310_142, "two operators on one node drew the same name for two clusters, which no UUID does"],
-  [835_628, "an agent of the model was away while its node was rebuilt, which no real one is"],
+  [835_628, "a simulated agent was down during its rebuild, unlike a real one"],
   [874_182, "six nodes were rebuilt one after the other, and the time of the run was up"],
-  [609_571, "a promise was given up in step with a later leader, which the checker did not know"],
-  [837_068, "a leader that was cut off while it opened, and never open, is no broken lease"],
+  [609_571, "the checker did not allow a promised set to shrink after catching up"],
+  [837_068, "a leader partitioned during its promotion does not violate the lease"],
 ];
 
-/** Found by faults that were aimed at something. */
+/** Found by targeted faults. */
 const foundAimed: readonly (readonly [number, string, RunOptions])[] = [66, 123, 177, 292].map(
   (seed) => [
     seed,
@@ -47,21 +56,21 @@ const foundAimed: readonly (readonly [number, string, RunOptions])[] = [66, 123,
   ],
 );
 
-/** Among fresh nodes that two operators make clusters of. */
+/** Found with two operators who bootstrap clusters concurrently. */
 const foundFresh: readonly (readonly [number, string, RunOptions])[] = [
   [
     23_520,
-    "a late promise and its late release freed a node from the later founding of the same founder",
+    "a late reservation and release freed a node from the coordinator's next bootstrap",
     { aim: twoFounders, shape: { hosts: 5, founders: 5, idle: [], fresh: true } },
   ],
   [
     15_333,
-    "two founders kept promises of each other's nodes, and one of them never came back to it",
+    "two coordinators reserved each other's nodes, and one never retried",
     { shape: { hosts: 5, founders: 5, idle: [], fresh: true } },
   ],
   [
     3024,
-    "a promise that came late kept a node out of the later list of the same founder",
+    "a late reservation kept a node out of the coordinator's next list",
     { aim: twoFounders, shape: { hosts: 5, founders: 5, idle: [], fresh: true } },
   ],
 ];
@@ -85,7 +94,7 @@ for (const [seed, story, options] of all) {
 }
 
 for (const seed of [2063, 7663, 9820]) {
-  Deno.test(`seed ${seed}: a follower kept what was taken back, and voted for nobody`, () => {
+  Deno.test(`seed ${seed}: a replica kept rewound transactions and refused every vote`, () => {
     assert.equal(run(seed, {}).violation, null);
   });
 }

@@ -1,4 +1,4 @@
-/** What faults and operators do to hosts: crash, restart, cut, freeze, rebuild. */
+/** What faults and operators do to hosts: crash, restart, partition, freeze, rebuild. */
 import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
@@ -27,7 +27,7 @@ export interface Cluster {
 }
 
 const supervisorMsMax = 400;
-/** So often is a server looked after whose start waits. */
+/** The retry interval for a server whose start is waiting. */
 const startAgainMs = 50;
 
 export class Hosts {
@@ -38,10 +38,10 @@ export class Hosts {
   readonly #aimed: readonly Fault[];
   readonly #passes = new Map<Fault, number>();
   readonly #operators: Operators;
-  /** Servers that an operator told to start. */
+  /** Servers that an operator has started. */
   readonly #wished = new Set<number>();
   onGivenUp: (index: number) => void = () => {};
-  /** Faults are over: nothing is hit any more, everything comes back. */
+  /** The fault phase is over, and everything recovers. */
   #healed = false;
 
   constructor(cluster: Cluster, faults: readonly Fault[]) {
@@ -53,7 +53,7 @@ export class Hosts {
     }
   }
 
-  /** A node passes a point of interest: an aimed fault may strike right now. */
+  /** A node passes a trigger point, at which a targeted fault may fire. */
   hook(point: HookPoint, index: number): void {
     for (const fault of this.#aimed) {
       if (fault.when.on !== point || this.#cluster.clock.now < fault.when.at) continue;
@@ -66,7 +66,7 @@ export class Hosts {
     }
   }
 
-  /** Ends every fault and brings everything back, except hosts that are `lost` for good. */
+  /** Ends every fault and restarts everything except the `lost` hosts. */
   heal(lost: readonly number[]): void {
     const { network, lateAnswers, agents, servers, clock } = this.#cluster;
     this.#healed = true;
@@ -91,21 +91,24 @@ export class Hosts {
     this.enableAll();
   }
 
-  /** "xenon mysql start" on every host that has power: a former leader waits for no later one. */
+  /**
+   * Runs "xenon mysql start" on every powered host, so a former leader does not wait for a later
+   * one.
+   */
   startServers(): void {
     for (const { index, alive } of this.#cluster.servers) {
       if (!alive && !this.down.has(index)) this.#wished.add(index);
     }
   }
 
-  /** They were not lost after all: their power comes back. */
+  /** The lost hosts return after all. */
   returnLost(): void {
     const lost = [...this.#lost];
     this.#lost.clear();
     for (const index of lost) this.#powerBack(index);
   }
 
-  /** Operators switch on what was switched off; an agent that is still down is looked at again. */
+  /** Operators enable every disabled node, retrying those whose agent is down. */
   enableAll(): void {
     this.#operators.enableAll();
     this.#cluster.clock.after(500, () => this.enableAll());
@@ -117,12 +120,12 @@ export class Hosts {
     this.#serverReturns(index, this.#cluster.dice.between(20, supervisorMsMax));
   }
 
-  /** Was this node told that it is switched off? */
+  /** Whether this node has been disabled. */
   isOff(index: number): boolean {
     return this.#operators.off.has(index);
   }
 
-  /** An operator replaces the copy of a node by a copy of another one. */
+  /** An operator rebuilds a node from another one. */
   rebuild(index: number, donor: FakeServer): void {
     const { servers, agents } = this.#cluster;
     const server = servers[index] as FakeServer;
@@ -134,20 +137,20 @@ export class Hosts {
     const uncertain = "this copy was just rebuilt";
     agent.disk = { ...agent.disk, promised: "" as typeof agent.disk.promised, uncertain };
     this.#serverReturns(index, 50);
-    // The real agent goes on answering all the while; here it only learns of its new copy.
+    // The real agent keeps responding throughout; here it only learns of the new data.
     this.#agentReturns(index, 5);
   }
 
-  /** An agent wrote its state down. */
+  /** An agent has persisted its state. */
   recorded(index: number, disk: Durable): void {
     this.#operators.recorded(index, disk);
     this.#cluster.lateAnswers.recorded(index, disk.term);
-    // What is lost between a change of the setting and the next look nobody can know.
+    // A loss between a change of the setting and the next poll cannot be detected.
     const server = this.#cluster.servers[index];
     if (server && !server.syncsRelayLog && disk.forgets.host !== null) server.unsynced = true;
   }
 
-  /** An operator's request was answered; an agent that was told to leave exits. */
+  /** An operator's request was answered. An agent that was asked to leave exits. */
   answered(index: number, request: number, refused: Reason | null): void {
     this.#operators.answered(index, request, refused);
     const forMs = this.#operators.awayMs(index, request);
@@ -234,7 +237,7 @@ export class Hosts {
     this.#agentReturns(index, forMs);
   }
 
-  /** SET GLOBAL sync_relay_log, until somebody sets it back. */
+  /** Changes sync_relay_log at runtime for the duration of the fault. */
   #loosen(index: number, forMs: number): void {
     const server = this.#cluster.servers[index] as FakeServer;
     server.syncsRelayLog = false;
@@ -310,7 +313,7 @@ export class Hosts {
     this.#note(index, `server dies (${how})`);
     replication.dropAll(server);
     server.die(how);
-    // The agent watches the process closely: death shows after a few milliseconds.
+    // The agent checks the process often, so it sees the crash within milliseconds.
     clock.after(dice.between(1, 25), () => agents[index]?.lookNow());
   }
 

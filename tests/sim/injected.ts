@@ -1,6 +1,6 @@
 /**
- * Planted bugs: each is a small mutation of the core, of its settings, or of what agents do to their
- * servers. A simulator that finds none of them has shown nothing.
+ * Injected bugs: small mutations of the core, its settings, or the agent's procedures. Finding them
+ * shows that the simulator can detect real bugs.
  */
 import type { Effect } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
@@ -26,20 +26,20 @@ import {
 import type { RunOptions } from "./world.ts";
 
 export interface PlantedBug {
-  /** What the mutated program does wrong, as a sentence. */
+  /** A description of the bug. */
   readonly name: string;
   readonly plant: RunOptions;
   /** The checkers that may find it. */
   readonly foundBy: readonly CheckerName[];
-  /** Found as well by a server that lacks a transaction in the middle, which the model refuses to have. */
+  /** The bug may also show as a gap in a server's GTID set, which the model rejects. */
   readonly leavesGap?: boolean;
-  /** It must be found within so many seeds. */
+  /** It must be found within this many seeds. */
   readonly seedsMax: number;
 }
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
-    name: "words go out before the record is on disk",
+    name: "messages are sent before the state is on disk",
     plant: {
       core: withEffects((effects) => [...effects.filter(isWord), ...effects.filter(isDeed)]),
     },
@@ -53,7 +53,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     seedsMax: 1500,
   },
   {
-    name: "a restart forgets the promise",
+    name: "a restart forgets the promised set",
     plant: { core: withDisk((durable) => ({ ...durable, promised: "" as Position })) },
     foundBy: ["durableNeverGoesBack"],
     seedsMax: 300,
@@ -65,7 +65,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     seedsMax: 600,
   },
   {
-    name: "term markers are not looked at",
+    name: "term markers are ignored",
     plant: { configure: withPositions({ markerTerm: () => 0 }) },
     foundBy: ["liveness", "acknowledgedIsKept"],
     seedsMax: 1000,

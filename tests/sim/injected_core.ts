@@ -1,4 +1,4 @@
-/** Small mutations of the protocol's core: of what it hears, what it holds and what it asks for. */
+/** Helpers that mutate the core's inputs, state and effects. */
 import type { Effect } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
@@ -9,12 +9,12 @@ import { type Core, realCore } from "./core.ts";
 
 type Disk = Parameters<Core["start"]>[1];
 
-/** What a restart finds on disk is changed. */
+/** Changes the state that a restart reads from disk. */
 export function withDisk(change: (disk: Disk) => Disk): Core {
   return { ...realCore, start: (config, disk, from) => realCore.start(config, change(disk), from) };
 }
 
-/** What happens to a node is changed before it hears of it. */
+/** Changes an event before the core handles it. */
 export function withEvents(change: (event: Event, state: State) => Event): Core {
   return {
     ...realCore,
@@ -22,7 +22,7 @@ export function withEvents(change: (event: Event, state: State) => Event): Core 
   };
 }
 
-/** What a node asks for is changed. */
+/** Changes the core's effects. */
 export function withEffects(change: (effects: readonly Effect[]) => readonly Effect[]): Core {
   return {
     ...realCore,
@@ -33,7 +33,7 @@ export function withEffects(change: (effects: readonly Effect[]) => readonly Eff
   };
 }
 
-/** What a node knows is changed before it decides. */
+/** Changes the core's state before a step. */
 export function withState(
   change: (state: State, event: Event, config: Config) => State,
 ): Core {
@@ -64,7 +64,7 @@ export function withPositions(change: Partial<Config["positions"]>): (config: Co
   return (config) => ({ ...config, positions: { ...config.positions, ...change } });
 }
 
-/** An effect of one kind, changed. */
+/** Changes the effects of one kind. */
 export function onEffect<Kind extends Effect["kind"]>(
   kind: Kind,
   change: (effect: Extract<Effect, { readonly kind: Kind }>) => Effect,
@@ -76,7 +76,7 @@ export function onEffect<Kind extends Effect["kind"]>(
   );
 }
 
-/** A message of one kind, changed before it is heard. */
+/** Changes incoming messages of one kind. */
 export function onMessage<Kind extends Message["kind"]>(
   kind: Kind,
   change: (
@@ -95,7 +95,7 @@ export function onMessage<Kind extends Message["kind"]>(
   });
 }
 
-/** An election is won with one vote less than a majority: somebody's vote is made up. */
+/** Forges one vote, so that an election is won without a majority. */
 export const majorityOffByOne: Core = {
   ...realCore,
   step(config, state, event) {
@@ -128,7 +128,7 @@ export const majorityOffByOne: Core = {
   },
 };
 
-/** The vote moves as soon as the commit that should prove it is asked for. */
+/** Changes the vote without waiting for the verifying commit. */
 export const movesVoteFirst: Core = {
   ...realCore,
   step(config, state, event) {

@@ -1,4 +1,4 @@
-/** Planted bugs around a follower that keeps what a former leader took back, see raft/diverged.ts. */
+/** Injected bugs around a replica that keeps rewound transactions; see raft/diverged.ts. */
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { PlantedBug } from "./injected.ts";
@@ -7,7 +7,9 @@ import { fault, passing } from "./injected_faults.ts";
 import { threeVoters } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 
-/** The last commits of a leader reach only a follower without an agent; later the next leader dies too. */
+/**
+ * A leader's last commits reach only a replica whose agent is down. Later the next leader dies too.
+ */
 function strayFollower(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 3500);
   const second = at + dice.between(5500, 7500);
@@ -24,7 +26,7 @@ function strayFollower(dice: Random): readonly Fault[] {
   ];
 }
 
-/** Five voters, among which a stray comes to be. */
+/** Five voters, one of which diverges. */
 export const withStray: RunOptions = {
   aim: strayFollower,
   takesBack: true,
@@ -32,7 +34,7 @@ export const withStray: RunOptions = {
 };
 
 export const plantedStray: readonly PlantedBug[] = [{
-  name: "a marker counts the same, whichever way it came",
+  name: "a relayed term marker counts like a checked one",
   plant: {
     ...withStray,
     core: withEvents((event) => {

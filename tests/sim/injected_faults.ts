@@ -1,8 +1,11 @@
-/** Faults aimed at one kind of bug, for planted ones that a general mix meets only rarely. */
+/** Targeted faults for injected bugs that the general mix rarely exposes. */
 import type { Random } from "./random.ts";
 import type { Fault, FaultKind } from "./faults.ts";
 
-/** The only acknowledger forgets what it received, its agent with it, and the leader's host is gone. */
+/**
+ * The only acknowledging replica and its agent lose received transactions, and the primary's host
+ * fails.
+ */
 export function forgottenReceipt(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const [one, two] = dice.pick([[0, 1], [0, 2], [1, 0], [1, 2], [2, 0], [2, 1]] as const);
@@ -14,7 +17,7 @@ export function forgottenReceipt(dice: Random): readonly Fault[] {
   ];
 }
 
-/** The same by a loss of power, in servers whose relay log somebody set loose at runtime. */
+/** The same through a power loss, after sync_relay_log was turned off at runtime. */
 export function looseReceipt(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const [one, two] = dice.pick([[0, 1], [0, 2], [1, 0], [1, 2], [2, 0], [2, 1]] as const);
@@ -27,23 +30,23 @@ export function looseReceipt(dice: Random): readonly Fault[] {
   ];
 }
 
-/** The same in a host that returns with another name, after which its relay log is called. */
+/** The same through a new host name, which renames the relay log. */
 export function renamedReceipt(dice: Random): readonly Fault[] {
   return lostReceipt(dice, (at, node) => fault("renamedHost", { at, node, forMs: 20 }));
 }
 
-/** The same by hand, while the server runs. */
+/** The same through a manual reset while the server runs. */
 export function emptiedReceipt(dice: Random): readonly Fault[] {
   return lostReceipt(dice, (at, node) => fault("emptiedRelayLog", { at, node, forMs: 0 }));
 }
 
-/** The same in the middle of the freeze that its vote, or its own standing, begins with. */
+/** The same while the receiver is stopping for a vote or a campaign. */
 export function emptiedInFreeze(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 6000);
   const [one, two] = dice.pick([[0, 1], [0, 2], [1, 0], [1, 2], [2, 0], [2, 1]] as const);
   const freeze = { on: "freezeStep", at: at + 260, count: 1 + dice.below(4) } as const;
   return [
-    // So far behind that it has not applied everything by then.
+    // The replica lags, so it has not applied everything by then.
     fault("slowApplier", { at: at - 2500, node: one, forMs: 6000 }),
     fault("isolate", { at, node: two, forMs: dice.between(300, 900) }),
     fault("powerLoss", { at: at + 250, node: "leader", forMs: 5000 }),
@@ -51,13 +54,13 @@ export function emptiedInFreeze(dice: Random): readonly Fault[] {
   ];
 }
 
-/** A leader's agent is stopped when it has just opened, and its vote is needed when it is back. */
+/** A leader's agent stops right after the promotion, and its vote is needed when it returns. */
 export function briefLeader(dice: Random): readonly Fault[] {
   const at = dice.between(8500, 9500);
   return [
     fault("takeover", { at, node: dice.below(2), forMs: 0 }),
     passing("leave", { on: "promoteStep", at, count: 5 }, 4000),
-    // The third host is lost at the end, and then the others must do without it.
+    // The third host is lost at the end, so the others must elect without it.
     ...[800, 1400].map((afterMs) => fault("takeover", { at: at + afterMs, node: 2, forMs: 0 })),
   ];
 }
@@ -82,7 +85,7 @@ export function restartInPromotion(dice: Random): readonly Fault[] {
   return [
     fault("bothCrash", { at: 3000, node: "leader", forMs: 200 }),
     passing("agentPause", when, dice.between(2000, 5000)),
-    // A little later, so that the statement that was under way has come back.
+    // Slightly later, so that the running statement has returned.
     passing("serverCrash", { ...when, afterMs: 10 }, dice.between(10, 200)),
   ];
 }
@@ -97,9 +100,11 @@ export function slowPromotion(dice: Random): readonly Fault[] {
   ];
 }
 
-/** Only the leader's agent is dead; a voter restarts between its freeze and what follows from it. */
+/**
+ * Only the leader's agent is dead, and a voter restarts between stopping its receiver and voting.
+ */
 export function restartAfterFreeze(dice: Random): readonly Fault[] {
-  // The first to be frozen is the candidate itself.
+  // The candidate is the first to stop its receiver.
   const when = { on: "frozen", at: 3000, count: 2 + dice.below(2) } as const;
   return [
     fault("agentCrash", { at: 3000, node: "leader", forMs: 5000 }),
@@ -108,7 +113,7 @@ export function restartAfterFreeze(dice: Random): readonly Fault[] {
   ];
 }
 
-/** Hand-overs while acknowledgements take long. */
+/** Switchovers with slow acknowledgements. */
 export function busyHandover(dice: Random): readonly Fault[] {
   const takeovers = [3500, 5000, 6500, 8000].map((at) =>
     fault("takeover", { at, node: dice.below(7), forMs: 0 })
@@ -127,7 +132,7 @@ export function slowFreeze(dice: Random): readonly Fault[] {
   ];
 }
 
-/** A fault at a moment. */
+/** A fault at a fixed time. */
 export function fault(
   kind: FaultKind,
   where: { readonly at: number; readonly node: Fault["node"]; readonly forMs: number },
@@ -136,17 +141,17 @@ export function fault(
   return { kind, when: { at, on: null, count: 1 }, node, other: 0, forMs };
 }
 
-/** A fault of whoever passes a point of interest. */
+/** A fault on the node that passes a trigger point. */
 export function passing(kind: FaultKind, when: Fault["when"], forMs: number): Fault {
   return { kind, when, node: "passing", other: 0, forMs };
 }
 
-/** The leader reaches only nodes without a vote for a moment, and then its host is gone. */
+/** The leader briefly reaches only non-voting nodes, and then its host fails. */
 export function idleOnly(dice: Random): readonly Fault[] {
   return silencedLeader([0, 1, 2], dice.between(3000, 6000));
 }
 
-/** The agent of a voter that is removed is dead, and its server goes on acknowledging. */
+/** The agent of a voter being removed is dead, and its server keeps acknowledging. */
 export function deadRemoval(dice: Random): readonly Fault[] {
   const node = dice.below(4);
   const others = [0, 1, 2, 3].filter((other) => other !== node);
@@ -157,7 +162,7 @@ export function deadRemoval(dice: Random): readonly Fault[] {
   ];
 }
 
-/** The leader's words and data do not reach these any more; then it loses its power. */
+/** The leader is partitioned from these nodes, and then loses power. */
 function silencedLeader(nodes: readonly number[], at: number): readonly Fault[] {
   return [
     ...silenced(nodes, { at, forMs: 900 }),
@@ -165,7 +170,7 @@ function silencedLeader(nodes: readonly number[], at: number): readonly Fault[] 
   ];
 }
 
-/** What the leader of that moment says and sends does not reach these nodes. */
+/** The current leader's messages and replication do not reach these nodes. */
 export function silenced(
   nodes: readonly number[],
   when: { readonly at: number; readonly forMs: number },
@@ -176,7 +181,7 @@ export function silenced(
   }));
 }
 
-/** A node is switched off, its agent restarts, and an election needs its vote. */
+/** A node is disabled, its agent restarts, and an election needs its vote. */
 export function disabledElection(dice: Random): readonly Fault[] {
   const node = dice.below(3);
   return [
@@ -197,7 +202,9 @@ export function slowGrowth(dice: Random, kind: "add" | "addWitness" = "add"): re
   ];
 }
 
-/** A fourth voter joins, and is alone with the leader from about the moment at which it hears of that. */
+/**
+ * A fourth voter joins, and is isolated with the leader at about the time it learns of its vote.
+ */
 export function splitGrowth(dice: Random): readonly Fault[] {
   const leader = dice.below(3);
   const rest = [0, 1, 2].filter((node) => node !== leader);
@@ -209,7 +216,10 @@ export function splitGrowth(dice: Random): readonly Fault[] {
   return [...joined, fault("slowNetwork", { at: 2500, node: 0, forMs: 6000 }), ...apart];
 }
 
-/** A founder is away while two voters join; then it meets one that knows the new list, and no others. */
+/**
+ * An original member is down while two voters join, and then reaches only one node with the new
+ * list.
+ */
 export function returnOfTheOldList(dice: Random): readonly Fault[] {
   const [away, other] = dice.pick([[0, 1], [1, 2], [2, 0]] as const);
   const joined = [3, 4].flatMap((node) =>
@@ -226,12 +236,12 @@ function cut(node: number, other: number, at: number): Fault {
   return { ...fault("cutOneWay", { at, node, forMs: 4500 }), other };
 }
 
-/** The leader's server restarts at once, with nobody else hurt. */
+/** The leader's server restarts immediately, with no other fault. */
 export function restartedLeader(dice: Random): readonly Fault[] {
   return [fault("serverCrash", { at: dice.between(9000, 11_000), node: "leader", forMs: 15 })];
 }
 
-/** Founders answer late and are frozen at times. */
+/** Bootstrap coordinators reply late and are sometimes frozen. */
 export function twoFounders(dice: Random): readonly Fault[] {
   return [
     fault("slowNetwork", { at: 0, node: 0, forMs: 6000 }),
@@ -241,7 +251,7 @@ export function twoFounders(dice: Random): readonly Fault[] {
   ];
 }
 
-/** Every host loses its power for a moment, the leader's more often. */
+/** Every host briefly loses power, the leader's more often. */
 export function briefPowerLoss(dice: Random): readonly Fault[] {
   const alone = [3000, 7000].map((at) =>
     fault("powerLoss", { at: at + dice.between(0, 500), node: "leader", forMs: 20 })
@@ -249,7 +259,7 @@ export function briefPowerLoss(dice: Random): readonly Fault[] {
   return [...alone, fault("powerLossAll", { at: 5000, node: 0, forMs: 300 })];
 }
 
-/** Every follower's server commits something by itself, and the leader's host is gone for long. */
+/** Every replica has an errant transaction, and the leader's host is down for a long time. */
 export function localCommits(dice: Random): readonly Fault[] {
   const local = [0, 1, 2].map((node) => fault("localCommit", { at: 2500, node, forMs: 0 }));
   return [
@@ -258,7 +268,7 @@ export function localCommits(dice: Random): readonly Fault[] {
   ];
 }
 
-/** A hand-over to a node whose server committed something by itself is given up, as that node is gone. */
+/** A switchover to a node with an errant transaction is aborted because that node fails. */
 export function givenUpHandover(dice: Random): readonly Fault[] {
   const node = dice.below(3);
   const at = dice.between(4000, 6000);

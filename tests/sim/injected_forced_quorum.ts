@@ -1,4 +1,4 @@
-/** Planted bugs of a lost majority that an operator gives up, and the faults that show them. */
+/** Injected bugs in the forced failover, and the faults that expose them. */
 import type { Message } from "../../raft/message.ts";
 import { wasEvicted } from "../../raft/quorum.ts";
 import { type Core, realCore } from "./core.ts";
@@ -10,7 +10,7 @@ import { threeVoters } from "./shape.ts";
 
 export const plantedGivenUp: readonly PlantedBug[] = [
   {
-    name: "a majority can be given up while its leader is heard",
+    name: "a failover can be forced while a leader is heard",
     plant: {
       core: withState((state, event) => {
         const asked = event.kind === "received" &&
@@ -24,14 +24,17 @@ export const plantedGivenUp: readonly PlantedBug[] = [
     seedsMax: 100,
   },
   {
-    name: "those that were left out go on by their old list",
+    name: "evicted nodes continue with their old list",
     plant: { core: deafToLists(), givesUp: true, aim: () => [], shape: threeVoters },
     foundBy: ["liveness", "oneAcknowledger", "oneLeaderATerm", "acknowledgedIsKept"],
     seedsMax: 100,
   },
 ];
 
-/** Two nodes are cut off from the others, but one of them hears the leader; an operator asks the other one. */
+/**
+ * Two nodes are partitioned, but one still hears the leader. An operator forces a failover on the
+ * other.
+ */
 function halfHeardLeader(dice: Random): readonly Fault[] {
   const at = dice.between(4000, 6000);
   const [forMs, on] = [4000, null] as const;
@@ -48,7 +51,7 @@ function halfHeardLeader(dice: Random): readonly Fault[] {
   return [...apart, { kind: "giveUp", when, node: 4, other: 0, forMs: 0 }];
 }
 
-/** Nothing that says "you are out" gets through. */
+/** Drops every message that would tell a node of its eviction. */
 function deafToLists(): Core {
   return {
     ...realCore,

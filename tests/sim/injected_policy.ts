@@ -1,21 +1,21 @@
-/** Planted bugs of nodes that never take writes. */
+/** Injected bugs around nodes that must stay read-only. */
 import type { PlantedBug } from "./injected.ts";
 import { onEffect } from "./injected_core.ts";
 import { type Core, realCore } from "./core.ts";
 import { threeVoters } from "./shape.ts";
 
-/** The second host never takes writes, and the first one is lost for good after the faults. */
+/** The second host must stay read-only, and the first is permanently lost after the faults. */
 const shape = { ...threeVoters, careful: true, closed: [1], lost: [0] };
 
 export const plantedPolicy: readonly PlantedBug[] = [
   {
-    name: "a node that never takes writes never stands",
+    name: "a read-only node never campaigns",
     plant: { core: neverStands(), shape },
     foundBy: ["liveness"],
     seedsMax: 1000,
   },
   {
-    name: "a node that never takes writes opens its server",
+    name: "a read-only node is made writable",
     plant: {
       core: onEffect("promote", ({ promotion: { staysClosed: _, ...promotion }, ...effect }) => {
         return { ...effect, promotion };
@@ -27,7 +27,7 @@ export const plantedPolicy: readonly PlantedBug[] = [
   },
 ];
 
-/** As a setting of the server would have it: then nobody gets what only this node holds. */
+/** Bars the node from campaigning, so transactions that only it has never reach the others. */
 function neverStands(): Core {
   return {
     ...realCore,

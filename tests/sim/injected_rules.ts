@@ -1,4 +1,7 @@
-/** Planted bugs of the rules about votes, members, roles and hand-overs; `injected.ts` has the others. */
+/**
+ * Injected bugs in the rules for votes, membership, roles and switchovers; `injected.ts` has the
+ * others.
+ */
 import { EMPTY_POSITION } from "../../raft/types.ts";
 import type { PlantedBug } from "./injected.ts";
 import {
@@ -37,15 +40,16 @@ import { compactPositions } from "./transactions.ts";
 export const plantedRules: readonly PlantedBug[] = [
   ...plantedPolicy,
   {
-    name: "a server from which something was taken back keeps its UUID",
+    name: "a rewound server keeps its UUID",
     plant: { takesBack: true, flaws: { takesBackUnderItsName: true } },
     foundBy: ["numberedOnce", "acknowledgedIsKept"],
     seedsMax: 300,
   },
   {
-    name: "a former leader takes its last writes back before another one is known",
+    name: "a former leader rewinds before a later leader is known",
     plant: { takesBack: true, flaws: { takesBackUnasked: true } },
-    // What InnoDB has committed survives a cut. It harms those that received the rest, and cannot follow.
+    // Transactions that InnoDB has committed survive a rewind. The bug harms replicas that received
+    // the rest and cannot follow.
     foundBy: ["acknowledgedIsKept", "liveness"],
     leavesGap: true,
     seedsMax: 300,
@@ -57,7 +61,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 300,
   },
   {
-    name: "a consent counts as a vote",
+    name: "a transfer grant counts as a vote",
     plant: {
       core: onMessage("consent", (consent) => ({
         ...consent,
@@ -101,7 +105,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 1000,
   },
   {
-    name: "a relay log with another name passes for the old one",
+    name: "a renamed relay log counts as the old one",
     plant: {
       core: withEvents((event) => {
         if (event.kind !== "server") return event;
@@ -115,7 +119,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 1000,
   },
   {
-    name: "what a server held a moment ago passes for held",
+    name: "an outdated GTID set counts as current",
     plant: {
       core: withEvents((event, state) => {
         if (event.kind !== "server") return event;
@@ -141,7 +145,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 1000,
   },
   {
-    name: "the source that a leader forgot by itself counts as a loss",
+    name: "the reset of replication in a promotion counts as a loss",
     plant: {
       core: withState((state, event) => {
         const { durable, server, role } = state;
@@ -156,7 +160,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 300,
   },
   {
-    name: "a leader waits for ever for a marker that nobody can take",
+    name: "a leader waits forever for a marker that no replica can receive",
     plant: {
       core: onMessage("heartbeatReply", (reply) => ({ ...reply, held: EMPTY_POSITION })),
       aim: () => [],
@@ -235,7 +239,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 1500,
   },
   {
-    name: "the vote moves before the commit that proves it",
+    name: "the vote changes before the verifying commit",
     plant: {
       core: movesVoteFirst,
       aim: slowGrowth,
@@ -255,7 +259,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 1500,
   },
   {
-    name: "a node promises itself to two foundings",
+    name: "a node is reserved for two bootstraps",
     plant: {
       core: withState((state, event) => {
         if (event.kind !== "received") return state;
@@ -276,7 +280,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 600,
   },
   {
-    name: "a leader whose server was restarted goes on leading",
+    name: "a leader whose server was restarted keeps leading",
     plant: {
       aim: restartedLeader,
       core: withEvents((event, state) => {
@@ -314,7 +318,7 @@ export const plantedRules: readonly PlantedBug[] = [
     seedsMax: 100,
   },
   {
-    name: "a node does not tell that it has errant transactions",
+    name: "a node does not report its errant transactions",
     plant: {
       core: onEffect("reply", (effect) => {
         const { message } = effect;

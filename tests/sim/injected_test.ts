@@ -17,7 +17,7 @@ for (
     ...plantedErrant,
   ]
 ) {
-  Deno.test(`the simulator finds the planted bug: ${bug.name}`, () => {
+  Deno.test(`the simulator finds the injected bug: ${bug.name}`, () => {
     for (let seed = 1; seed <= bug.seedsMax; seed++) {
       const found = planted(bug, seed);
       if (found === null) continue;
@@ -29,7 +29,7 @@ for (
   });
 }
 
-/** What is drawn in other runs, and would only hide a mistake. */
+/** Turns off features that other runs draw and that would only hide the bug. */
 const plain = {
   takesBack: false,
   givesUp: false,
@@ -42,7 +42,7 @@ interface Found {
   readonly message: string;
 }
 
-/** What the bug does in this seed; null where it does no harm. */
+/** The violation that the bug causes with this seed, or null. */
 function planted({ plant, foundBy, leavesGap = false }: PlantedBug, seed: number): Found | null {
   try {
     const { violation } = run(seed, { ...plain, ...plant });

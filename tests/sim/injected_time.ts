@@ -1,4 +1,4 @@
-/** Planted bugs of the rules about time: answers that come late, leases, the virtual address. */
+/** Injected bugs in the timing rules: late replies, leases and the virtual IP. */
 import type { Event } from "../../raft/event.ts";
 import type { PlantedBug } from "./injected.ts";
 import { onEffect, onMessage, withEvents, withoutWaitAfterRestart } from "./injected_core.ts";
@@ -73,7 +73,7 @@ export const plantedTime: readonly PlantedBug[] = [
     seedsMax: 300,
   },
   {
-    name: "a winner forgets that the former leader was heard in a pause",
+    name: "a new leader forgets that the former leader was heard in a pause",
     plant: {
       core: onEffect("promote", (effect) => {
         return { ...effect, promotion: { ...effect.promotion, sincePauseMs: null } };

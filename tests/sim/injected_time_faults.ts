@@ -1,4 +1,4 @@
-/** Faults aimed at the rules about time: late answers, leases, the virtual address. */
+/** Faults that target the timing rules: late replies, leases and the virtual IP. */
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import { fault, passing, silenced } from "./injected_faults.ts";
@@ -6,8 +6,8 @@ import { fault, passing, silenced } from "./injected_faults.ts";
 const three = [0, 1, 2];
 
 /**
- * One leader after the other is not heard any more, and half of the answers come too late, many of them
- * when the node that asked is in a later term.
+ * One leader after another becomes unreachable, and half of the replies are late, many until the
+ * requester is in a later term.
  */
 export function lateVotes(dice: Random): readonly Fault[] {
   const late = three.map((node) => fault("lateAnswers", { at: 1000, node, forMs: 9000 }));
@@ -17,14 +17,14 @@ export function lateVotes(dice: Random): readonly Fault[] {
   return [...late, ...silences];
 }
 
-/** Leaders' agents die and are not missed for long: others see their doors closed and elect at once. */
+/** Leaders' agents die. The others see refused connections and elect at once. */
 export function deadAgents(dice: Random): readonly Fault[] {
   return [2500, 4500, 6500, 8500].map((at) =>
     fault("agentCrash", { at: at + dice.between(0, 500), node: "leader", forMs: 1500 })
   );
 }
 
-/** A leader is cut off, and its agent dies before its lease is over. */
+/** A leader is partitioned, and its agent dies before its lease expires. */
 export function deadInTheDark(dice: Random): readonly Fault[] {
   return [2500, 7500].flatMap((at) => [
     fault("isolate", { at, node: "leader", forMs: 4000 }),
@@ -32,15 +32,15 @@ export function deadInTheDark(dice: Random): readonly Fault[] {
   ]);
 }
 
-/** The leader's agent and its command about the address are frozen together. */
+/** The leader's agent and its ip command are frozen together. */
 export function frozenCommand(dice: Random): readonly Fault[] {
   const when = { on: "address", at: 3000, count: 1 + dice.below(3) } as const;
   return [passing("agentPause", when, dice.between(1500, 4000))];
 }
 
 /**
- * One agent has not heard its leader for long. The other one hears it until its restart: then it
- * remembers no leader, and votes.
+ * One agent has long been cut off from its leader. The other hears the leader until it restarts,
+ * then remembers no leader and votes.
  */
 export function restartedVoter(dice: Random): readonly Fault[] {
   const [deaf, restarted] = dice.pick([[0, 1], [1, 2], [2, 0], [1, 0], [2, 1], [0, 2]] as const);
@@ -52,7 +52,7 @@ export function restartedVoter(dice: Random): readonly Fault[] {
   ];
 }
 
-/** The leader's agent is gone in a pause, and an operator lets another node take over. */
+/** The leader's agent is down during a pause, and an operator has another node take over. */
 export function takenInPause(dice: Random): readonly Fault[] {
   const at = dice.between(3000, 5000);
   return [

@@ -1,6 +1,6 @@
 /**
- * Answers that come late: held back on their way until the node that asked has written a later term, or
- * until nobody would wait for them any more. A slow network alone is not slow enough for that.
+ * Late replies, which are held until the requester has persisted a later term or stopped waiting. A
+ * merely slow network would not delay them that long.
  */
 import type { Message } from "../../raft/message.ts";
 import type { Clock } from "./clock.ts";
@@ -8,46 +8,46 @@ import type { Random } from "./random.ts";
 
 interface Held {
   readonly asker: number;
-  /** The term of the asker when the answer came. */
+  /** The requester's term when the reply was held. */
   readonly term: number;
   readonly deliver: () => void;
 }
 
-/** Does this message answer another one? */
+/** Whether the message is a reply. */
 export function isAnswer(message: Message): boolean {
   return /(Reply|verdict)$/.test(message.kind);
 }
 
-/** How many of the answers to a node are held back while the fault lasts. */
+/** The share of a node's replies that are held during the fault. */
 const heldPart = 0.5;
 const longestMs = 3000;
 
 export class LateAnswers {
   readonly #clock: Clock;
   readonly #dice: Random;
-  /** Number of faults that hold the answers to a node back now. */
+  /** The number of active faults that hold each node's replies. */
   readonly #struck = new Map<number, number>();
   #held: Held[] = [];
 
-  /** `dice` is a source of its own: a run without this fault draws as if it did not exist. */
+  /** `dice` is a separate generator, so runs without this fault are unchanged. */
   constructor(clock: Clock, dice: Random) {
     this.#clock = clock;
     this.#dice = dice;
   }
 
-  /** From now on, for so long, answers to this node come late. */
+  /** Delays the replies to this node for the given time. */
   strike(asker: number, forMs: number): void {
     this.#struck.set(asker, this.#count(asker) + 1);
     this.#clock.after(forMs, () => this.#struck.set(asker, this.#count(asker) - 1));
   }
 
-  /** No answer is late any more, and those that are held back arrive. */
+  /** Ends the fault and delivers the held replies. */
   heal(): void {
     this.#struck.clear();
     this.#release(this.#held);
   }
 
-  /** Takes an answer that is about to arrive; false leaves it alone. */
+  /** Holds an arriving reply. False if it is not held. */
   takes(asker: number, term: number, deliver: () => void): boolean {
     if (this.#count(asker) <= 0 || !this.#dice.chance(heldPart)) return false;
     const held: Held = { asker, term, deliver };
@@ -56,7 +56,7 @@ export class LateAnswers {
     return true;
   }
 
-  /** A node wrote its state down: what it asked in an earlier term is answered now. */
+  /** A node has persisted its state: delivers the replies to its requests of earlier terms. */
   recorded(asker: number, term: number): void {
     const due = this.#held.filter((held) => held.asker === asker && held.term < term);
     if (due.length === 0) return;

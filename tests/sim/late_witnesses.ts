@@ -1,4 +1,4 @@
-/** Witnesses that operators add to a cluster that runs, replace and remove. */
+/** Witnesses that operators add to, replace in and remove from a running cluster. */
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { Shape } from "./shape.ts";
@@ -17,14 +17,14 @@ const sizes: readonly Size[] = [
   { hosts: 6, founders: 5, witness: 4, lateWitnesses: [5] },
 ];
 
-/** Another cluster where witnesses come later; else the same. */
+/** Changes the cluster's shape if witnesses join later. */
 export function withLateWitnesses(dice: Random, shape: Shape, wanted?: boolean): Shape {
   if (!(wanted ?? dice.chance(latePart))) return shape;
   const size = dice.pick(sizes);
   return { ...shape, ...size, idle: [], lost: [], fresh: false, changes: dice.chance(0.5) };
 }
 
-/** What operators do to them. */
+/** The operator actions on those witnesses. */
 export function drawWitnessChanges(dice: Random, shape: Shape, untilMs: number): readonly Fault[] {
   const { lateWitnesses, witness } = shape;
   if (lateWitnesses.length === 0) return [];

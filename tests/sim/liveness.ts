@@ -1,4 +1,7 @@
-/** After the faults: a leader is back, takes writes, and everybody follows it or says why not. */
+/**
+ * Liveness after the faults: there is a writable primary, and every node follows it or reports why
+ * not.
+ */
 import type { SimAgent } from "./agent.ts";
 import { type Checkers, Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
@@ -29,7 +32,7 @@ export function demandLife(
   if (leader === undefined && nobodyMayWrite(agents)) return;
   if (leader === undefined && onlyTheLeavingKnows(agents, servers)) return;
   if (leader === undefined) {
-    throw new Violation("liveness", `nobody leads after healing: ${states}`);
+    throw new Violation("liveness", `no leader after the faults: ${states}`);
   }
   const server = servers[leader.index] as FakeServer;
   checkers.finish(server);
@@ -38,7 +41,7 @@ export function demandLife(
   }
   if (!leader.hasAddress) {
     const who = nameOf(leader.index);
-    throw new Violation("liveness", `leader ${who} does not have the virtual address: ${states}`);
+    throw new Violation("liveness", `leader ${who} does not have the virtual IP: ${states}`);
   }
   if (now - checkers.lastAcknowledgedAt > freshMs) {
     const ago = Math.round(now - checkers.lastAcknowledgedAt);
@@ -58,7 +61,9 @@ export function demandLife(
   }
 }
 
-/** All voters that are left never take writes: then nobody does, and one of them says so. */
+/**
+ * If all remaining voters must stay read-only, there is no primary and one of them reports that.
+ */
 function nobodyMayWrite(agents: readonly SimAgent[]): boolean {
   const able = agents.filter((agent) =>
     readOnlyPolicy(agent.config) === null &&
@@ -69,7 +74,7 @@ function nobodyMayWrite(agents: readonly SimAgent[]): boolean {
   return able.length === 0 && agents.some(says);
 }
 
-/** A witness that joined beside two servers has its vote, and the one before it has left. */
+/** A witness that joined two servers must have its vote, and its predecessor must be removed. */
 function demandWitness(members: readonly Member[], agents: readonly SimAgent[]): void {
   const servers = members.filter(({ kind }) => kind === "voter").length;
   const waiting = members.find(({ id, kind }) =>
@@ -84,8 +89,8 @@ function demandWitness(members: readonly Member[], agents: readonly SimAgent[]):
 }
 
 /**
- * A voter whose removal has begun may not lead. Where it alone holds the last writes, and all others may
- * have lost what they received, nobody knows what was acknowledged: then nobody is elected, rightly.
+ * A leaving voter cannot lead. If only it has the latest writes and all others are uncertain, the
+ * acknowledged set is unknown and it is correct to elect no leader.
  */
 function onlyTheLeavingKnows(
   agents: readonly SimAgent[],
@@ -102,7 +107,7 @@ function onlyTheLeavingKnows(
     );
 }
 
-/** Follows the leader, is a witness, or says why it does not. */
+/** The node follows the leader, is a witness, or reports why it does not follow. */
 function content(
   agent: SimAgent,
   leader: SimAgent,

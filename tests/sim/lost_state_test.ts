@@ -25,7 +25,7 @@ const options: RunOptions = {
   aim: lostState,
 };
 
-Deno.test("a member that lost its state file loses no write and never acknowledges beside a later leader", () => {
+Deno.test("a member that lost its state file loses no write and never commits after a later leader", () => {
   for (const seed of seeds) {
     const { violation } = run(seed, options);
     assert.equal(violation, null, `seed ${seed}: ${violation?.message}`);

@@ -1,10 +1,10 @@
 /**
- * Simulates clusters from seeds, on all cores, and stops at the first broken promise.
+ * Simulates clusters from seeds on all cores, and stops at the first violation.
  *
  *     make sim SEEDS=100000          seeds 1 to 100000, then seeds per second and what was tried
  *     make sim SEEDS=1000 FROM=5000  others
- *     make sim SEED=7                one seed, with its whole story
- *     make sim                       for ever
+ *     make sim SEED=7                one seed, with its whole trace
+ *     make sim                       until interrupted
  */
 import { showSeed, showShort, showSum, type Sum, sumOf } from "./trace.ts";
 import type { Batch, BatchResult } from "./worker.ts";
@@ -26,7 +26,7 @@ async function main(args: readonly string[]): Promise<number> {
   return 1;
 }
 
-/** Hands batches to one worker a core. The lowest failing seed of what ran is the one that is told. */
+/** Distributes batches to one worker per core, and reports the lowest failing seed. */
 async function simulate(
   from: number,
   seeds: number,
@@ -55,7 +55,7 @@ async function simulate(
   return { sum: sum(), failed };
 }
 
-/** One worker, until no batch is left. */
+/** Runs one worker until no batch is left. */
 function work(
   take: () => Batch | null,
   note: (result: BatchResult) => void,

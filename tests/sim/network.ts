@@ -1,10 +1,10 @@
-/** Links between hosts. Each direction has its own delay and may be cut alone. */
+/** The links between hosts. Each direction has its own delay and can be cut separately. */
 import type { Random } from "./random.ts";
 
-/** How bad a network is in general; drawn once a run. */
+/** The network's base quality, drawn once per run. */
 export interface NetworkMood {
   readonly delayMs: number;
-  /** The longest extra delay; it reorders. */
+  /** The maximum extra delay, which reorders messages. */
   readonly jitterMs: number;
   readonly loss: number;
   readonly duplication: number;
@@ -12,10 +12,10 @@ export interface NetworkMood {
 
 export class Network {
   mood: NetworkMood;
-  /** Number of faults that slow everything down now. */
+  /** The number of active faults that slow all links. */
   slowness = 0;
   readonly #dice: Random;
-  /** Number of faults that cut the way from one host to another now. */
+  /** The number of active faults that cut each direction. */
   readonly #cuts = new Map<number, number>();
   readonly #wordCuts = new Map<number, number>();
 
@@ -24,7 +24,7 @@ export class Network {
     this.#dice = dice;
   }
 
-  /** Cuts one way for everybody, or only for what agents say to each other. */
+  /** Cuts one direction, for all traffic or only for agent messages. */
   cut(from: number, to: number, what: "all" | "words"): void {
     const cuts = what === "all" ? this.#cuts : this.#wordCuts;
     cuts.set(key(from, to), (cuts.get(key(from, to)) ?? 0) + 1);
@@ -57,7 +57,7 @@ export class Network {
       : [first];
   }
 
-  /** Delay of one packet of a stream that is not cut; streams repeat what is lost. */
+  /** The delay of one packet on an intact stream, which retransmits lost packets. */
   delay(from: number, to: number): number {
     if (from === to) return 0.1;
     const { delayMs, jitterMs } = this.mood;
@@ -71,7 +71,7 @@ function key(from: number, to: number): number {
   return from * 64 + to;
 }
 
-/** How the links of one run are. */
+/** Draws the network quality of one run. */
 export function drawMood(dice: Random) {
   return {
     delayMs: dice.pick([0.5, 1, 5]),

@@ -1,4 +1,4 @@
-/** What operators say to agents: take over, leave, switch a node, add and remove members. */
+/** Operator requests: take over, leave, disable, enable, add and remove. */
 import type { MemberChange } from "../../raft/event.ts";
 import type { Reason } from "../../raft/reason.ts";
 import type { Durable, NodeId } from "../../raft/types.ts";
@@ -20,9 +20,9 @@ export type Operation =
 export class Operators {
   readonly #agents: readonly SimAgent[];
   readonly #dice: Random;
-  /** How long an agent that was told to leave stays away, by `node/request`. */
+  /** How long an agent stays down after a leave request, by `node/request`. */
   readonly #leaving = new Map<string, number>();
-  /** Nodes that were told "you are switched off" and not told otherwise since. */
+  /** Nodes whose last confirmed state is disabled. */
   readonly off = new Set<number>();
   readonly #switching = new Map<string, "disable" | "enable">();
   #request = 0;
@@ -64,7 +64,7 @@ export class Operators {
     else this.off.delete(index);
   }
 
-  /** A switching on counts from its record on: the host may lose its power before it answers. */
+  /** An enable counts once it is persisted, because the host may lose power before it replies. */
   recorded(index: number, durable: Durable): void {
     if (durable.disabled) return;
     for (const [asked, operation] of this.#switching) {
@@ -72,12 +72,12 @@ export class Operators {
     }
   }
 
-  /** How long an agent stays away whose request to leave was answered; undefined for other requests. */
+  /** How long the agent stays down after this leave request; undefined for other requests. */
   awayMs(index: number, request: number): number | undefined {
     return this.#leaving.get(`${index}/${request}`);
   }
 
-  /** The command tells every agent that answers; 0 ends a pause. */
+  /** Sends the pause to every reachable agent. 0 ends it. */
   #pause(leftMs: number): void {
     const word = { number: ++this.#pauses, leftMs, reason: "" };
     for (const agent of this.#agents) {
@@ -85,18 +85,18 @@ export class Operators {
     }
   }
 
-  /** After the faults: whatever was switched off is switched on again. */
+  /** After the faults, enables every disabled node. */
   enableAll(): void {
     if (this.#agents.some(({ state }) => state?.paused)) this.#pause(0);
     for (const agent of this.#agents) if (agent.disk.disabled) this.say("enable", agent.index, 0);
   }
 
-  /** Said to somebody who believes to lead, which may be an old leader. */
+  /** Sent to a node that believes it leads, which may be an old leader. */
   #change(operation: "add" | "addIdle" | "remove" | "addWitness", index: number): void {
     const leaders = this.#agents.filter(({ state }) => state?.role === "leader");
     const target = this.#agents[index];
     if (leaders.length === 0 || target === undefined) return;
-    // Each word is only said of nodes that it is for.
+    // Each request is made only for nodes to which it applies.
     if (operation !== "remove" && target.isWitness !== (operation === "addWitness")) return;
     const id = nameOf(index) as NodeId;
     const change: MemberChange = operation === "remove"

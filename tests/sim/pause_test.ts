@@ -7,7 +7,7 @@ import { run } from "./world.ts";
 
 const seeds = 50;
 
-/** Each agent is stopped or killed, twice, for as long as several elections would take. */
+/** Each agent is stopped or killed twice, for as long as several elections would take. */
 function restarts(dice: Random): readonly Fault[] {
   return [0, 1, 2, 0, 1, 2].map((node) =>
     fault(dice.pick(["leave", "agentCrash"]), {
@@ -18,12 +18,12 @@ function restarts(dice: Random): readonly Fault[] {
   );
 }
 
-/** In how many terms of three voters somebody led. */
+/** The number of terms that had a leader, with three voters. */
 function termsLed(seed: number, faults: (dice: Random) => readonly Fault[]): number {
   const pause = fault("pause", { at: 3500, node: 0, forMs: 7500 });
   const { violation, leaders } = run(seed, {
     shape: threeVoters,
-    // Where no node takes writes there is no open leader that a restarted agent could go on with.
+    // If no node can be the primary, a restarted agent has no leadership to resume.
     priorities: false,
     aim: (dice) => [pause, ...faults(dice)],
   });
@@ -31,7 +31,7 @@ function termsLed(seed: number, faults: (dice: Random) => readonly Fault[]): num
   return leaders;
 }
 
-Deno.test("agents that are stopped, killed and restarted in a pause change no leader", () => {
+Deno.test("stopping, killing and restarting agents during a pause does not change the leader", () => {
   const changed = [];
   for (let seed = 1; seed <= seeds; seed++) {
     const [calm, restarted] = [termsLed(seed, () => []), termsLed(seed, restarts)];

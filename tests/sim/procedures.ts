@@ -1,7 +1,7 @@
 /**
- * What an agent does to its server, one statement at a time: freeze, promote, close, fence, arrange,
- * follow. A procedure yields the milliseconds it waits; a crash or an abort may end it at any yield,
- * but a statement that was sent lands all the same.
+ * An agent's operations on its server, one statement at a time: freeze, promote, close, fence,
+ * arrange and follow. A procedure yields the milliseconds to wait. A crash or abort can end it at
+ * any yield, but a statement that was sent still completes.
  */
 import type { Promotion } from "../../raft/effect.ts";
 import type { Incarnation, Position, Replica } from "../../raft/types.ts";
@@ -12,7 +12,7 @@ import type { Flaws } from "./flaws.ts";
 import type { Replication } from "./replication.ts";
 import { compactPositions } from "./transactions.ts";
 
-/** The place where procedures work: one host. */
+/** The host on which procedures run. */
 export interface Site {
   readonly server: FakeServer;
   readonly replication: Replication;
@@ -21,11 +21,14 @@ export interface Site {
   readonly flaws: Flaws;
   /** How long a fence may take before the server is killed. */
   readonly fenceMs: number;
-  /** Commits that wait end with the server, so that they can be taken back; else they are released. */
+  /**
+   * Waiting commits end with the killed server, so that they can be rewound. Otherwise they are
+   * released.
+   */
   readonly takesBack: boolean;
-  /** The only run of the server that statements may reach; any run when it is left out. */
+  /** The only mysqld process that statements may reach; any process if omitted. */
   readonly process?: number;
-  /** Tells the faults that an interesting moment has come. */
+  /** Notifies the fault injector of a trigger point. */
   readonly at: (point: "promoteStep" | "fenceStep" | "freezeStep" | "closeStep") => void;
   readonly opened: (term: number) => void;
   /** SIGKILL, or SIGTERM for a clean stop. */
@@ -42,7 +45,7 @@ export type Outcome =
 
 export type Procedure = Generator<number, Outcome | null, void>;
 
-/** An operation that cannot reach its end; becomes `opFailed`. */
+/** A failed operation; becomes `opFailed`. */
 export class ProcedureFailed extends Error {
   override readonly name = "ProcedureFailed";
 }
@@ -54,14 +57,14 @@ export function incarnationOf(server: FakeServer): Incarnation {
   return { boot: `boot${server.boot}`, process: `process${server.process}` };
 }
 
-/** What the server says that it holds. */
+/** The GTID set that the server reports. */
 export function heldBy(server: FakeServer, flaws: Flaws): Position {
   const all = flaws.heldIsExecuted ? server.executed : server.held;
   const { open } = server.errant;
   return (open.size === 0 || flaws.errantCounts ? all : all.without(open)).text();
 }
 
-/** A new life of an agent begins by ending what the old one left under way. */
+/** A new agent process first kills the statements that the old one left running. */
 export function* endLeft(server: FakeServer): Generator<number, null, void> {
   while (server.alive && server.inFlight > 0) yield 1;
   if (server.alive) server.cancelSuperReadOnly();
@@ -84,7 +87,7 @@ export function* freeze(site: Site, until: Position): Procedure {
   site.at("freezeStep");
   if (!server.superReadOnly || server.commitsWait) {
     yield* fence(site);
-    // A killed server must be looked at again: nothing is known about what it holds now.
+    // After a kill the GTID set is unknown until the next poll.
     if (!server.alive) throw new ProcedureFailed("the server had to be killed");
   }
   const held = yield* statement(site, () => heldBy(server, flaws));
@@ -140,7 +143,9 @@ function* openNow(site: Site, term: number): Generator<number, void, void> {
   });
 }
 
-/** After the opening: the markers of terms that never opened, so that nobody else holds more. */
+/**
+ * After the promotion, commits the markers of earlier failed terms, so that no other node has more.
+ */
 export function* fillMarkers(anyRun: Site, term: number): Procedure {
   const site = bound(anyRun);
   const { server } = site;
@@ -154,14 +159,14 @@ export function* fillMarkers(anyRun: Site, term: number): Procedure {
   return null;
 }
 
-/** Closes at any price. Commits that wait are released only when nobody can be told about them. */
+/** Fences the server. Waiting commits are released only when no client can receive the result. */
 export function* fence(site: Site): Procedure {
   const { server, flaws } = site;
   if (flaws.fenceLies) return { kind: "fenced" };
   const quiet = () => server.inFlight === 0 || !server.alive;
   try {
     if (!flaws.fenceForgetsLate) yield* waitFor(site, quiet, site.fenceMs);
-    // A statement that is still under way would land after the fence: only a kill is sure.
+    // A running statement could complete after the fence, so only a kill is safe.
     if (quiet() || flaws.fenceForgetsLate) yield* closeByStatements(site);
   } catch (error) {
     if (!(error instanceof ProcedureFailed)) throw error;
@@ -190,7 +195,9 @@ function* closeByStatements(site: Site): Generator<number, void, void> {
   yield* statement(site, () => server.killSessions(closedAt), site.fenceMs);
 }
 
-/** Closes for a hand-over: what waits gets its acknowledgement, or the close is taken back. */
+/**
+ * Demotes for a switchover. Waiting commits get their acknowledgements, or the demotion is undone.
+ */
 export function* close(anyRun: Site, limitMs: number): Procedure {
   const site = bound(anyRun);
   const { server, flaws } = site;
@@ -205,7 +212,7 @@ export function* close(anyRun: Site, limitMs: number): Procedure {
   site.at("closeStep");
   const held = yield* statement(site, () => heldBy(server, flaws));
   if (!server.commitsWait) server.openedFor = null;
-  // The real one does not wait for it: here it comes as early as it can.
+  // The real agent does not wait for this, so the model does it as early as possible.
   if (!server.commitsWait) yield* statement(site, () => server.setSemiSync(false, 0));
   return { kind: "closed", held, incarnation: incarnationOf(server) };
 }
@@ -225,8 +232,8 @@ export function* arrange(
 }
 
 /**
- * Locks the account of a replica, then ends its connection: its agent may be dead, and then its server
- * connects again by itself, at any time.
+ * Locks a replica's account and then kills its connection. If its agent is dead, its server could
+ * otherwise reconnect at any time.
  */
 function* cutOff(site: Site, account: string): Generator<number, void, void> {
   const { server, replication, flaws } = site;
@@ -246,7 +253,7 @@ export function accountOf({ id, since }: Replica): string {
   return `${id}/${since}`;
 }
 
-/** What a receiver should read from, and how. */
+/** A receiver's source and settings. */
 export interface Wanted {
   readonly source: number;
   readonly account: string;
@@ -255,7 +262,7 @@ export interface Wanted {
   readonly skip: Position;
 }
 
-/** Points the receiver somewhere; `wanted` is asked again before every step. */
+/** Points the receiver at a source. `wanted` is evaluated again before every step. */
 export function* follow(
   site: Site,
   wanted: () => Wanted | null,
@@ -265,7 +272,7 @@ export function* follow(
   if (server.receiver.running) yield* statement(site, () => replication.stopReceiver(server));
   if (first === null || wanted() !== first || !server.superReadOnly) return null;
   if (server.relayLog.lost) yield* statement(site, () => server.emptyRelayLog());
-  // The source half of semi-sync would make the applier wait for acknowledgements.
+  // With source-side semi-sync enabled, the applier would wait for acknowledgements.
   if (server.semiSync.on) yield* statement(site, () => server.setSemiSync(false, 0));
   if (first.skip !== "" && !site.flaws.skipsNothing) {
     yield* statement(site, () => server.errant.skip(server, first.skip));
@@ -302,12 +309,12 @@ export function* acknowledgement(site: Site, place: number): Generator<number, v
   }
 }
 
-/** A connection ends with its server; one that came back by itself would reach another run. */
+/** A connection ends with its server. An automatic reconnect would reach a different process. */
 function bound(site: Site): Site {
   return site.flaws.reconnects ? site : { ...site, process: site.server.process };
 }
 
-/** Sends one statement and waits for its end. It lands even when nobody waits any more. */
+/** Sends one statement and waits for it. It completes even if the caller stops waiting. */
 export function* statement<T>(
   site: Site,
   run: () => T,

@@ -1,11 +1,11 @@
-/** All randomness of a simulated run. It comes from the seed alone, so a seed is a whole story. */
+/** The random generator of a simulated run. The seed alone determines the whole run. */
 import { next } from "../../raft/prng.ts";
 
 export class Random {
   #seed: number;
 
   constructor(seed: number) {
-    // Neighbouring seeds must not begin alike: multiply by an odd constant, then warm up.
+    // Adjacent seeds must not start alike: multiply by an odd constant, then warm up.
     this.#seed = Math.imul(seed + 1, 0x9e3779b1) >>> 0;
     for (let round = 0; round < 4; round++) this.#seed = next(this.#seed);
   }
@@ -37,14 +37,14 @@ export class Random {
   }
 
   /**
-   * A source for a part of the model that was added later: the others draw what they drew before, so
-   * the seeds from before keep their stories.
+   * A generator for a later addition to the model. Other draws are unaffected, so old seeds
+   * reproduce the same runs.
    */
   static aside(seed: number, part: number): Random {
     return new Random((Math.imul(seed, 31) + part) ^ 0x5bd1e995);
   }
 
-  /** An independent source; drawing from it leaves this one alone. */
+  /** An independent generator. */
   fork(): Random {
     return new Random(this.below(2 ** 31));
   }

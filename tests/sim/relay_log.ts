@@ -1,20 +1,20 @@
-/** The log of received transactions as its files tell of it; what is in it `FakeServer.relay` holds. */
+/** The file names and position of the relay log. `FakeServer.relay` holds its content. */
 import type { Position, ServerView } from "../../raft/types.ts";
 
 export class RelayLog {
   #name = 1;
-  /** The file that is applied. */
+  /** The file being applied. */
   #file = 1;
-  /** The host got another name, after which the log is called from the next start on. */
+  /** The host was renamed, which renames the log at the next start. */
   renames = false;
-  /** The server did not find the log that it had: it replicates from nobody until that is forgotten. */
+  /** The server did not find its relay log, and cannot replicate until that is reset. */
   lost = false;
-  /** Transactions that came in this run, or were found at its start. */
+  /** Transactions received by this process or found at its start. */
   received = 0;
-  /** The same when the agent last looked; 0 where nothing could be lost any more. */
+  /** The same count at the agent's last poll; 0 if nothing could be lost any more. */
   told = 0;
 
-  /** A server starts. Does it find what it had received? */
+  /** At a server start: whether it finds its received transactions. */
   open(hasSource: boolean): boolean {
     this.#file++;
     if (this.renames) {

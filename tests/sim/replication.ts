@@ -11,15 +11,15 @@ export interface Connection {
   readonly source: FakeServer;
   readonly replica: FakeServer;
   readonly account: string;
-  /** The semi-sync replica half as it was when the receiver started. */
+  /** The replica-side semi-sync setting when the receiver started. */
   readonly acknowledges: boolean;
   /** The end of the source's binary log when the connection was made. */
   readonly endAtStart: number;
   open: boolean;
-  /** How much of the source's binary log this replica was sent. */
+  /** How much of the source's binary log has been sent to this replica. */
   cursor: number;
   pumping: boolean;
-  /** Since when nothing gets through; null while it does. */
+  /** Since when the link has been down, or null. */
   silentSince: number | null;
 }
 
@@ -57,7 +57,7 @@ export class Replication {
     this.#connectAfter(replica, this.#dice.between(0.5, 3));
   }
 
-  /** STOP REPLICA IO_THREAD. Acknowledgements that are on their way still arrive. */
+  /** STOP REPLICA IO_THREAD. Acknowledgements in flight still arrive. */
   stopReceiver(replica: FakeServer): void {
     replica.receiver = { ...replica.receiver, running: false };
     this.drop(replica.upstream);
@@ -81,7 +81,7 @@ export class Replication {
     for (const connection of [...server.downstream]) this.drop(connection);
   }
 
-  /** Looked at now and then: timeouts and reconnects. */
+  /** Called periodically for timeouts and reconnects. */
   maintain(replica: FakeServer): void {
     if (!replica.alive || replica.hung) return;
     this.#applySoon(replica);
@@ -171,7 +171,7 @@ export class Replication {
     const arrive = () => {
       if (!source.alive || source.process !== process) return;
       if (source.hung || this.#network.isCut(replica.index, source.index)) {
-        // A closed connection repeats nothing: this acknowledgement is lost for good.
+        // A closed connection retransmits nothing, so this acknowledgement is lost.
         if (connection.open) this.#clock.after(retryMs, arrive);
         return;
       }

@@ -1,4 +1,4 @@
-/** What a former leader's agent does to its dead server before the next start; see agent/rewind/rewind.ts. */
+/** The rewind of a former primary in the model; see agent/rewind/rewind.ts. */
 import { laterLeader, mayStart } from "../../agent/rewind/rewind.ts";
 import { extraTransactions } from "../../raft/heartbeat.ts";
 import type { KnownLeader, State } from "../../raft/state.ts";
@@ -22,12 +22,12 @@ interface Due {
 export class TakingBack {
   #later: KnownLeader | null = null;
 
-  /** `before` is null for the first state of an agent's run, which knows nothing of the last one. */
+  /** `before` is null for the first state of an agent process. */
   changed(config: Config, before: State | null, state: State): void {
     this.#later = laterLeader(config, state, before === null ? null : this.#later);
   }
 
-  /** What the agent does when the start of its dead server is due; true while that stays down. */
+  /** Runs when a stopped server is due to start. True while it must stay down. */
   holdsStart(
     { site, config, answering, observer }: Surroundings,
     { agent, state, deadMs }: Due,
@@ -49,9 +49,9 @@ export class TakingBack {
 }
 
 /**
- * Cuts the unbroken end off that the later leader lacks, with the markers in it that it lacks too, and tells
- * what the log held with it and without;
- * null where there is nothing to cut, or more than that.
+ * Removes the contiguous end of the log that the later leader lacks, including term markers.
+ * Returns the GTID sets before and after, or null if there is nothing to remove or the leader lacks
+ * more than that end.
  */
 function takeBack(
   server: FakeServer,
@@ -83,7 +83,7 @@ function takeBack(
   return { before, held: setOf(server.binlog) };
 }
 
-/** Planted: everything since its term began goes, whoever was told of it. */
+/** Injected bug: removes everything since the term began, even acknowledged writes. */
 function takeLast(server: FakeServer): Sets {
   const before = setOf(server.binlog);
   const kept = server.binlog.findLastIndex(({ origin }) => origin === MARKER) + 1;

@@ -1,4 +1,4 @@
-/** What one run is about: how many hosts, who is a member at first, what operators will do. */
+/** The shape of one run: its hosts, its initial members, and what operators will do. */
 import {
   type Config,
   type Durable,
@@ -17,27 +17,27 @@ import { mysqlPort, nameOf } from "./view.ts";
 export interface Shape {
   /** Hosts are numbered from 0. */
   readonly hosts: number;
-  /** The first ones are the founding members, all voters but the witness. */
+  /** The first hosts are the initial members, all voters except the witness. */
   readonly founders: number;
   readonly witness: number | null;
-  /** No members at first, and without a server. */
+  /** Hosts without a server that are not members at first. */
   readonly lateWitnesses: readonly number[];
-  /** Members at first that only replicate. */
+  /** Initial members that only replicate. */
   readonly idle: readonly number[];
-  /** The cluster is founded while the run goes on. */
+  /** The cluster is bootstrapped during the run. */
   readonly fresh: boolean;
-  /** Operators add, remove and switch nodes. */
+  /** Operators add, remove, disable and enable nodes. */
   readonly changes: boolean;
   /** Hosts that never come back after the faults; a majority always does. */
   readonly lost: readonly number[];
   /**
-   * The first node has the newest marker and lacks what the others hold, who never got that marker. They
-   * must settle it without an operator who rebuilds one of them.
+   * The first node has the newest term marker but lacks transactions of the others, which never got
+   * that marker. They must recover without a rebuild.
    */
   readonly rivals: boolean;
   /** The servers keep what they received through any restart. */
   readonly careful: boolean;
-  /** These never take writes; left out, it is drawn. */
+  /** Hosts that must stay read-only; drawn if omitted. */
   readonly closed?: readonly number[];
 }
 
@@ -58,7 +58,7 @@ const sizes: readonly Size[] = [
   { hosts: 6, founders: 5, witness: null, idle: [] },
 ];
 
-/** Where servers may forget what they received, only a full healing is sure to bring a leader back. */
+/** If servers can lose received transactions, only the return of all hosts guarantees a leader. */
 export function drawShape(dice: Random): Shape {
   const size = dice.pick(sizes);
   const careful = dice.chance(0.5);
@@ -73,7 +73,7 @@ export function drawShape(dice: Random): Shape {
   return { ...size, idle, careful, fresh, changes, lost, rivals: false, lateWitnesses: [] };
 }
 
-/** What a run that is aimed at something leaves out unless it says so. */
+/** The defaults of a targeted run. */
 export const plainShape: Pick<
   Shape,
   "witness" | "lateWitnesses" | "lost" | "fresh" | "changes"
@@ -85,14 +85,14 @@ export const plainShape: Pick<
   changes: false,
 };
 
-/** Three voters from the founding on, and nobody else. */
+/** Exactly three voters from the start. */
 export const threeVoters: Pick<Shape, "hosts" | "founders" | "idle"> = {
   hosts: 3,
   founders: 3,
   idle: [],
 };
 
-/** Servers that forget what they received whenever they restart, in a cluster of three. */
+/** Three servers that lose their received transactions at every restart. */
 export const forgetfulShape: Shape = {
   hosts: 3,
   founders: 3,
@@ -110,7 +110,7 @@ export function namesOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => nameOf(index));
 }
 
-/** The state files at the beginning: a cluster whose founding is long over, or fresh nodes. */
+/** The initial state files: an established cluster, or new nodes. */
 export function drawDurables(shape: Shape): readonly Durable[] {
   const members = foundingMembers(shape);
   const membership = shape.fresh ? null : { cluster: "cluster", epoch: 1, members };
@@ -123,7 +123,7 @@ export function drawDurables(shape: Shape): readonly Durable[] {
 
 const rivalTerm = 3;
 
-/** Promotions that never ended left these transactions: no client was told of any. */
+/** Unacknowledged transactions left by incomplete promotions. */
 export function makeRivals([first, second, ...others]: readonly FakeServer[]): void {
   first?.commitMarker(rivalTerm);
   second?.commitMarker(rivalTerm - 1);
@@ -149,14 +149,16 @@ export function foundingMembers(shape: Shape): readonly Member[] {
 
 type Policy = Pick<Config, "priority" | "superIdle" | "zone">;
 
-/** Every other one of those that take no writes does without the virtual address. */
+/** Every second read-only node has no virtual IP configured. */
 function knowsAddress(config: Config, index: number): boolean {
   return readOnlyPolicy(config) === null || index % 2 === 0;
 }
 
 const noPolicy: Policy = { priority: PRIORITY_MAX, superIdle: false, zone: "" };
 
-/** In every third run; else all have the highest priority and no zone. Some never take writes. */
+/**
+ * Every third run has priorities and zones, with some nodes read-only. The others use the defaults.
+ */
 function drawPolicies(dice: Random, shape: Shape): readonly Policy[] {
   if (!dice.chance(0.35)) return [];
   const closed = dice.pick([0, 0.3, 0.6]);

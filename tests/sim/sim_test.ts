@@ -2,20 +2,20 @@ import assert from "node:assert/strict";
 import { shortStory, tell } from "./trace.ts";
 import { run } from "./world.ts";
 
-/** How many seeds the gate runs; SEEDS=20000 for a long night. */
+/** The number of seeds in the gate. Use SEEDS=20000 for a long run. */
 const seeds = readCount(Deno.env.get("SEEDS") ?? "400");
 const batch = 100;
 
 for (let from = 1; from <= seeds; from += batch) {
   const until = Math.min(from + batch - 1, seeds);
-  Deno.test(`simulated clusters of seeds ${from} to ${until} keep all promises`, () => {
+  Deno.test(`simulated clusters of seeds ${from} to ${until} violate no property`, () => {
     for (let seed = from; seed <= until; seed++) {
       if (run(seed).violation !== null) assert.fail(shortStory(seed).join("\n"));
     }
   });
 }
 
-Deno.test("the same seed tells the same story", () => {
+Deno.test("the same seed produces the same trace", () => {
   const first = tell(11);
   const second = tell(11);
   assert.ok(first.trace.length > 1000);
@@ -30,7 +30,7 @@ Deno.test("simulated clusters change leaders and acknowledge writes", () => {
   assert.ok(acknowledged > 10_000, `only ${acknowledged} writes in 40 runs`);
 });
 
-/** Anything else would run no seed, and nobody would see it. */
+/** Rejects invalid values, which would silently run no seed. */
 function readCount(text: string): number {
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0) return count;

@@ -1,4 +1,4 @@
-/** What surrounds an agent in the simulation, and what it tells about itself. */
+/** The environment of a simulated agent, and the events that it reports to the checkers. */
 import type { Event } from "../../raft/event.ts";
 import type { Envelope } from "../../raft/message.ts";
 import type { Reason } from "../../raft/reason.ts";
@@ -18,15 +18,15 @@ export interface Surroundings {
   readonly config: Config;
   readonly site: Omit<Site, "at" | "opened" | "stopServer">;
   readonly address: HostAddress;
-  /** Lifetime of the virtual address. */
+  /** The lifetime of the virtual IP. */
   readonly addressMs: number;
   readonly indexOf: (id: NodeId) => number;
-  /** Number of the request that it answers, for a reply. */
+  /** For a reply, the number of the request. */
   readonly post: (envelope: Envelope) => void;
   readonly hook: (point: HookPoint, index: number) => void;
   readonly stopServer: (index: number, how: "killed" | "stopped") => void;
   readonly observer: Observer;
-  /** Agents that this one can ask something now. */
+  /** The agents that this one can currently reach. */
   readonly answering: () => readonly NodeId[];
   readonly trace: ((index: number, line: () => string) => void) | null;
 }
@@ -42,15 +42,15 @@ export type HookPoint =
   | "waiting"
   | "address";
 
-/** Sees everything that matters for the promises. */
+/** Receives every event that matters for the safety properties. */
 export interface Observer {
   readonly leads: (index: number, run: number, term: number) => void;
-  /** Another life of the agent goes on with the term of the last one. */
+  /** A restarted agent resumes its previous term. */
   readonly leadsOn: (index: number, run: number, term: number) => void;
   readonly persisted: (index: number, before: Durable, after: Durable) => void;
   readonly said: (index: number, disk: Durable, envelope: Envelope) => void;
   readonly opened: (index: number, term: number) => void;
-  /** What nobody acknowledged was taken back there, and the promise with it. */
+  /** The server was rewound, which also shrinks the promised set. */
   readonly tookBack: (index: number) => void;
   readonly stepped: (agent: SimAgent) => void;
   readonly answered: (index: number, request: number, refused: Reason | null) => void;

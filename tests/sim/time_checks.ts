@@ -1,4 +1,7 @@
-/** The promises about time: one holder of the virtual address, and leaders that give up before others lead. */
+/**
+ * The timing properties: only one host has the virtual IP, and a leader is fenced before another is
+ * promoted.
+ */
 import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
@@ -6,7 +9,7 @@ import type { Clock } from "./clock.ts";
 import { nameOf } from "./view.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 
-/** A frozen agent that goes on gets so long to look at its lease and at its commands. */
+/** The time that a resumed agent gets to check its lease and its commands. */
 const wakeMs = 30;
 /** Rounding of times and of timers. */
 const toleranceMs = 1;
@@ -27,8 +30,8 @@ export class TimeChecks {
   }
 
   /**
-   * A host has got the address, or for longer. Another one may have it only for as long as the word was
-   * old that it was renewed on, or where a freeze held a command up.
+   * A host has added or renewed the address. Another host may keep it only for the age of the
+   * confirmation behind its last renewal, or if a freeze delayed a command.
    */
   #oneHolder(host: HostAddress): void {
     for (const other of this.#addresses) {
@@ -42,19 +45,19 @@ export class TimeChecks {
     }
   }
 
-  /** An agent made a step: one that is awake and does not lead has taken the address away. */
+  /** After each step: a running agent that is not the leader must have removed the address. */
   stepped = (agent: SimAgent): void => {
     const host = this.#addresses[agent.index];
     const orphaned = host?.excuse.late === true && host.excuse.orphaned;
     if (!host?.present || agent.mayHoldAddress || orphaned) return;
     const who = `${nameOf(agent.index)} is ${agent.state?.role}`;
-    throw new Violation("oneAddress", `${who} and has the virtual address`);
+    throw new Violation("oneAddress", `${who} and has the virtual IP`);
   };
 
   /**
-   * A leader opened: whoever was open before it and is awake has given up by its lease. Voters whose
-   * agents were started a moment ago remember no leader, so that rule does not hold through them; nor
-   * do voters know of a leader that was cut off while it opened.
+   * At a promotion, every earlier primary whose agent is running must have lost its lease. The rule
+   * does not hold if a voter's agent has just restarted and remembers no leader, or if the earlier
+   * leader was partitioned during its promotion.
    */
   opened = (index: number, term: number): void => {
     const { now } = this.#clock;
@@ -65,7 +68,7 @@ export class TimeChecks {
     for (const agent of this.#agents) {
       const { state } = agent;
       if (agent.index === index || state?.role !== "leader" || state.durable.term >= term) continue;
-      // In a pause a lease ends nothing.
+      // During a pause the lease does not end a leadership.
       if (state.stage !== "leading" || state.paused) continue;
       if (agent.pausedUntil > now - wakeMs || this.#startedLately(agent)) continue;
       throw new Violation(

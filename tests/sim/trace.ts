@@ -1,4 +1,6 @@
-/** The story of a seed: the fewest and shortest faults that still break the promise, and what happened. */
+/**
+ * Shrinks a failing seed to the fewest and shortest faults that still fail, and prints its trace.
+ */
 import { describeFault, type Fault } from "./faults.ts";
 import type { BatchResult } from "./worker.ts";
 import { run, type RunOptions, type RunResult } from "./world.ts";
@@ -9,7 +11,7 @@ const shrinkRoundsMax = 3;
 /** Faults are not made shorter than this. */
 const shortestMs = 20;
 
-/** What many runs came to. */
+/** The totals of many runs. */
 export interface Sum {
   readonly seeds: number;
   readonly acknowledged: number;
@@ -37,18 +39,18 @@ export function showSum(sum: Sum): void {
   print(
     `${sum.seeds} seeds, ${rate} a second: ${sum.faults} faults, ${sum.leaders} leaders, ` +
       `${sum.acknowledged} acknowledged writes; ` +
-      (sum.failed === 0 ? "all promises kept" : "A PROMISE WAS BROKEN"),
+      (sum.failed === 0 ? "no violation" : "A PROPERTY WAS VIOLATED"),
   );
 }
 
-/** Prints all of one seed. True when it kept all promises. */
+/** Prints the full trace of one seed. True if it violated no property. */
 export function showSeed(seed: number): boolean {
   const story = tell(seed);
   for (const line of [...story.head, ...story.trace]) print(line);
   return story.result.violation === null;
 }
 
-/** Prints the fewest faults of a failing seed, its turns, and everything of its last moment. */
+/** Prints a failing seed's minimal faults, its main events, and the full trace of its end. */
 export function showShort(seed: number): void {
   for (const line of shortStory(seed)) print(line);
 }
@@ -59,7 +61,7 @@ export function shortStory(seed: number, options: RunOptions = {}): readonly str
   return [
     ...head,
     "",
-    "What happened (make sim SEED=" + seed + " tells all of it):",
+    "What happened (make sim SEED=" + seed + " prints the full trace):",
     ...turns,
     "",
     "The last moment:",
@@ -67,7 +69,7 @@ export function shortStory(seed: number, options: RunOptions = {}): readonly str
   ];
 }
 
-/** Roles, faults, operators, votes given, openings: what a reader needs to follow a story. */
+/** The main events: role changes, faults, operator requests, votes and promotions. */
 function isTurn(line: string): boolean {
   return turns.some((words) => line.includes(words));
 }
@@ -100,13 +102,13 @@ export function tell(
   const trace: string[] = [];
   const result = run(seed, { ...options, faults, trace: (line) => trace.push(line) });
   const head = [
-    `seed ${seed}: ${result.violation?.message ?? "all promises kept"}`,
+    `seed ${seed}: ${result.violation?.message ?? "no violation"}`,
     ...faults.map((fault) => `  ${describeFault(fault)}`),
   ];
   return { result, head, trace };
 }
 
-/** Leaves out one fault after the other, then halves what is left, as long as the same promise breaks. */
+/** Removes faults one by one, then halves the rest, as long as the same property is violated. */
 function shrink(failed: RunResult, options: RunOptions): readonly Fault[] {
   const breaks = (faults: readonly Fault[]) =>
     run(failed.seed, { ...options, faults }).violation?.checker === failed.violation?.checker;

@@ -5,19 +5,23 @@
  */
 import type { Position, Positions } from "../../raft/types.ts";
 
-/** Origin of term markers: the cluster itself. Their number is the term. */
+/** The origin of term markers, whose number is the term. */
 export const MARKER = "*";
 
 export interface Transaction {
   readonly origin: string;
   readonly number: number;
-  /** The replication account that it locks, for ever, wherever it is executed. */
+  /** The replication account that it locks permanently on every server that executes it. */
   readonly locks?: string;
-  /** An errant transaction that changed data on this host. The empty one of the same name has no such field. */
+  /**
+   * An errant transaction that changed data on this host. Its empty counterpart lacks this field.
+   */
   readonly changedOn?: number;
 }
 
-/** Each errant transaction has an origin of its own, behind its server's, so that sets need no gaps. */
+/**
+ * Each errant transaction has its own origin, derived from its server's, so that sets need no gaps.
+ */
 export function errantOrigin(origin: string, serial: number): string {
   return `${origin}~${serial}~`;
 }
@@ -83,7 +87,7 @@ interface Parsed {
   readonly counts: ReadonlyMap<string, number>;
 }
 
-/** The questions of the core, answered for sets in the text form of this file. */
+/** The core's operations on positions, for the text form of this file. */
 export const compactPositions: Positions = {
   contains: (whole, part) => whole === part || part === "" || contains(parse(whole), parse(part)),
   union,
@@ -118,7 +122,10 @@ function union(left: Position, right: Position): Position {
   return print({ markers: [...new Set([...one.markers, ...two.markers])], counts });
 }
 
-/** What is left keeps its highest number, which is enough for a reader and for "is it empty?". */
+/**
+ * The difference keeps only its highest number, which is enough for display and for an emptiness
+ * test.
+ */
 function subtract(whole: Position, part: Position): Position {
   if (whole === part) return "" as Position;
   const [one, two] = [parse(whole), parse(part)];

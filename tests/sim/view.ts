@@ -1,4 +1,4 @@
-/** What an agent sees of its server when it looks. */
+/** A simulated agent's poll of its server. */
 import { EMPTY_POSITION, type ServerView } from "../../raft/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
@@ -28,7 +28,7 @@ export function viewOf(
     unfit: server.alive ? null : "the server is dead",
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     logEnd: server.alive ? String(server.binlog.length) : null,
-    // In the model the end that counts is that at the start of the receiver.
+    // The model uses the end of the binary log at the time when the receiver started.
     logEndAt: Infinity,
     inStep: upstream !== null && upstream.cursor >= upstream.endAtStart,
     unapplied: server.relay.length - server.applied,
@@ -58,7 +58,7 @@ function forgets(
   };
 }
 
-/** Would the core learn anything new? */
+/** Whether the core would learn anything new. */
 export function sameView(left: ServerView, right: ServerView): boolean {
   return left.health === right.health && left.unfit === right.unfit && left.held === right.held &&
     JSON.stringify(left.errants) === JSON.stringify(right.errants) && left.open === right.open &&

@@ -1,6 +1,6 @@
 /**
- * What one agent does at every look at its server: tells the core what changed, keeps replication as
- * the core wants it, and releases commits whose acknowledgement was lost.
+ * What a simulated agent does at every poll: reports changes to the core, maintains the requested
+ * replication, and releases commits whose acknowledgement was lost.
  */
 import type { Following } from "../../raft/effect.ts";
 import type { Reason } from "../../raft/reason.ts";
@@ -14,10 +14,10 @@ const quietMs = 500;
 const blockedMs = 200;
 const unfitElections = 5;
 
-/** The agent, as its watch sees it. */
+/** The parts of the agent that its monitor uses. */
 export interface Watched {
   readonly seen: (view: ServerView) => void;
-  /** The term that the server was opened for; null when it was not. */
+  /** The term for which the server was promoted, or null. */
   readonly leads: () => number | null;
   readonly following: () => Following | null;
   readonly mayForget: () => boolean;
@@ -40,12 +40,12 @@ export class Watch {
     this.#agent = agent;
   }
 
-  /** The agent died: its next life has seen nothing yet. */
+  /** The agent died, so its next process starts without a poll. */
   forget(): void {
     this.#view = UNSEEN_SERVER;
   }
 
-  /** Where nobody could replicate from here, somebody else should try. */
+  /** Makes the node temporarily ineligible after no replica could replicate from it. */
   fenced(why: Reason): void {
     const { clock, config } = this.#world;
     if (why.name !== "replicas_unconnected") return;
@@ -62,7 +62,7 @@ export class Watch {
     const blocked = clock.now - this.#blockedSince >= blockedMs;
     if (blocked) hook("waiting", server.index);
     const hung = clock.now - this.#hungSince >= quietMs;
-    // A probe that hangs shows nothing until its deadline is over.
+    // A hanging poll reports nothing until its deadline.
     if (server.hung && !hung) return;
     const seen = viewOf(server, { flaws, blocked, hung });
     const unfit = clock.now < this.#unfitUntil ? "nobody could replicate from it" : seen.unfit;
@@ -78,7 +78,7 @@ export class Watch {
     this.keepFollowing();
   }
 
-  /** A lost acknowledgement is never repeated: an empty commit behind it releases what waits. */
+  /** A lost acknowledgement is never resent, so a no-op commit releases the waiting ones. */
   #nudge(): void {
     const work = this.#agent.work();
     if (work === null || work.busy) return;

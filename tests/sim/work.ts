@@ -1,16 +1,19 @@
-/** The one queue through which an agent changes its server. A fence jumps it and ends what runs. */
+/**
+ * The queue through which an agent changes its server. A fence aborts the running work and goes
+ * first.
+ */
 import type { Clock } from "./clock.ts";
 import { type Outcome, type Procedure, ProcedureFailed } from "./procedures.ts";
 
 export interface Job {
-  /** Work of a leadership ends with the fence. */
+  /** A fence drops the work of a leadership. */
   readonly scope: "leadership" | "plain";
-  /** Number of the operation that the core asked for; null for the agent's own upkeep. */
+  /** The number of the core's operation; null for the agent's own reconciliation. */
   readonly op: number | null;
   readonly begin: () => Procedure;
 }
 
-/** Thrown by a procedure whose agent has just died under it. */
+/** Thrown by a procedure whose agent has just died. */
 export class AgentGone extends Error {
   override readonly name = "AgentGone";
 }
@@ -18,7 +21,7 @@ export class AgentGone extends Error {
 export interface WorkEnds {
   readonly ended: (op: number | null, outcome: Outcome | null) => void;
   readonly failed: (op: number | null, because: string) => void;
-  /** Milliseconds until the frozen agent goes on; 0 when it is not frozen. */
+  /** Milliseconds until a frozen agent resumes; 0 if it is not frozen. */
   readonly frozenForMs: () => number;
 }
 
@@ -43,7 +46,7 @@ export class Work {
     this.#beginNext();
   }
 
-  /** Aborts what runs, drops what belongs to a leadership, and runs `job` before everything else. */
+  /** Aborts the running work, drops that of the leadership, and runs `job` first. */
   preempt(job: Job, keepScope: boolean): void {
     if (!keepScope) {
       const ended = this.#queue.filter((waiting) => waiting.scope === "leadership");
@@ -71,7 +74,7 @@ export class Work {
     if (!job) return;
     const current = { job, procedure: job.begin() };
     this.#current = current;
-    // Never at once: the core's other effects of the same step come first.
+    // Deferred, so that the other effects of the same step run first.
     this.#clock.after(0.05, () => this.#advance(current));
   }
 

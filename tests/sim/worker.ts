@@ -1,4 +1,4 @@
-/** One of the workers of `main.ts`: runs batches of seeds and tells what came of them. */
+/** A worker of `main.ts`: runs batches of seeds and reports the results. */
 import { run } from "./world.ts";
 
 /** Seeds from `from` on, `count` of them. */
@@ -7,7 +7,7 @@ export interface Batch {
   readonly count: number;
 }
 
-/** What a batch showed; it ends with its first failing seed. */
+/** The result of a batch, which ends at its first failing seed. */
 export interface BatchResult {
   readonly seeds: number;
   readonly acknowledged: number;
@@ -34,7 +34,7 @@ interface WorkerScope {
   postMessage(result: BatchResult): void;
 }
 
-// Imported by the tests it is an ordinary module; as a worker it takes batches.
+// Tests import this file as an ordinary module.
 if ("WorkerGlobalScope" in globalThis) {
   const scope = globalThis as unknown as WorkerScope;
   scope.onmessage = ({ data }) => scope.postMessage(runBatch(data));

@@ -1,4 +1,4 @@
-/** One simulated run: a whole cluster, its clients and its faults, all from one number. */
+/** One simulated run: a cluster, its clients and its faults, all derived from one seed. */
 import { InvariantError } from "../../raft/invariant.ts";
 import type { Envelope } from "../../raft/message.ts";
 import type { Config, Durable, NodeId } from "../../raft/types.ts";
@@ -46,23 +46,23 @@ import { nameOf } from "./view.ts";
 export interface RunOptions {
   readonly core?: Core;
   readonly flaws?: Partial<Flaws>;
-  /** Changes the settings of every node; for planted bugs. */
+  /** Changes the settings of every node, for injected bugs. */
   readonly configure?: (config: Config) => Config;
-  /** Draws faults that are aimed at one bug, instead of a mix; for planted bugs. */
+  /** Draws targeted faults instead of a mix, for injected bugs. */
   readonly aim?: (dice: Random) => readonly Fault[];
-  /** Fixes some of what is drawn about the cluster; for planted bugs. */
+  /** Fixes part of the cluster's shape, for injected bugs. */
   readonly shape?: Partial<Shape>;
-  /** Servers that forget what they received whenever they restart, in a cluster of three. */
+  /** Three servers that lose their received transactions at every restart. */
   readonly forgetful?: boolean;
-  /** Former leaders take back what nobody acknowledged before their servers start; else it is drawn. */
+  /** Whether former primaries are rewound. Drawn if omitted. */
   readonly takesBack?: boolean;
-  /** Some nodes are preferred as leaders, some never take writes; else it is drawn. */
+  /** Whether nodes have priorities, with some read-only. Drawn if omitted. */
   readonly priorities?: boolean;
-  /** Witnesses join while the cluster runs; else it is drawn. */
+  /** Whether witnesses join the running cluster. Drawn if omitted. */
   readonly lateWitnesses?: boolean;
-  /** A majority is lost for good, and given up; else it is drawn. */
+  /** Whether a majority is lost and a failover is forced. Drawn if omitted. */
   readonly givesUp?: boolean;
-  /** Instead of the drawn faults; for shrinking. */
+  /** Replaces the drawn faults, for shrinking. */
   readonly faults?: readonly Fault[];
   readonly trace?: (line: string) => void;
 }
@@ -80,7 +80,7 @@ const endMs = 21_000;
 const lookAgainMs = 2500;
 const maintainMs = 250;
 
-/** Runs one seed to its end, or to the first broken promise. */
+/** Runs one seed to its end, or to the first violation. */
 export function run(seed: number, options: RunOptions = {}): RunResult {
   const dice = new Random(seed);
   const late = Random.aside(seed, 31);
@@ -118,12 +118,12 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
       givenUp.demandKnown();
     };
     const founded = agents.some((agent) => agent.disk.membership !== null);
-    // Operators that name different nodes may keep each other from founding anything.
+    // Operators who name different nodes may block each other's bootstrap.
     if (founded || !world.contested) untilAlive(clock, lives);
   } catch (error) {
     violation = broken(error);
   }
-  options.trace?.(violation?.message ?? "all promises kept");
+  options.trace?.(violation?.message ?? "no violation");
   return {
     seed,
     violation,
@@ -133,7 +133,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
   };
 }
 
-/** A run ends as soon as everything is well; what is not well by the end is a violation. */
+/** A run ends as soon as the cluster is healthy. If it never is, that is a violation. */
 function untilAlive(clock: Clock, demand: () => void): void {
   for (let at = faultsEndMs + lookAgainMs; at < endMs; at += lookAgainMs) {
     clock.run(at);
@@ -154,7 +154,7 @@ function broken(error: unknown): Violation {
 }
 
 interface Built extends GivenUpWorld {
-  /** Two operators try to found clusters of different nodes. */
+  /** Two operators try to bootstrap clusters of different nodes. */
   readonly contested: boolean;
 }
 
@@ -240,7 +240,7 @@ function drawServers(
   );
 }
 
-/** Agents that this one can ask something now. */
+/** The agents that this one can currently reach. */
 function answering(
   index: number,
   world: {
@@ -257,7 +257,7 @@ function answering(
   return reached.map((agent) => nameOf(agent.index) as NodeId);
 }
 
-/** The virtual address on every host, and the promises about time. */
+/** Sets up the virtual IP on every host, and the timing checks. */
 function watchTime(
   checkers: Checkers,
   world: {
@@ -277,7 +277,10 @@ function watchTime(
   return addresses;
 }
 
-/** One operator names all of them; sometimes a second one does, or names others: then it is true. */
+/**
+ * One operator bootstraps all nodes, and sometimes a second one does too. True if they name
+ * different nodes.
+ */
 function foundings(dice: Random, shape: Shape, world: FounderWorld): boolean {
   const members = foundingMembers(shape);
   const at = dice.below(shape.founders);
@@ -310,7 +313,7 @@ function drawClients(
     }));
 }
 
-/** Carries a message; a process that is gone on a living host refuses the connection. */
+/** Delivers a message. A live host without its agent refuses the connection. */
 function post(
   world: {
     readonly clock: Clock;
@@ -345,8 +348,8 @@ function maintain(clock: Clock, replication: Replication, server: FakeServer): v
 }
 
 /**
- * Operators rebuild a node that says for seconds, after the faults, that it cannot follow: one after the
- * other, as xenon has it, each when the one before it is back in step.
+ * After the faults, operators rebuild each node that has reported for seconds that it cannot
+ * follow. As in xenon, each rebuild waits until the previous node has caught up.
  */
 function watchInvalid(
   clock: Clock,
@@ -382,7 +385,7 @@ function watchInvalid(
   clock.after(faultsEndMs, look);
 }
 
-/** A copy that was replaced is certain again when it was seen in step with an open leader. */
+/** A rebuilt node is certain again once it has caught up with a writable primary. */
 function isBack({ state, disk }: SimAgent): boolean {
   if (state === null || disk.uncertain !== null) return false;
   return state.role === "leader" || (state.role === "follower" && state.leader !== null);
