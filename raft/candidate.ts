@@ -50,7 +50,7 @@ export interface Campaign {
 
 /** Starts an election. If the node is ineligible, records the reason and restarts the timer. */
 export function campaign(config: Config, state: Follower, how: Campaign): Step {
-  const requested = how.consented === true || state.wish?.kind === "stand";
+  const requested = how.consented === true || state.pendingRequest?.kind === "stand";
   const refused = campaignRefusal(config, state) ??
     (requested ? null : pauseRefusal(config, state));
   const membership = state.durable.membership;

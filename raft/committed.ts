@@ -4,11 +4,10 @@
  * does know, even while its server is down, so a candidate must contain its record.
  */
 import type { PreVoteReply } from "./message.ts";
-import type { Candidate, Leader, State } from "./state.ts";
+import { type Candidate, hasMarker, type Leader, type State } from "./state.ts";
 import type { Config, Durable, Membership, NodeId, Position, ServerView } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
 import { otherVoters, quorum } from "./quorum.ts";
-import { hasMarker } from "./stage.ts";
 
 type PositionConfig = Pick<Config, "positions">;
 

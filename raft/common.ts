@@ -51,7 +51,7 @@ export function commonOf(state: State): Common {
     succession: state.succession,
     gone: state.gone,
     leaderHeardAt: state.leaderHeardAt,
-    wish: state.wish,
+    pendingRequest: state.pendingRequest,
     why: state.why,
     dateAhead: state.dateAhead,
     paused: state.paused,
@@ -64,9 +64,9 @@ export function finishRequest<S extends State>(
   state: S,
   end: { readonly kind: PendingRequest["kind"]; readonly refused: Reason | null },
 ): readonly [S, readonly Effect[]] {
-  if (state.wish?.kind !== end.kind) return [state, []];
-  const { request } = state.wish;
-  return [{ ...state, wish: null }, [{ kind: "answer", request, refused: end.refused }]];
+  if (state.pendingRequest?.kind !== end.kind) return [state, []];
+  const { request } = state.pendingRequest;
+  return [{ ...state, pendingRequest: null }, [{ kind: "answer", request, refused: end.refused }]];
 }
 
 /**

@@ -2,10 +2,9 @@
 import type { Effect } from "./effect.ts";
 import type { Event } from "./event.ts";
 import type { Message } from "./message.ts";
-import type { Leader, State, Unfollowable } from "./state.ts";
+import { isManaged, type Leader, type State, type Unfollowable } from "./state.ts";
 import type { Config, NodeId, Replica } from "./types.ts";
 import { replicates, unreplicableSet } from "./peer_status.ts";
-import { isManaged } from "./managed.ts";
 import { ineligibleReason } from "./eligibility.ts";
 import { readOnlyBy } from "./errant.ts";
 import type { Reason } from "./reason.ts";

@@ -275,7 +275,7 @@ function override(
   const [follower, answers] = state.role === "candidate"
     ? yieldToRival(config, state, { at, why })
     : [state, []];
-  const [next, effects] = onForcedQuorum(config, follower, { wish: message, request, at });
+  const [next, effects] = onForcedQuorum(config, follower, { message, request, at });
   return [next, [...answers, ...effects]];
 }
 

@@ -251,9 +251,13 @@ function staying(
 export function onForcedQuorum(
   config: Config,
   state: Follower,
-  asked: { readonly wish: OverrideRequest; readonly request: number | null; readonly at: Millis },
+  asked: {
+    readonly message: OverrideRequest;
+    readonly request: number | null;
+    readonly at: Millis;
+  },
 ): Step {
-  const { wish: { membership, before }, request, at } = asked;
+  const { message: { membership, before }, request, at } = asked;
   const { durable, server } = state;
   const answer = (next: State, refused: Reason | null) =>
     request === null ? [] : [{ kind: "reply", request, message: verdict(next, refused) } as const];

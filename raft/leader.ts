@@ -2,10 +2,17 @@
 import type { Effect } from "./effect.ts";
 import type { Event, OperationDone } from "./event.ts";
 import type { Heartbeat, HeartbeatReply } from "./message.ts";
-import type { Candidate, Fencing, Leader, State } from "./state.ts";
+import {
+  acceptsWrites,
+  type Candidate,
+  type Fencing,
+  hasMarker,
+  type Leader,
+  type State,
+} from "./state.ts";
 import type { Config, Durable, Membership, Millis, NodeId, ServerView } from "./types.ts";
 import { EMPTY_POSITION, LOG_END_MS } from "./types.ts";
-import { firstWord, hasAnswered, loadedBy } from "./peer_status.ts";
+import { firstField, hasAnswered, loadedBy } from "./peer_status.ts";
 import {
   commonOf,
   failureOf,
@@ -26,7 +33,6 @@ import { memberOf, otherVoters, quorum } from "./quorum.ts";
 import type { Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 import { looseSeen } from "./restart.ts";
-import { acceptsWrites, hasMarker } from "./stage.ts";
 import { checkedBy } from "./diverged.ts";
 import { leaseEnd, successionMs } from "./timing.ts";
 import { isNewer, storedBy } from "./list_version.ts";
@@ -100,7 +106,7 @@ export function beginning(config: Config, at: Millis) {
     since: at,
     heartbeatAt: at + config.heartbeatMs,
     replies: {},
-    deafSince: null,
+    noReplicasSince: null,
     handover: null,
     change: null,
     previous: [],
@@ -144,7 +150,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
     opened: acceptsWrites(state),
     ...state.stage === "interim" ? { interim: true } : {},
-    ...firstWord(config, state, at),
+    ...firstField(config, state, at),
     ...heldField(config, state, at),
     handover: handover === null || candidate === undefined
       ? null
@@ -205,7 +211,7 @@ export function heartbeatAnswered(
   const why = isRefusalFrom(state.why, from) ? null : state.why;
   const heardFrom = checkReplicasConnected(config, { ...state, replies, acks, why }, at);
   const timeoutMs = (heardFrom.stage === "promoting" ? promotionElections : 1) * config.electionMs;
-  const unconnectedMs = heardFrom.deafSince === null ? 0 : at - heardFrom.deafSince;
+  const unconnectedMs = heardFrom.noReplicasSince === null ? 0 : at - heardFrom.noReplicasSince;
   if (unconnectedMs >= timeoutMs && !staysLeaderInPause(heardFrom)) {
     return resign(config, heardFrom, { at, why: { name: "replicas_unconnected" } });
   }
@@ -324,8 +330,8 @@ export function resign(
 }
 
 /** During a pause no successor is named: the leader is elected again once its server is back. */
-function staysLeaderInPause({ paused, stage, handover, wish }: Leader): boolean {
-  return paused && stage === "leading" && handover === null && wish?.kind !== "leave";
+function staysLeaderInPause({ paused, stage, handover, pendingRequest }: Leader): boolean {
+  return paused && stage === "leading" && handover === null && pendingRequest?.kind !== "leave";
 }
 
 /** Fences the server. Until that is done, the node grants no vote and follows no leader. */

@@ -17,7 +17,7 @@ import { dataRefusal } from "./vote.ts";
 export function checkReplicasConnected(config: Config, state: Leader, at: Millis): Leader {
   const { membership } = state.durable;
   if (membership === null || state.server.health !== "blocked") {
-    return { ...state, deafSince: null };
+    return { ...state, noReplicasSince: null };
   }
   const unconnected = otherVoters(membership, config.id).filter((id) =>
     state.replies[id] !== undefined && !replicates(config, state, id) &&
@@ -29,9 +29,9 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
   const replaceable = (able || couldElect(config, state, unconnected)) &&
     unconnected.length >= quorum(membership).q;
   if (!replaceable && !otherCouldServe(config, state, at)) {
-    return { ...state, deafSince: null };
+    return { ...state, noReplicasSince: null };
   }
-  return { ...state, deafSince: state.deafSince ?? at };
+  return { ...state, noReplicasSince: state.noReplicasSince ?? at };
 }
 
 /**

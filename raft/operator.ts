@@ -48,14 +48,22 @@ function disable(config: Config, state: State, event: OperatorRequest): Step {
     return [next, [...answers, ...effects]];
   }
   if (state.role !== "leader") return setDisabled(config, state, { disabled: true, request });
-  if (state.wish !== null) return refuse(state, request, { name: "request_pending" });
+  if (state.pendingRequest !== null) return refuse(state, request, { name: "request_pending" });
   const found = transferCandidate(config, state, at);
   if ("because" in found) {
     const { because } = found;
     return refuse(state, request, { name: "successor_missing", because, wish: "disable" });
   }
-  const wish = { kind: "disable", request, giveUpAt: at + 2 * config.handoverMs } as const;
-  return beginTransfer(config, { ...state, wish }, { candidate: found.id, takeover: null, at });
+  const pendingRequest = {
+    kind: "disable",
+    request,
+    giveUpAt: at + 2 * config.handoverMs,
+  } as const;
+  return beginTransfer(config, { ...state, pendingRequest }, {
+    candidate: found.id,
+    takeover: null,
+    at,
+  });
 }
 
 /**
@@ -78,11 +86,11 @@ function setDisabled(
 
 /** Another node is the writable primary, so a pending leave or disable request can complete. */
 export function onSuccessorReady(config: Config, state: State): Step {
-  if (state.wish?.kind !== "disable") {
+  if (state.pendingRequest?.kind !== "disable") {
     return finishRequest(state, { kind: "leave", refused: null });
   }
-  const { request } = state.wish;
-  return setDisabled(config, { ...state, wish: null }, { disabled: true, request });
+  const { request } = state.pendingRequest;
+  return setDisabled(config, { ...state, pendingRequest: null }, { disabled: true, request });
 }
 
 /** No successor took over: refuses a pending leave or disable request. */
@@ -106,11 +114,11 @@ function stand(config: Config, state: State, event: OperatorRequest): Step {
   }
   if (state.role === "fencing") return refuse(state, request, { name: "server_closing" });
   if (state.role === "candidate") return refuse(state, request, { name: "election_pending" });
-  if (state.wish !== null) return refuse(state, request, { name: "request_pending" });
+  if (state.pendingRequest !== null) return refuse(state, request, { name: "request_pending" });
   // Without a leader, the others may need this node's data; see interim.ts.
   if (readOnly !== null && state.leader !== null) return refuse(state, request, readOnly);
-  const wish = { kind: "stand", request, giveUpAt: at + 2 * config.handoverMs } as const;
-  const requesting: Follower = { ...state, wish };
+  const pendingRequest = { kind: "stand", request, giveUpAt: at + 2 * config.handoverMs } as const;
+  const requesting: Follower = { ...state, pendingRequest };
   if (state.leader === null) return campaign(config, requesting, { at, ask: true });
   const takeover = { kind: "takeover", term: state.leader.term } as const;
   return [requesting, toAll([state.leader.id], takeover)];
@@ -125,16 +133,16 @@ function leave(config: Config, state: State, event: OperatorRequest & { kind: "l
   if (event.serverStays && keepsLeading(state)) {
     return [state, [{ kind: "answer", request, refused: null }]];
   }
-  const wish = { kind: "leave", request, giveUpAt: at + config.handoverMs } as const;
+  const pendingRequest = { kind: "leave", request, giveUpAt: at + config.handoverMs } as const;
   const refused = { name: "agent_stopping" } as const;
-  const [free, cancelled] = state.wish === null
+  const [free, cancelled] = state.pendingRequest === null
     ? [state, []] as const
-    : finishRequest(state, { kind: state.wish.kind, refused });
-  if (free.role === "fencing") return [{ ...free, wish }, cancelled];
+    : finishRequest(state, { kind: state.pendingRequest.kind, refused });
+  if (free.role === "fencing") return [{ ...free, pendingRequest }, cancelled];
   if (free.role !== "leader") {
     return [free, [...cancelled, { kind: "answer", request, refused: null }]];
   }
-  const leaving: Leader = { ...free, wish };
+  const leaving: Leader = { ...free, pendingRequest };
   // A switchover in progress serves the purpose. If it is aborted, the server is fenced.
   if (free.handover !== null) return [leaving, cancelled];
   const found = transferCandidate(config, free, at);

@@ -69,7 +69,7 @@ export function acknowledges(config: Config, state: Leader, id: NodeId): boolean
 }
 
 /** The eligible nodes that should campaign first if this leader fails, by priority and zone. */
-export function firstWord(
+export function firstField(
   config: Config,
   state: Leader,
   at: Millis,

@@ -31,7 +31,7 @@ export function runSeen(config: Config, durable: Durable, view: ServerView): Dur
  * they are removed from `promised`, and the new server_uuid does not count as a replaced server. A
  * node that was already uncertain, or had lost more, recovers only by catching up.
  */
-export function withoutTaken(
+export function afterRewind(
   config: Config,
   durable: Durable,
   { before, held }: { readonly before: Position; readonly held: Position },

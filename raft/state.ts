@@ -47,7 +47,7 @@ export interface Common {
    */
   readonly leaderHeardAt: Millis | null;
   /** The unanswered request from an operator or a stop signal. */
-  readonly wish: PendingRequest | null;
+  readonly pendingRequest: PendingRequest | null;
   /** The latest reason that blocks the node; part of its status message. */
   readonly why: Reason | null;
   /** Wall-clock time minus monotonic time on this host. */
@@ -153,7 +153,7 @@ export interface Leader extends Common {
   /**
    * Since when commits have been blocked while a quorum cannot replicate from this server, or null.
    */
-  readonly deafSince: Millis | null;
+  readonly noReplicasSince: Millis | null;
   readonly handover: LeaderTransfer | null;
   readonly change: LeaderChange | null;
   /** Earlier member lists known to this leader, back to the last one that enough voters stored. */
@@ -223,4 +223,27 @@ export interface Succession {
   readonly silent: readonly NodeId[];
   /** The promotion had completed. Otherwise the previous leader may still have the virtual IP. */
   readonly opened: boolean;
+}
+
+/** Whether this node is the leader and its server has been made writable. */
+export function acceptsWrites(state: State): state is Leader & { readonly stage: "leading" } {
+  return state.role === "leader" && state.stage === "leading";
+}
+
+/**
+ * Whether the term marker, and so everything before it, is acknowledged. The server may still be
+ * read-only.
+ */
+export function hasMarker({ stage }: Pick<Leader, "stage">): boolean {
+  return stage !== "promoting";
+}
+
+/**
+ * An agent changes its server only after its cluster has started: the bootstrap is complete, or a
+ * member has begun an election. A former member that lost its state file only observes until a
+ * heartbeat lists it. Its server cannot complete a commit after another leader's election, because
+ * the voters have stopped their receivers.
+ */
+export function isManaged({ membership, founding, term }: Durable): boolean {
+  return membership !== null && (founding === null || term > 0);
 }

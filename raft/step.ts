@@ -4,7 +4,7 @@
  * are reached only through events and effects.
  */
 import type { Event, OperationDone } from "./event.ts";
-import type { Follower, State } from "./state.ts";
+import { type Follower, isManaged, type State } from "./state.ts";
 import type { Config, Durable, Millis, ServerView } from "./types.ts";
 import { EMPTY_POSITION, UNSEEN_SERVER } from "./types.ts";
 import { ballotFrozen } from "./ballot.ts";
@@ -16,13 +16,12 @@ import { leaveDemoted } from "./transfer.ts";
 import { unreachable } from "./invariant.ts";
 import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
-import { isManaged } from "./managed.ts";
 import { onOperatorRequest, onTransferFailed } from "./operator.ts";
 import { pauseWatched } from "./pause.ts";
 import { receiptSeen } from "./receipt.ts";
 import { onMessage } from "./dispatch.ts";
 import { beginResume, mayResume, onResumed, onResumeFailed } from "./resume.ts";
-import { runSeen, sameRun, withoutTaken } from "./restart.ts";
+import { afterRewind, runSeen, sameRun } from "./restart.ts";
 import { successionReady, successionTick } from "./succession.ts";
 
 export { nextDeadline } from "./timing.ts";
@@ -51,7 +50,7 @@ export function start(
     succession: null,
     gone: {},
     leaderHeardAt: null,
-    wish: null,
+    pendingRequest: null,
     why: null,
     dateAhead: begin.date - begin.at,
     paused: durable.pause !== null && begin.date < durable.pause.until,
@@ -89,14 +88,14 @@ function checkLease(config: Config, state: State, at: Millis): Step {
 
 /** Times out the pending operator request. */
 function expireRequest(config: Config, state: State, at: Millis): Step {
-  if (state.wish === null || at < state.wish.giveUpAt) return [state, []];
+  if (state.pendingRequest === null || at < state.pendingRequest.giveUpAt) return [state, []];
   const refused = state.why ?? { name: "request_expired" };
-  if (state.wish.kind === "leave") {
+  if (state.pendingRequest.kind === "leave") {
     if (state.role === "leader") return leaveDemoted(config, state, { at, because: refused });
     // The agent must not exit before its server is fenced.
     if (state.role === "fencing") return [state, []];
   }
-  return finishRequest(state, { kind: state.wish.kind, refused });
+  return finishRequest(state, { kind: state.pendingRequest.kind, refused });
 }
 
 function dispatch(config: Config, state: State, event: Event): Step {
@@ -114,7 +113,7 @@ function dispatch(config: Config, state: State, event: Event): Step {
         : [known, []];
     }
     case "tookBack": {
-      const durable = withoutTaken(config, state.durable, event);
+      const durable = afterRewind(config, state.durable, event);
       return durable === state.durable
         ? [state, []]
         : [{ ...state, durable }, [persisting(durable)]];

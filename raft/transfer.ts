@@ -5,7 +5,7 @@
  */
 import type { Effect } from "./effect.ts";
 import type { OperationDone } from "./event.ts";
-import type { Leader, LeaderTransfer } from "./state.ts";
+import { hasMarker, type Leader, type LeaderTransfer } from "./state.ts";
 import type { VoteReply } from "./message.ts";
 import type { Config, Durable, Millis, NodeId, Position } from "./types.ts";
 import { addressOf, EMPTY_POSITION } from "./types.ts";
@@ -23,7 +23,6 @@ import { ackers, memberOf, quorum } from "./quorum.ts";
 import { comparePreference, PRIORITY_MAX } from "./priority.ts";
 import type { Cause, Reason } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
-import { hasMarker } from "./stage.ts";
 import { isSame, storedBy } from "./list_version.ts";
 
 /** Starts a switchover to `candidate`, or refuses. `takeover` is the request to answer. */
@@ -258,8 +257,8 @@ function isFarBehind(config: Config, state: Leader, candidate: NodeId): boolean 
   return !isStopping(state) && unapplied > unappliedMax && lagMs > config.lagMsMax;
 }
 
-function isStopping({ wish }: Leader): boolean {
-  return wish?.kind === "leave";
+function isStopping({ pendingRequest }: Leader): boolean {
+  return pendingRequest?.kind === "leave";
 }
 
 function appliesLong({ replies }: Leader, candidate: NodeId): boolean {
@@ -274,7 +273,7 @@ function abortReason(
   const { candidate: node, giveUpAt } = state.handover;
   const silent = !hasAnswered(config, state, { id: node, at });
   // A stopping agent would fence its server after an abort, so it waits until the deadline.
-  if (silent && (state.wish?.kind !== "leave" || at >= giveUpAt)) {
+  if (silent && (state.pendingRequest?.kind !== "leave" || at >= giveUpAt)) {
     return { name: "successor_silent", node, before: true };
   }
   if (!isLate(config, state.handover, at)) return null;
@@ -378,7 +377,7 @@ function cancel(
 ): Step {
   const takeover = state.handover?.takeover ?? null;
   const refused = { name: "handover_given_up", because: how.because } as const;
-  if (state.wish?.kind === "leave") return leaveDemoted(config, state, how);
+  if (state.pendingRequest?.kind === "leave") return leaveDemoted(config, state, how);
   const aborted: Leader = { ...state, handover: null, why: refused };
   const [next, answers] = finishRequest(aborted, { kind: "disable", refused });
   return [next, [

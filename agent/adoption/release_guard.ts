@@ -1,8 +1,7 @@
 /**
  * Decides when a member may leave its cluster for a release, and guards its RPC methods afterwards.
  */
-import { acceptsWrites } from "../../raft/stage.ts";
-import type { State } from "../../raft/state.ts";
+import { acceptsWrites, type State } from "../../raft/state.ts";
 import { decodeEnvelope } from "../rpc/wire_raft.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import type { ShownNode } from "../status/endpoints.ts";

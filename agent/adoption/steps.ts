@@ -7,7 +7,7 @@ import { withStoppedHeld } from "../../mysql/replication/threads.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { semiSyncSettingsOf } from "../../mysql/plans/plan_adopt.ts";
 import { ADOPTED_TERM } from "../../raft/adoption.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { isManaged } from "../../raft/state.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import type { Config } from "../../raft/types.ts";
 import type { Clock, Database, Log } from "../ports.ts";

@@ -6,6 +6,7 @@ import type { Config, SecretSource } from "../config/config_shape.ts";
 import { decodeFileText } from "../config/file_text.ts";
 import { Secret } from "../config/secret.ts";
 import { otherSecretsIn, type SecretRing } from "../rpc/secret_ring.ts";
+import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "../config/file_text.ts";
 
 /** A password or a secret is one line. */
 const FILE_BYTES_MAX = 4096;
@@ -112,4 +113,23 @@ async function loadRpcSecret(path: string): Promise<SecretRing> {
 function valueOf<T>(result: PromiseSettledResult<T>): T {
   if (result.status === "fulfilled") return result.value;
   throw result.reason;
+}
+
+/** These are only warnings, because the characters may be intended. */
+export function secretWarnings(
+  { mysql, replication }: Config,
+  { mysqlPassword, replicationPassword, rpcSecret }: LoadedSecrets,
+): readonly string[] {
+  const files: readonly (readonly [string, Secret | null])[] = [
+    ["mysql.passwd-file", mysql.password.kind === "file" ? mysqlPassword : null],
+    ["replication.passwd-file", replication.password.kind === "file" ? replicationPassword : null],
+    ["rpc.secret-file", rpcSecret],
+  ];
+  return files.flatMap(([key, secret]) => {
+    const line = secret?.reveal() ?? "";
+    return [
+      ...(hasUnusualSpace(line) ? [`${key}: it has ${unusualSpace}`] : []),
+      ...(hasReplacementCharacters(line) ? [`${key}: it is not valid UTF-8; convert it`] : []),
+    ];
+  });
 }

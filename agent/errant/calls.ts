@@ -4,7 +4,7 @@ import type { ErrantServer } from "../../mysql/errant/errant_server.ts";
 import type { Checksum } from "../../mysql/errant/table_checksums.ts";
 import { missingAcknowledgers } from "../../mysql/replication/acknowledgers.ts";
 import { emptySet, formatLine, fromInterval, parse, union } from "../../mysql/gtid.ts";
-import { hasMarker } from "../../raft/stage.ts";
+import { hasMarker } from "../../raft/state.ts";
 import type { Clock } from "../ports.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import { lookUp } from "./lookup.ts";

@@ -195,7 +195,7 @@ export class Recorder {
       opened: former.stage === "leading",
       awayMs: null,
       givenUp: "",
-      wish: former.wish?.kind ?? null,
+      wish: former.pendingRequest?.kind ?? null,
       since: begun.at,
     });
   }
@@ -240,7 +240,7 @@ const phases = {
 
 function campaignCause(former: State, state: Candidate): CampaignCause {
   if (state.consented) return "named";
-  if (state.wish?.kind === "stand") return "asked";
+  if (state.pendingRequest?.kind === "stand") return "asked";
   const { lastLeader } = former.durable;
   const goneAt = lastLeader === null ? undefined : former.gone[lastLeader.id];
   const isGone = goneAt !== undefined && goneAt > (former.leaderHeardAt ?? -Infinity);

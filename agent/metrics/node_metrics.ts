@@ -2,7 +2,7 @@
 import type { State } from "../../raft/state.ts";
 import { type NodeStatus, roles } from "../status/wire_status.ts";
 import { counter, gauge, type Metric, oneOf, present } from "./exposition.ts";
-import { errantMetrics } from "./errant_metrics.ts";
+import { count, parse } from "../../mysql/gtid.ts";
 
 export interface NodeFacts {
   readonly status: NodeStatus;
@@ -168,6 +168,22 @@ function serverMetrics({ status, state }: NodeFacts): readonly Metric[] {
       "xenon_replication_lag_seconds",
       "Replication lag as reported by MySQL.",
       replicates ? behind : null,
+    ),
+  ];
+}
+
+/** Both are 0 on a server without any. */
+function errantMetrics({ server: { errants } }: State): readonly Metric[] {
+  return [
+    gauge(
+      "xenon_errant_transactions",
+      "Transactions that this server has and the primary lacks.",
+      Number(count(parse(errants?.set ?? ""))),
+    ),
+    gauge(
+      "xenon_diverged",
+      "1 while errant transactions may have changed data on this server.",
+      (errants?.diverged ?? "") !== "",
     ),
   ];
 }

@@ -5,8 +5,7 @@
 import { messageOf } from "../../lib/message_of.ts";
 import type { Finding } from "../checks/registry.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
-import { acceptsWrites } from "../../raft/stage.ts";
-import type { State } from "../../raft/state.ts";
+import { acceptsWrites, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
 import type { Durable, NodeId, ServerView } from "../../raft/types.ts";
 import { formatEndpoint } from "../config/endpoint.ts";

@@ -2,9 +2,8 @@
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { describeEffect, describeEvent } from "../../raft/describe.ts";
 import type { Event } from "../../raft/event.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { isManaged, type State } from "../../raft/state.ts";
 import { memberOf } from "../../raft/quorum.ts";
-import type { State } from "../../raft/state.ts";
 import type { ServerView } from "../../raft/types.ts";
 import { AdoptionSteps } from "../adoption/steps.ts";
 import { ErrantReconciler } from "../errant/reconciler.ts";
@@ -158,8 +157,8 @@ export class NodeParts {
       database: mysql.database,
       server: mysql.server,
       takesConnections: mysql.takesConnections,
-      hindrance: (requested) => this.rewind.hindrance(requested),
-      lookEveryMs: Math.min(config.heartbeatMs, pollEveryMsMax),
+      startBlocker: (requested) => this.rewind.startBlocker(requested),
+      pollEveryMs: Math.min(config.heartbeatMs, pollEveryMsMax),
       hungMs: () => this.cooldown()?.patienceMs ?? settings.hungMs(),
       // During a pause no node would take over, and a restarted server would wait for the same disk.
       stillMs: () => this.loop.state.paused ? Infinity : settings.stillMs(),

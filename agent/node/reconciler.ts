@@ -6,11 +6,9 @@ import { enoughNoopCommits, purposeUuid } from "../../mysql/sql/empty_transactio
 import { applierMayResume, type ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { throttleCommits } from "../../mysql/plans/plan_throttle.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { acceptsWrites, hasMarker, isManaged, type Leader, type State } from "../../raft/state.ts";
 import { quorum, replicas } from "../../raft/quorum.ts";
 import { mayForget } from "../../raft/receipt.ts";
-import { acceptsWrites, hasMarker } from "../../raft/stage.ts";
-import type { Leader, State } from "../../raft/state.ts";
 import type { Config, ServerView } from "../../raft/types.ts";
 import {
   acknowledgementsAwaited,

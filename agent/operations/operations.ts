@@ -3,10 +3,9 @@
  * persistent switches, scheduled switchovers, and binary log purging.
  */
 import { successorsOf, transferCandidate } from "../../raft/transfer.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { isManaged, type State } from "../../raft/state.ts";
 import { memberOf, voters } from "../../raft/quorum.ts";
 import { chain } from "../../raft/reason.ts";
-import type { State } from "../../raft/state.ts";
 import type { Config } from "../../raft/types.ts";
 import { notesOf } from "../status/notes.ts";
 import type { Administration, Clock, Database, Log, Peers, Server } from "../ports.ts";

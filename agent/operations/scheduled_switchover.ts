@@ -79,7 +79,7 @@ export class SwitchoverScheduler {
     }
     const order = { at, to, term: now.durable.term, refused: null };
     await store.remember({ switchover: order });
-    log.write("info", `An operator scheduled a switchover: ${wordsOf(order)}`, {});
+    log.write("info", `An operator scheduled a switchover: ${describeSchedule(order)}`, {});
     this.#schedule();
     return { date: date(), order: shownOrder(order) };
   }
@@ -127,7 +127,7 @@ export class SwitchoverScheduler {
     if (store.current.memory.switchover !== order) return;
     if (refused === null) return await store.remember({ switchover: null });
     await store.remember({ switchover: { ...order, refused } });
-    log.write("warning", `The leader is unchanged: ${wordsOf({ ...order, refused })}`, {});
+    log.write("warning", `The leader is unchanged: ${describeSchedule({ ...order, refused })}`, {});
   }
 
   /**
@@ -159,7 +159,7 @@ export function shownOrder(order: ScheduledSwitchover | null) {
 }
 
 /** The note that is appended to the leader's status message. */
-export function wordsOf({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
+export function describeSchedule({ at, to, refused }: Omit<ScheduledSwitchover, "term">): string {
   const target = to === null ? "" : ` to ${to}`;
   return refused === null
     ? `a switchover${target} is scheduled for ${isoOf(at)}`

@@ -22,7 +22,7 @@ import { settingsForget } from "../watch/view.ts";
 import { noVirtualIp, type VirtualIp } from "../vip/vip.ts";
 import { createDatabase } from "../../mysql/database.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { isManaged } from "../../raft/state.ts";
 import { keepsLeading, mayResume } from "../../raft/resume.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { offlineBinlog, openServer, readServerPlace, serverPort } from "./server.ts";

@@ -2,12 +2,12 @@
 import { type FileFindings, type FoundConfig, parseConfig } from "../config/config.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../host/own_address.ts";
-import { secretWarnings } from "../credentials/secret_warnings.ts";
 import {
   checkConfigMode,
   type LoadedSecrets,
   loadSecrets,
   readSecretFile,
+  secretWarnings,
 } from "../credentials/secrets.ts";
 import type { Config } from "../config/config_shape.ts";
 import { ownStart, readServerPlace } from "./server.ts";

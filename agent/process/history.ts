@@ -13,8 +13,9 @@ import { gtidPositions } from "../positions.ts";
 import { read, writeDurably } from "../host/files.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { openWebhooks } from "./webhooks.ts";
 import { serve } from "../rpc/serve.ts";
+import { createWebhookPost } from "../webhooks/post.ts";
+import { Webhooks } from "../webhooks/webhooks.ts";
 
 export interface HistoryParts {
   readonly config: FileConfig;
@@ -76,4 +77,25 @@ export async function openHistory(
       await history.save();
     },
   };
+}
+
+interface WebhookParts {
+  readonly config: FileConfig;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly version: string;
+  readonly parts: () => readonly Part[];
+}
+
+/** Never rejects. */
+function openWebhooks({ config, version, ...parts }: WebhookParts): Promise<Webhooks> {
+  return Webhooks.open({
+    ...parts,
+    self: config.server.id,
+    urls: () => config.webhooks.urls,
+    date: Date.now,
+    files: { read, writeDurably },
+    path: `${config.raft.metaFolder}/webhooks.json`,
+    post: createWebhookPost({ secretFile: () => config.webhooks.secretFile, version }),
+  });
 }

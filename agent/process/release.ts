@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { messageOf } from "../../lib/message_of.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { isManaged } from "../../raft/state.ts";
 import { freshDurable } from "../../raft/types.ts";
 import {
   detachRefusal,

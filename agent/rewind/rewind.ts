@@ -163,7 +163,7 @@ export class Rewind {
   }
 
   /** Why the server must not start yet, or null. An operator's start does not wait. */
-  async hindrance(requested: boolean): Promise<string | null> {
+  async startBlocker(requested: boolean): Promise<string | null> {
     const { config, clock, state, log, rewinds } = this.#options;
     if (!rewinds()) return null;
     const now = clock.now();

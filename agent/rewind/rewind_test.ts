@@ -116,7 +116,7 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
   const waitsAfter = async (ms: number, status: unknown) => {
     await clock.advance(ms);
     ofB = status;
-    return await rewind.hindrance(false) !== null;
+    return await rewind.startBlocker(false) !== null;
   };
   assert.equal(await waitsAfter(0, dead(false)), false, "nobody says that it comes");
   assert.equal(await waitsAfter(0, dead(true)), true);
@@ -173,15 +173,15 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
       });
     },
   });
-  assert.match(await rewind.hindrance(false) ?? "", /starts once a new leader is known/);
-  assert.equal(await rewind.hindrance(true), null, "an operator who starts it waits for nobody");
+  assert.match(await rewind.startBlocker(false) ?? "", /starts once a new leader is known/);
+  assert.equal(await rewind.startBlocker(true), null, "an operator who starts it waits for nobody");
   state = stateOf({ leader: { term: 4, opened: true } });
-  assert.equal(await rewind.hindrance(false), null);
+  assert.equal(await rewind.startBlocker(false), null);
   assert.match(said.pop() ?? "", /^Starting without a rewind.* disabled the semi-sync check/);
   assert.deepEqual(cuts, [], "clients may have been told of them");
   checked = true;
   state = stateOf({ leader: { term: 4, opened: true } });
-  assert.equal(await rewind.hindrance(false), null);
+  assert.equal(await rewind.startBlocker(false), null);
   assert.deepEqual(cuts, [`${own}:7-8`]);
   assert.deepEqual(events, [{
     kind: "tookBack",
@@ -212,6 +212,6 @@ Deno.test("Rewind reports why a diverged node was not rewound", async () => {
     open: () => Promise.reject(new Error('"binlog.000001" is encrypted')),
   });
   assert.match(rewind.note ?? "", /^the server has committed them/);
-  assert.equal(await rewind.hindrance(false), null);
+  assert.equal(await rewind.startBlocker(false), null);
   assert.equal(rewind.note, 'they could not be rewound: "binlog.000001" is encrypted');
 });

@@ -7,8 +7,7 @@
 import { acknowledges, isNeverPrimary, unreplicableSet } from "../../raft/peer_status.ts";
 import { answering } from "../../raft/describe.ts";
 import { ackers, quorum, toleratedFailures } from "../../raft/quorum.ts";
-import { acceptsWrites } from "../../raft/stage.ts";
-import type { Leader, State } from "../../raft/state.ts";
+import { acceptsWrites, type Leader, type State } from "../../raft/state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../../raft/types.ts";
 import { ApplyRate, longestMs, type RateSample } from "./apply_rate.ts";
 

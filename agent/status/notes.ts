@@ -1,7 +1,7 @@
 /** Reminders in every status message of what an operator has disabled, stopped or scheduled. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isHeld } from "../../raft/held.ts";
-import { isManaged } from "../../raft/managed.ts";
+import { acceptsWrites, isManaged, type State } from "../../raft/state.ts";
 import {
   describeDelay,
   describeHolds,
@@ -9,9 +9,7 @@ import {
   isReceiverHeld,
 } from "../../mysql/replication/operator_holds.ts";
 import { quorum } from "../../raft/quorum.ts";
-import { acceptsWrites } from "../../raft/stage.ts";
-import type { State } from "../../raft/state.ts";
-import { wordsOf } from "../operations/scheduled_switchover.ts";
+import { describeSchedule } from "../operations/scheduled_switchover.ts";
 import type { NodeMemory } from "../state/store.ts";
 
 export interface NotesContext {
@@ -40,7 +38,7 @@ export function notesOf(
   }
   if (memory.switchover !== null && state.role === "leader") {
     notes.push(
-      `${wordsOf(memory.switchover)} (cancel it with "xenon cluster switchover --cancel")`,
+      `${describeSchedule(memory.switchover)} (cancel it with "xenon cluster switchover --cancel")`,
     );
   }
   if (memory.errant !== "") notes.push(errantNote(memory.errant));

@@ -94,7 +94,7 @@ export class Watch {
       new Periodic({ clock: options.clock, run, intervalMs, onError });
     this.#tasks = {
       find: task(() => this.#findProcess(), null),
-      poll: task(() => this.#poll(), options.lookEveryMs),
+      poll: task(() => this.#poll(), options.pollEveryMs),
       data: task(() => this.#checkData(), dataEveryMs),
       process: task(() => this.#checkProcess(), processCheckEveryMs),
     };
@@ -276,7 +276,7 @@ export class Watch {
       if (clock.now() < this.#restartAt || !monitor() || this.observesOnly) return;
       if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#reportBackoff();
     }
-    const hindrance = await this.#options.hindrance(requested);
+    const hindrance = await this.#options.startBlocker(requested);
     if (hindrance !== null) return this.#notStarted(hindrance, false);
     const full = await noSpace(server);
     if (full !== null) return this.#notStarted(full, requested);

@@ -6,7 +6,7 @@ import type { Clock, Database, Log, Server, TakesConnections } from "../ports.ts
 import type { LeaderEnd } from "./view.ts";
 
 export interface WatchOptions {
-  readonly lookEveryMs: number;
+  readonly pollEveryMs: number;
   /** The server counts as hung after this long without a response; longer if it was slow before. */
   readonly hungMs: () => number;
   /** How long the binary log may stall, if that is longer. */
@@ -25,7 +25,7 @@ export interface WatchOptions {
   /** Processes a poll and returns the errant transactions. */
   readonly errant: (facts: ServerFacts, following: boolean) => string;
   /** Why the stopped server must not start yet, or null. See rewind.ts. */
-  readonly hindrance: (wished: boolean) => Promise<string | null>;
+  readonly startBlocker: (wished: boolean) => Promise<string | null>;
   readonly takesConnections: TakesConnections;
   /** Whether this node is a follower with no operation in progress. */
   readonly following: () => boolean;

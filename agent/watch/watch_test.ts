@@ -27,8 +27,8 @@ class Stage {
   stillMs = 0;
   look: ServerSnapshot = { kind: "failed", reason: "timeout", because: "slow" };
   readonly watch = new Watch({
-    hindrance: () => Promise.resolve(null),
-    lookEveryMs: 200,
+    startBlocker: () => Promise.resolve(null),
+    pollEveryMs: 200,
     hungMs: () => 1_000,
     stillMs: () => this.stillMs,
     clock: this.clock,

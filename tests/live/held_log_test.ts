@@ -85,8 +85,8 @@ class Seen implements Disposable {
   constructor(node: DatabaseNode) {
     const { server } = node.lab.sandbox;
     this.#watch = new Watch({
-      hindrance: () => Promise.resolve(null),
-      lookEveryMs: 50,
+      startBlocker: () => Promise.resolve(null),
+      pollEveryMs: 50,
       hungMs: () => hungMs,
       stillMs: () => 0,
       clock: createClock(),

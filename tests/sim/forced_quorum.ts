@@ -5,7 +5,7 @@
 import { assess, listWithout, type SurveyResult } from "../../raft/forced_quorum.ts";
 import type { Message, SurveyReply } from "../../raft/message.ts";
 import { quorumOf, wasEvicted } from "../../raft/quorum.ts";
-import { hasMarker } from "../../raft/stage.ts";
+import { hasMarker } from "../../raft/state.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { ask, type AskingWorld } from "./asking.ts";
