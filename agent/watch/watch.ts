@@ -276,8 +276,8 @@ export class Watch {
       if (clock.now() < this.#restartAt || !monitor() || this.observesOnly) return;
       if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#reportBackoff();
     }
-    const hindrance = await this.#options.startBlocker(requested);
-    if (hindrance !== null) return this.#notStarted(hindrance, false);
+    const blocker = await this.#options.startBlocker(requested);
+    if (blocker !== null) return this.#notStarted(blocker, false);
     const full = await noSpace(server);
     if (full !== null) return this.#notStarted(full, requested);
     this.#restarts = noteStart(this.#restarts, clock.now());
