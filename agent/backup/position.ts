@@ -1,7 +1,6 @@
 /** The GTID set that is safe to archive: what the leader has committed, and no failover can take back. */
 import { quorum } from "../../raft/quorum.ts";
-import { acceptsWrites } from "../../raft/stage.ts";
-import type { State } from "../../raft/state.ts";
+import { acceptsWrites, type State } from "../../raft/state.ts";
 import { gtidPositions } from "../positions.ts";
 import type { LeaderPosition } from "./leader_archive.ts";
 
