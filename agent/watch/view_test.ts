@@ -44,7 +44,7 @@ Deno.test("a view has the relay log position, and why the log cannot be read", (
   assert.deepEqual(seen({ relayLogFile: "relay.000012" }), [{ name, file: 12 }, null]);
   assert.deepEqual(seen({ relayLogFile: "db3-relay-bin.000005", relayLogSpace: 0 }), [
     { name, file: 5 },
-    "its relay log relay does not go on where it had read db3-relay-bin.000005",
+    "its relay log relay does not contain db3-relay-bin.000005, which it was reading",
   ]);
   assert.deepEqual(seen({ applier: "stopped", applierErrorNumber: 13124 }), [
     { name, file: 2 },

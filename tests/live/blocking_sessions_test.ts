@@ -45,31 +45,31 @@ const holding: readonly Holding[] = [
     name: "FLUSH TABLES WITH READ LOCK where nothing is left to apply",
     locks: ["FLUSH TABLES WITH READ LOCK"],
     writes: [],
-    sentence: /ended 1 client session: .* by a global read lock/,
+    sentence: /killed 1 client session .* with a global read lock/,
   },
   {
     name: "a dump that reads a table before an ALTER of it",
     locks: ["START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM lab.t"],
     writes: ["ALTER TABLE lab.t ADD COLUMN c INT"],
-    sentence: /ended \d client sessions?: .* by a lock \("Waiting for table metadata lock"\)/,
+    sentence: /killed \d client sessions? .* with a lock \("Waiting for table metadata lock"\)/,
   },
   {
     name: "LOCK TABLES before a write",
     locks: ["LOCK TABLES lab.t READ"],
     writes: ["DELETE FROM lab.t WHERE a = 2"],
-    sentence: /ended \d client sessions?: .* by a lock \("Waiting for table metadata lock"\)/,
+    sentence: /killed \d client sessions? .* with a lock \("Waiting for table metadata lock"\)/,
   },
   {
     name: "locked rows before their change",
     locks: ["START TRANSACTION", "SELECT * FROM lab.t FOR SHARE"],
     writes: ["UPDATE lab.t SET b = 5"],
-    sentence: /ended 1 client session: .* by locked rows/,
+    sentence: /killed 1 client session .* with locked rows/,
   },
   {
     name: "a backup lock with nothing left to apply",
     locks: ["LOCK INSTANCE FOR BACKUP"],
     writes: [],
-    sentence: /ended 1 client session: .* by a backup lock/,
+    sentence: /killed 1 client session .* with a backup lock/,
   },
 ];
 
