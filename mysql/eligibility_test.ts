@@ -70,3 +70,14 @@ for (const [purpose, facts, wanted] of cases) {
     wanted.forEach((pattern, at) => assert.match(reasons[at] ?? "", pattern));
   });
 }
+
+Deno.test("a GTID set above the limit prevents joining, but not the election of a member", () => {
+  const uuid = (n: number) => `${n.toString(16).padStart(8, "0")}-0000-4000-8000-000000000000`;
+  const withHistory = (uuids: number) => {
+    const history = Array.from({ length: uuids }, (_, n) => `${uuid(n)}:1-1234567`);
+    return { ...followerFacts, executed: [...history, followerFacts.executed].join(",\n") };
+  };
+  assert.deepEqual(whyIneligible(withHistory(10_000), "manage"), []);
+  assert.match(whyIneligible(withHistory(12_000), "manage").join(), /xenon supports 524288/);
+  assert.deepEqual(whyIneligible(withHistory(12_000), "stand"), []);
+});

@@ -3,7 +3,7 @@
  *
  * A set maps a source (a server UUID, or `uuid:tag` since MySQL 8.3) to sorted intervals that neither
  * touch nor overlap. A long history has thousands of sources, of which only a few change. So recent
- * results are cached, and sets share the interval lists of unchanged sources.
+ * texts are cached, and sets share the interval lists of unchanged sources.
  * Manual: https://dev.mysql.com/doc/refman/9.7/en/replication-gtids-concepts.html
  */
 
@@ -206,26 +206,8 @@ export function count(set: GtidSet): bigint {
   return total;
 }
 
-/**
- * Caches the results for large sets. It keeps no set alive, so the recent texts alone determine how
- * much memory the caches use.
- */
-function cached<Result extends GtidSet | boolean>(operation: (a: GtidSet, b: GtidSet) => Result) {
-  const largeSources = 32;
-  const results = new WeakMap<GtidSet, WeakMap<GtidSet, WeakRef<GtidSet> | boolean>>();
-  return (a: GtidSet, b: GtidSet): Result => {
-    if (a.sources.size + b.sources.size < largeSources) return operation(a, b);
-    const known = results.get(a) ?? new WeakMap<GtidSet, WeakRef<GtidSet> | boolean>();
-    const entry = known.get(b);
-    const result: GtidSet | boolean = (entry instanceof WeakRef ? entry.deref() : entry) ??
-      operation(a, b);
-    results.set(a, known.set(b, typeof result === "boolean" ? result : new WeakRef(result)));
-    return result as Result;
-  };
-}
-
 /** Everything in either set. */
-export const union: (a: GtidSet, b: GtidSet) => GtidSet = cached((a, b) => {
+export function union(a: GtidSet, b: GtidSet): GtidSet {
   if (contains(a, b)) return a;
   if (contains(b, a)) return b;
   const sources = new Map(a.sources);
@@ -235,10 +217,10 @@ export const union: (a: GtidSet, b: GtidSet) => GtidSet = cached((a, b) => {
     sources.set(key, others === undefined ? intervals : merge([...others, ...intervals]));
   });
   return sources.size === a.sources.size ? { sources } : sortedSet(sources);
-});
+}
 
 /** Everything in `a` that is not in `b`, like `GTID_SUBTRACT(a, b)`. */
-export const subtract: (a: GtidSet, b: GtidSet) => GtidSet = cached((a, b) => {
+export function subtract(a: GtidSet, b: GtidSet): GtidSet {
   if (isEmpty(b)) return a;
   const sources = new Map<string, readonly Interval[]>();
   a.sources.forEach((intervals, key) => {
@@ -248,7 +230,7 @@ export const subtract: (a: GtidSet, b: GtidSet) => GtidSet = cached((a, b) => {
     if (rest.length > 0) sources.set(key, rest);
   });
   return { sources };
-});
+}
 
 function subtractIntervals(from: readonly Interval[], holes: readonly Interval[]): Interval[] {
   const rest: Interval[] = [];
@@ -273,7 +255,7 @@ export function intersect(a: GtidSet, b: GtidSet): GtidSet {
 }
 
 /** Whether `a` includes all of `b`, like `GTID_SUBSET(b, a)`. */
-export const contains: (a: GtidSet, b: GtidSet) => boolean = cached((a, b) => {
+export function contains(a: GtidSet, b: GtidSet): boolean {
   if (a === b) return true;
   if (a.sources.size < b.sources.size) return false;
   for (const [key, intervals] of b.sources) {
@@ -281,7 +263,7 @@ export const contains: (a: GtidSet, b: GtidSet) => boolean = cached((a, b) => {
     if (outer !== intervals && !containsIntervals(outer ?? [], intervals)) return false;
   }
   return true;
-});
+}
 
 function containsIntervals(outer: readonly Interval[], inner: readonly Interval[]): boolean {
   let index = 0;

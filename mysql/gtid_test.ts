@@ -45,7 +45,7 @@ Deno.test("parse() keeps the greatest transaction number exact", () => {
   assert.equal(count(set), 2n);
 });
 
-Deno.test("parse() tells a tag that looks like a hexadecimal number from an interval", () => {
+Deno.test("parse() distinguishes a tag that looks like a hexadecimal number from an interval", () => {
   assert.equal(formatLine(parse(`${uuidA}:a1:3`)), `${uuidA}:a1:3`);
 });
 
@@ -86,7 +86,7 @@ Deno.test("compare() gives the four answers of a partial order", () => {
   assert.equal(compare(emptySet, emptySet), "equal");
 });
 
-Deno.test("contains() does not take a tag of a source for the source", () => {
+Deno.test("contains() distinguishes a tagged source from the plain one", () => {
   assert.equal(contains(parse(`${uuidA}:1-9`), parse(`${uuidA}:tag:1`)), false);
   assert.equal(contains(parse(`${uuidA}:1-9:tag:1-2`), parse(`${uuidA}:tag:2`)), true);
 });
@@ -104,7 +104,7 @@ Deno.test("fromInterval() builds the set of one term marker and refuses bad sour
   assert.throws(() => fromInterval("x' OR 1", { first: 1n, last: 1n }), SyntaxError);
 });
 
-// The second opinion: a set of strings, one for each transaction. Too dumb to be wrong.
+// The reference model: a set with one string for each transaction.
 
 const sources = [uuidA, `${uuidA}:t`, uuidB] as const;
 const intervalOf = fc.tuple(
@@ -159,7 +159,7 @@ Deno.test("every result is canonical: printing and reading it again changes noth
   }));
 });
 
-Deno.test("compare() is what contains() says both ways, and equal sets print equal", () => {
+Deno.test("compare() agrees with contains() in both directions, and equal sets print equal", () => {
   fc.assert(fc.property(textOf, textOf, (a, b) => {
     const [left, right] = [parse(a), parse(b)];
     const order = compare(left, right);

@@ -5,14 +5,17 @@
  * follower has confirmed the baseline's digest, both sides send GTID sets as their difference from
  * it. Versions up to 0.2.0 ignore the digest and never confirm it, so they get complete sets.
  */
-import { contains, formatLine, parse, subtract, union } from "../../mysql/gtid.ts";
+import type { Position } from "../../raft/types.ts";
+import { gtidPositions } from "../positions.ts";
 import { sha256 } from "./hashes.ts";
 import { isRecord } from "./json.ts";
 
 export interface Baseline {
-  readonly set: string;
+  readonly set: Position;
   readonly digest: string;
 }
+
+const { contains, subtract, union } = gtidPositions;
 
 /** Shorter sets are sent as they are. */
 const charactersMin = 1_024;
@@ -28,7 +31,7 @@ export class BaselineCache {
   use(set: string): Baseline | null {
     if (set.length < charactersMin) return null;
     if (this.#last?.set !== set) {
-      this.#last = { set, digest: sha256(set) };
+      this.#last = { set: set as Position, digest: sha256(set) };
     }
     return this.#last;
   }
@@ -56,9 +59,9 @@ export function offer(envelope: unknown, { digest }: Baseline): unknown {
 export function abbreviate(envelope: unknown, baseline: Baseline): unknown {
   const abbreviated = mapSets(envelope, (text) => {
     if (typeof text !== "string" || text.length < charactersMin) return text;
-    const [set, base] = [parse(text), parse(baseline.set)];
-    const plus = formatLine(subtract(set, base));
-    const minus = contains(set, base) ? "" : formatLine(subtract(base, set));
+    const [set, base] = [text as Position, baseline.set];
+    const plus = subtract(set, base);
+    const minus = contains(set, base) ? "" : subtract(base, set);
     return plus.length + minus.length < text.length ? { plus, minus } : text;
   });
   return offer(abbreviated, baseline);
@@ -72,7 +75,7 @@ export function restore(envelope: unknown, baseline: Baseline | null): unknown {
     const { plus, minus } = delta;
     if (typeof plus !== "string" || typeof minus !== "string") return delta;
     try {
-      return formatLine(union(subtract(parse(baseline.set), parse(minus)), parse(plus)));
+      return union(subtract(baseline.set, minus as Position), plus as Position);
     } catch (error) {
       if (error instanceof SyntaxError) return delta;
       throw error;

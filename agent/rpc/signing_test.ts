@@ -43,7 +43,7 @@ Deno.test("signRequest() changes with every part and with the secret", () => {
   assert.equal(new Set(macs).size, macs.length);
 });
 
-Deno.test("sameMac() holds for equal signatures only and survives nonsense", () => {
+Deno.test("sameMac() is true only for equal, well-formed signatures", () => {
   const mac = signRequest(signer, request);
   assert.ok(sameMac(mac, mac));
   assert.ok(!sameMac(mac, signRequest(signerOf("other"), request)));
@@ -59,7 +59,7 @@ Deno.test("createReplayGuard() admits a stamp once", () => {
   assert.equal(guard.admit(request, 1001), "replayed");
 });
 
-Deno.test("createReplayGuard() finds stamps stale that are old, early, or for another process", () => {
+Deno.test("createReplayGuard() treats old, early and foreign stamps as stale", () => {
   const guard = createReplayGuard("boot-1");
   assert.equal(guard.judge({ ...request, boot: "boot-0" }, 1000), "stale");
   assert.equal(guard.judge({ ...request, boot: "" }, 1000), "stale");
@@ -90,7 +90,7 @@ Deno.test("createReplayGuard() never admits a stamp twice, whenever the copies a
   }));
 });
 
-Deno.test("createReplayGuard() admits a copy at no moment of its life", () => {
+Deno.test("createReplayGuard() never admits a replay while the stamp is valid", () => {
   // The generations turn at 35 s after the first request, so it comes at every distance before.
   for (let firstMs = 60_000; firstMs <= 95_000; firstMs += 1_000) {
     for (let laterMs = 0; laterMs <= 80_000; laterMs += 1_000) {
@@ -107,7 +107,7 @@ Deno.test("createReplayGuard() admits a copy at no moment of its life", () => {
   }
 });
 
-Deno.test("createReplayGuard() has room for a bounded number of nonces and makes room again", () => {
+Deno.test("createReplayGuard() stores a bounded number of nonces, and drops expired ones", () => {
   const guard = createReplayGuard("b", 3);
   const at = (n: number, timeMs: number) => ({ nonce: `n${n}`, boot: "b", timeMs });
   for (let n = 0; n < 3; n++) assert.equal(guard.admit(at(n, 0), 0), "fresh");
@@ -115,7 +115,7 @@ Deno.test("createReplayGuard() has room for a bounded number of nonces and makes
   assert.equal(guard.admit(at(4, 35_000), 35_000), "fresh");
 });
 
-Deno.test("createPeerClocks() tells the receiver's time from its last answer", () => {
+Deno.test("createPeerClocks() estimates the receiver's time from its last answer", () => {
   const clocks = createPeerClocks();
   assert.deepEqual(clocks.stampFor("a:1", 500), { boot: "", timeMs: 0 });
   clocks.learn("a:1", { boot: "x", timeMs: 90_000 }, 1000);
