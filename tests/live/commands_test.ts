@@ -126,7 +126,10 @@ async function showsHost(lab: Lab, leader: LabNode): Promise<void> {
   if (stacks.code === 0) {
     assert.match(stacks.stderr, /^xenon: stack traces of process \d+ captured by \w/);
   } else if (!await hasStackProgram()) assert.match(stacks.stderr, /: none of .* is installed/);
-  else assert.match(stacks.stderr, /^xenon: Cannot take .* still running after \d+ ms.*; next: /);
+  else {assert.match(
+      stacks.stderr,
+      /^xenon: Cannot capture .* still running after \d+ ms.*; next: /,
+    );}
 }
 
 async function hasStackProgram(): Promise<boolean> {
@@ -167,7 +170,7 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
     for (const line of wrongLines) {
       const { code, stdout, stderr } = await run(lab, leader, line);
       assert.deepEqual([code, stdout], [2, ""], `${line}: ${stdout}${stderr}`);
-      assert.match(stderr, /^xenon: Cannot .*; next: xenon help.*\n$/, line);
+      assert.match(stderr, /^xenon: (Invalid|Unknown) command.*; next: xenon help.*\n$/, line);
     }
 
     // The kernel goes on accepting connections for a frozen agent.
