@@ -46,7 +46,10 @@ async function lose({ lab, led, burned, last }: Cast): Promise<void> {
   assert.match(refused.stderrTail, new RegExp(`${led.id}: was the last primary \\(term 1\\b`));
   assert.match(refused.stderrTail, /next: .*--allow-data-loss$/m);
   const why = await lab.xenon(last, ["why"]);
-  assert.match(why.stdoutTail, new RegExp(`gone for good.*xenon cluster failover --to ${last.id}`));
+  assert.match(
+    why.stdoutTail,
+    new RegExp(`permanently lost[^]*xenon cluster failover --to ${last.id}`),
+  );
 }
 
 async function goOn({ lab, burned, led, last }: Cast): Promise<void> {
