@@ -12,7 +12,7 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/.cache/tools/bin
 
 DENO := node_modules/.bin/deno
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
-	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json \
+	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json agent/dashboard/assets.json \
 	$(wildcard packaging/*.*)
 PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* redhat/* prometheus/*) docs/*.md docs/*/*) \
 	config.example.toml README.md CHANGELOG.md
@@ -31,7 +31,7 @@ CALM ?= 0.5
 # If set, the workload also has 1 MB rows and long transactions.
 MIXED ?=
 
-.PHONY: help build compile deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
+.PHONY: help build ui compile deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
 	packages servers bench-settings bench-faults bench-beside bench-rate bench-rest \
 	bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
 
@@ -39,6 +39,9 @@ help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
 
 build: dist/xenon ## Build dist/xenon, a self-extracting executable, with checksums and an SBOM.
+
+ui: $(DENO) ## Bundle the dashboard after a change in ui/.
+	cd ui && ../$(DENO) run -A build.ts
 
 compile: $(DENO) ## Build dist/xenon-compiled with deno compile; downloads Deno's base binary.
 	packaging/compile.sh
@@ -129,6 +132,11 @@ check: $(DENO)
 	$(DENO) fmt --check
 	$(DENO) lint
 	$(DENO) check .
+	cd ui
+	../$(DENO) fmt --check
+	../$(DENO) lint
+	../$(DENO) check .
+	../$(DENO) run -A build.ts --check
 
 tidy: $(DENO)
 	$(DENO) run -A tests/run.ts tidy

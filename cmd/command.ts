@@ -24,6 +24,7 @@ import type { WebhookCommand } from "./webhook/command.ts";
 import type { WhyCommand } from "./why/command.ts";
 import type { XenonCommand } from "./xenon.ts";
 import type { TokenCommand } from "./token/command.ts";
+import type { UiCommand } from "./ui/command.ts";
 import type { AuditCommand } from "./audit/command.ts";
 
 /** `group` is the first argument of the command line and selects the runner. */
@@ -31,6 +32,7 @@ export type Command =
   | AgentCommand
   | BackupCommand
   | AuditCommand
+  | UiCommand
   | ClusterCommand
   | CompletionCommand
   | ConfigCommand

@@ -33,6 +33,7 @@ import { addWhy } from "./why/command.ts";
 import { addXenon } from "./xenon.ts";
 import { examples, findSubcommand, type Found, parseTimeout, type Tree } from "./arguments.ts";
 import { addToken } from "./token/command.ts";
+import { addUi } from "./ui/command.ts";
 import { addAudit } from "./audit/command.ts";
 
 const helpWidth = 80;
@@ -103,6 +104,7 @@ const groups: readonly ((tree: Tree, found: Found<Command>) => void)[] = [
   addWebhook,
   addToken,
   addAudit,
+  addUi,
   addCompletion,
   addDemo,
   addVersion,

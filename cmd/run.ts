@@ -24,6 +24,7 @@ import { runTls } from "./tls/run.ts";
 import { runWebhook } from "./webhook/run.ts";
 import { runWhy } from "./why/run.ts";
 import { runToken } from "./token/run.ts";
+import { runUi } from "./ui/run.ts";
 import { runAudit } from "./audit/run.ts";
 
 /** The hidden command that the completion scripts call. */
@@ -92,6 +93,8 @@ async function runCommand(command: Command, around: Surroundings): Promise<Outco
       return await runWebhook(command, around);
     case "token":
       return await runToken(command, around);
+    case "ui":
+      return await runUi(command, around);
     case "audit":
       return await runAudit(command, around);
     case "xenon":

@@ -30,6 +30,7 @@ haproxy    unpack  haproxy
 prometheus unpack  prometheus
 promtool   unpack  promtool prometheus
 script     unpack  bsdutils
+chromium   install chromium
 faketime   install faketime
 fish       install fish
 gdb        install gdb-minimal gdb

@@ -9,10 +9,11 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   raft: [],
   mysql: ["lib"],
   backup: ["mysql", "lib"],
-  ui: ["lib"],
-  agent: ["ui", "raft", "backup", "mysql", "lib"],
+  agent: ["raft", "backup", "mysql", "lib"],
   lab: ["agent", "raft", "backup", "mysql", "lib"],
   cmd: ["lab", "agent", "raft", "backup", "mysql", "lib"],
+  // The dashboard runs in a browser and imports only types.
+  ui: [],
   bench: ["cmd", "lab", "agent", "raft", "backup", "mysql", "lib"],
 };
 
@@ -154,6 +155,7 @@ export const impureFiles: readonly string[] = [
   "mysql/server/server_settings.ts",
   "packaging/",
   "tests/",
+  "ui/",
 ];
 
 const impureFakes = ["agents", "kernel", "restore", "vip_host"].map((name) =>

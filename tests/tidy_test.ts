@@ -166,6 +166,7 @@ function importProblem(path: string, target: string): string {
 }
 
 function isPureImport(path: string, target: string): boolean {
+  if (target.endsWith(".json")) return true;
   if (target === "node:crypto") return pureCrypto.test(texts.get(path) ?? "");
   return target.endsWith(".ts") ? isPure(target) : pureLibraries.has(target);
 }

@@ -43,6 +43,20 @@ export const reads = {
     return { changes: changes.map(changeOf), unreachable: [...missingIn(seen), ...silent] };
   },
 
+  async samples({ feed, cluster }) {
+    const { seen } = await feed.current();
+    const call = { method: "node.samples", params: {}, deadlineMs } as const;
+    const replies = await Promise.all(
+      statusesOf(seen.nodes).map(async ({ id: node }) => {
+        const result = valueOf(await callAgent(cluster, node, call));
+        return result === null ? [] : [{ node, ...result }];
+      }),
+    );
+    const nodes = replies.flat();
+    const ids = seen.nodes.map(({ id }) => id);
+    return { nodes, unreachable: ids.filter((id) => !nodes.some(({ node }) => node === id)) };
+  },
+
   node: nodeDetails,
 
   async jobs({ feed, cluster }) {

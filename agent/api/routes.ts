@@ -73,6 +73,13 @@ export const routes = {
     input: input({}),
     result: schemas.historySchema,
   },
+  samples: {
+    ...read,
+    path: "/samples",
+    summary: "Each member's replication lag and transaction rate over the last 30 minutes",
+    input: input({}),
+    result: schemas.samplesSchema,
+  },
   node: {
     ...read,
     path: "/nodes/{node}",

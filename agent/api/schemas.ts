@@ -3,6 +3,7 @@ import * as v from "valibot";
 import { auditEntrySchema, tokenRoles } from "../auth/wire_auth.ts";
 import { verdictNames } from "../cluster/verdict.ts";
 import { jobSummarySchema } from "../rpc/wire_jobs.ts";
+import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
@@ -91,6 +92,11 @@ const changeSchema = v.object({
 
 export const historySchema = v.object({
   changes: about("Newest first", list(changeSchema)),
+  unreachable,
+});
+
+export const samplesSchema = v.object({
+  nodes: list(v.object({ node: nodeId, samples: about("Oldest first", list(sampleSchema)) })),
   unreachable,
 });
 
@@ -185,6 +191,7 @@ export type ClusterDocument = Body<typeof clusterSchema>;
 export type Warning = Body<typeof warningSchema>;
 export type Why = Body<typeof whySchema>;
 export type History = Body<typeof historySchema>;
+export type Samples = Body<typeof samplesSchema>;
 export type Job = Body<typeof jobSchema>;
 export type NodeDetails = Body<typeof nodeDetailsSchema>;
 export type ActionResult = Body<typeof actionSchema>;

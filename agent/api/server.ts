@@ -13,7 +13,8 @@ import {
   jsonReply,
   type Route,
 } from "../http/route.ts";
-import { accessOf, isMethod } from "../rpc/methods.ts";
+import type { Grant } from "../dashboard/sessions.ts";
+import { accessOf, isMethod, type Result } from "../rpc/methods.ts";
 import { actions } from "./actions.ts";
 import type { ApiContext, Handlers } from "./context.ts";
 import { streamEvents } from "./events.ts";
@@ -32,6 +33,7 @@ export interface ApiOptions {
   /** True if this agent has recently compared its tokens with a quorum. */
   readonly tokensAreCurrent: () => Promise<boolean>;
   readonly audit: Pick<AuditLog, "change" | "deny">;
+  readonly createLink: (grant: Grant) => Promise<Result<"dashboard.link">>;
   /** The OpenAPI document as JSON. */
   readonly openApi: () => Promise<Uint8Array>;
 }
@@ -122,7 +124,15 @@ async function relay(
   call: Call,
   { node, method, params, deadlineMs }: RouteParams<"rpc">,
 ): Promise<Answer> {
-  const { options: { cluster }, principal } = call;
+  const { options: { cluster, createLink }, principal } = call;
+  // A token gets a link with at most its own role. A session gets none, or it could renew itself.
+  if (method === "dashboard.link" && !principal.session) {
+    const role = params.viewer === true ? "viewer" : principal.role;
+    return {
+      kind: "answered",
+      result: await createLink({ name: principal.name, role, token: true }),
+    };
+  }
   const members = [cluster.local, ...(await cluster.members?.())?.members ?? []];
   const denial = relayDenial(principal, { method, params }, members);
   if (denial !== null) throw forbid(call, isMethod(method) ? method : "an unknown method", denial);
@@ -171,7 +181,10 @@ function forbid(call: Call, action: string, because: string): HttpError {
 }
 
 function callerOf({ principal, request }: Call): Pick<AuditEvent, "caller" | "remote"> {
-  return { caller: `token ${principal.name}`, remote: request.remote };
+  return {
+    caller: `${principal.session ? "dashboard" : "token"} ${principal.name}`,
+    remote: request.remote,
+  };
 }
 
 function withHeader(reply: HttpReply, headers: HttpReply["headers"]): HttpReply {

@@ -7,6 +7,8 @@ import type { TokenRole } from "./wire_auth.ts";
 export interface Principal {
   readonly name: string;
   readonly role: TokenRole;
+  /** Set for a dashboard session. */
+  readonly session?: true;
 }
 
 export interface LoginFailure {

@@ -1,5 +1,4 @@
-/** Assembles the HTTP API of an agent, with its access tokens and its audit log. */
-import type { Clock } from "../../lib/clock.ts";
+/** Assembles the HTTP API of an agent, with its access tokens, audit log and dashboard. */
 import { messageOf } from "../../lib/message_of.ts";
 import { quorum, voters } from "../../raft/quorum.ts";
 import type { Membership } from "../../raft/types.ts";
@@ -8,13 +7,9 @@ import { createMembers } from "../api/members.ts";
 import { createApi } from "../api/server.ts";
 import { auditHooks } from "../auth/audit_calls.ts";
 import { AuditLog } from "../auth/audit_log.ts";
-import {
-  type Authenticate,
-  type AuthenticateOptions,
-  createAuthenticate,
-} from "../auth/authenticate.ts";
+import { type Authenticate, createAuthenticate } from "../auth/authenticate.ts";
 import { type TokenMembership, Tokens } from "../auth/tokens.ts";
-import type { Config } from "../config/config_shape.ts";
+import { createDashboard } from "../dashboard/route.ts";
 import { read, writeDurably } from "../host/files.ts";
 import type { Route } from "../http/route.ts";
 import type { Node } from "../node/node.ts";
@@ -22,24 +17,22 @@ import type { Log } from "../ports.ts";
 import type { CallerHooks } from "../rpc/callers.ts";
 import { serve } from "../rpc/serve.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
+import { type DashboardParts, openDashboard } from "./dashboard.ts";
 import { openAuditFile } from "./audit_file.ts";
 import { readVariables } from "./variables.ts";
 import type { NodeOptions } from "../node/options.ts";
 
-export interface ApiParts extends Pick<AuthenticateOptions, "verifySession"> {
-  readonly config: Config;
+export interface ApiParts extends DashboardParts {
   readonly version: string;
-  readonly clock: Clock;
   readonly logger: Log;
   readonly built: { readonly options: Pick<NodeOptions, "peers" | "vip"> };
-  readonly node: Pick<Node, "state">;
-
+  readonly node: Pick<Node, "state" | "status">;
   /** The agent's other RPC methods. */
   readonly methods: RpcMethods;
 }
 
 export interface OpenApi extends AsyncDisposable {
-  readonly route: Route;
+  readonly routes: readonly Route[];
   /** All RPC methods of the agent, including those for tokens and the audit log. */
   readonly methods: RpcMethods;
   readonly hooks: CallerHooks;
@@ -58,8 +51,11 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
   const [self, date] = [config.server.id, Date.now];
   const membership = () => membershipOf(self, parts.node.state.durable.membership);
   const { tokens, audit } = await openStores(parts, membership);
+  const dashboard = openDashboard(parts, tokens);
+  const { sessions, createLink } = dashboard;
   const methods = {
     ...parts.methods,
+    ...dashboard.methods,
     ...tokens.methods(),
     ...serve({
       "audit.read": async (query) => ({ entries: await audit.read(query) }),
@@ -71,7 +67,11 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
   const members = () => membership() ?? { members: [], voters: [] };
   const cluster = createMembers({ self, clock, peers, methods: () => methods, members, onFault });
   const feed = new Feed({ cluster, clock, date, tls, vip: vip.address, onFault });
-  const authenticate = createAuthenticate({ ...parts, tokens, date });
+  const authenticate = createAuthenticate({
+    tokens,
+    date,
+    verifySession: (bearer) => sessions.verify(bearer),
+  });
   let document: Promise<Uint8Array> | null = null;
   const openApi = () =>
     document ??= import("../api/openapi.ts").then(({ openApiDocument }) =>
@@ -80,19 +80,24 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
   const tokensAreCurrent = () => tokens.refresh();
   tokens.start();
   return {
-    route: createApi({
-      cluster,
-      feed,
-      clock,
-      date,
-      authenticate,
-      tokensAreCurrent,
-      audit,
-      openApi,
-    }),
+    routes: [
+      createApi({
+        cluster,
+        feed,
+        clock,
+        date,
+        authenticate,
+        tokensAreCurrent,
+        audit,
+        openApi,
+        createLink,
+      }),
+      createDashboard({ sessions, authenticate, audit }),
+    ],
     hooks: auditHooks(audit, config.rpc.secretFile !== null),
     ...{ methods, tokens, audit, feed, authenticate },
     async [Symbol.asyncDispose]() {
+      dashboard[Symbol.dispose]();
       feed[Symbol.dispose]();
       tokens[Symbol.dispose]();
       await audit.close();

@@ -42,7 +42,7 @@ export async function listen(
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
     methods: api.methods,
-    routes: [api.route],
+    routes: api.routes,
     ...api.hooks,
     pages,
     onFault,

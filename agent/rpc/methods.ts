@@ -16,6 +16,7 @@ import * as backup from "../backup/wire_backup.ts";
 import { checkupSchema, proofSchema } from "../checks/wire_checkup.ts";
 import * as errant from "../errant/wire_errant.ts";
 import * as auth from "../auth/wire_auth.ts";
+import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as tls from "../tls/wire_tls.ts";
 import * as cluster from "./wire_cluster.ts";
@@ -77,6 +78,7 @@ export const methods = {
   "node.log": read(node.logParams, node.logPageSchema),
   "node.settings": read(none, node.settingsSchema),
   "node.takenBack": read(none, node.rewindsSchema),
+  "node.samples": read(none, v.object({ samples: v.array(sampleSchema) })),
   "node.vip": read(none, v.object({ held: v.boolean() })),
   "node.variables": read(none, v.record(v.string(), v.string())),
   "node.checkup": read(none, checkupSchema),
@@ -147,6 +149,10 @@ export const methods = {
   "token.create": admin(auth.createParams, auth.tokenListSchema),
   "token.expire": admin(auth.expireParams, auth.tokenListSchema),
   "token.revoke": admin(auth.revokeParams, auth.tokenListSchema),
+  "dashboard.link": admin(
+    v.object({ user: v.pipe(v.string(), v.maxLength(64)), viewer: v.boolean() }),
+    v.object({ url: v.string(), role: v.picklist(auth.tokenRoles), minutes: v.number() }),
+  ),
   "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
 
   "adoption.step": admin(stepSchema, stepResultSchema),

@@ -68,6 +68,7 @@ async function reads({ lab, contract, viewer: token }: Scene): Promise<void> {
   const { primary, replica, other } = await rolesOf(lab);
   const get = (path: string, { id: agent } = replica) =>
     contract.expect(200, { agent, path }, { token });
+  await get("/samples");
   for (const node of lab.nodes) {
     assert.deepEqual(await get("/whoami", node), {
       name: "grafana",

@@ -1,0 +1,169 @@
+/** Operator actions. Each shows its dry run, and can be confirmed only if the dry run passed. */
+import { type ComponentChildren, createContext } from "preact";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import type { ActionResult } from "../agent/api/schemas.ts";
+import { ApiError, errorText, LoginContext, request } from "./api.ts";
+import { sentence } from "./format.ts";
+import { Problem, State } from "./widgets.tsx";
+
+export interface Action {
+  readonly title: string;
+  readonly description: string;
+  /** Below /api/v1. */
+  readonly path: string;
+  readonly confirm: string;
+  readonly fields: readonly Field[];
+  /** The request body for the values of the fields. */
+  readonly body: (values: Values) => Readonly<Record<string, unknown>>;
+}
+
+interface Field {
+  readonly name: string;
+  readonly label: string;
+  /** Pairs of value and label, the default first. Without them the field takes text. */
+  readonly choices?: readonly (readonly [string, string])[];
+}
+
+type Values = Readonly<Record<string, string>>;
+type Outcome = Pick<ActionResult, "ok" | "messages">;
+
+/** A dry run starts after this pause in typing. */
+const typingMs = 250;
+
+const OpenAction = createContext<((action: Action) => void) | null>(null);
+
+/** Holds the dialog above the pages, so that it stays open while the cluster changes. */
+export function ActionProvider(
+  { enabled, children }: { readonly enabled: boolean; readonly children: ComponentChildren },
+) {
+  const [action, setAction] = useState<Action | null>(null);
+  return (
+    <OpenAction.Provider value={enabled ? setAction : null}>
+      {children}
+      {action !== null && <ActionDialog action={action} onClose={() => setAction(null)} />}
+    </OpenAction.Provider>
+  );
+}
+
+/** Renders nothing for a viewer, or while the data is stale. */
+export function ActionButton({ action }: { readonly action: Action }) {
+  const open = useContext(OpenAction);
+  return open && <button type="button" onClick={() => open(action)}>{action.title}…</button>;
+}
+
+function ActionDialog(
+  { action, onClose }: { readonly action: Action; readonly onClose: () => void },
+) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const { values, setValues, dryRun, result, confirm } = useAction(action);
+  const enabled = useContext(OpenAction) !== null;
+  useEffect(() => dialog.current?.showModal(), []);
+  return (
+    <dialog ref={dialog} class="card" aria-labelledby="action-title" onClose={onClose}>
+      <div class="stack">
+        <h2 id="action-title">{action.title}</h2>
+        <p class="muted">{action.description}</p>
+        {result === null && action.fields.map((field) => (
+          <FieldInput
+            key={field.name}
+            field={field}
+            value={values[field.name] ?? ""}
+            onValue={(value) => setValues({ ...values, [field.name]: value })}
+          />
+        ))}
+        <div aria-live="polite">
+          {result === "running"
+            ? <p>Running…</p>
+            : result !== null
+            ? <Report outcome={result} passed="Done" failed="Failed" />
+            : dryRun === null
+            ? <p>Running the dry run…</p>
+            : <Report outcome={dryRun} passed="Dry run passed" failed="Dry run failed" />}
+        </div>
+        <div class="row end">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            {result === null ? "Cancel" : "Close"}
+          </button>
+          {result === null && (
+            <button type="button" class="main" disabled={!enabled || !dryRun?.ok} onClick={confirm}>
+              {action.confirm}
+            </button>
+          )}
+        </div>
+      </div>
+    </dialog>
+  );
+}
+
+function useAction({ path, fields, body }: Action) {
+  const { session } = useContext(LoginContext);
+  const [values, setValues] = useState<Values>(() =>
+    Object.fromEntries(fields.map(({ name, choices }) => [name, choices?.[0]?.[0] ?? ""]))
+  );
+  const [checked, setChecked] = useState<{ values: Values; outcome: Outcome } | null>(null);
+  const [result, setResult] = useState<Outcome | "running" | null>(null);
+  const post = (dryRun: boolean): Promise<Outcome> =>
+    request<ActionResult>(`/api/v1${path}`, { session, body: { ...body(values), dryRun } })
+      .catch((error) => {
+        const uncertain = !dryRun && !(error instanceof ApiError);
+        const advice = uncertain
+          ? ["The action may have run. Check the state of the cluster."]
+          : [];
+        return { ok: false, messages: [...errorText(error).split("\n"), ...advice] };
+      });
+  useEffect(() => {
+    let current = true;
+    const timer = setTimeout(async () => {
+      const outcome = await post(true);
+      if (current) setChecked({ values, outcome });
+    }, checked === null ? 0 : typingMs);
+    return () => {
+      current = false;
+      clearTimeout(timer);
+    };
+  }, [values]);
+  const confirm = async () => {
+    setResult("running");
+    setResult(await post(false));
+  };
+  const dryRun = checked?.values === values ? checked.outcome : null;
+  return { values, setValues, dryRun, result, confirm };
+}
+
+function FieldInput(
+  { field: { label, choices }, value, onValue }: {
+    readonly field: Field;
+    readonly value: string;
+    readonly onValue: (value: string) => void;
+  },
+) {
+  const onInput = ({ currentTarget }: { currentTarget: { value: string } }) =>
+    onValue(currentTarget.value);
+  return (
+    <label>
+      {label}
+      {choices === undefined
+        ? <input value={value} maxLength={200} onInput={onInput} />
+        : (
+          <select value={value} onInput={onInput}>
+            {choices.map(([value, text]) => <option key={value} value={value}>{text}</option>)}
+          </select>
+        )}
+    </label>
+  );
+}
+
+function Report(
+  { outcome: { ok, messages }, passed, failed }: {
+    readonly outcome: Outcome;
+    readonly passed: string;
+    readonly failed: string;
+  },
+) {
+  return (
+    <div class="stack tight">
+      {ok ? <State tone="ok">{passed}</State> : <Problem>{failed}</Problem>}
+      {messages.map((message) => <p key={message}>{sentence(message)}</p>)}
+    </div>
+  );
+}

@@ -1,0 +1,116 @@
+/** Recent lag and write rate, and every failover and switchover as a timeline. */
+import type { ClusterDocument, History, Samples } from "../agent/api/schemas.ts";
+import { useResource } from "./api.ts";
+import { Chart } from "./chart.tsx";
+import { dateTime, duration, sentence } from "./format.ts";
+import { Card, Gtids, Loaded, Pairs } from "./widgets.tsx";
+
+type Change = History["changes"][number];
+
+const refreshMs = 5_000;
+
+export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) {
+  const history = useResource<History>(
+    "/history",
+    refreshMs,
+    `${cluster.term} ${cluster.verdict.name}`,
+  );
+  const samples = useResource<Samples>("/samples", refreshMs);
+  const chart = (title: string, unit: string, key: "lagSeconds" | "transactionsPerSecond") => (
+    <Card title={title}>
+      <Loaded resource={samples}>
+        {({ nodes }) => (
+          <Chart
+            title={title}
+            unit={unit}
+            series={nodes.map(({ node, samples }) => ({
+              name: node,
+              points: samples.map((sample) => ({ at: sample.at, value: sample[key] })),
+            }))}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+  return (
+    <>
+      <div class="columns">
+        {chart("Replication lag", "s", "lagSeconds")}
+        {chart("Write rate", "transactions/s", "transactionsPerSecond")}
+      </div>
+      <Card title="Failovers and switchovers">
+        <Loaded resource={history}>
+          {({ changes, unreachable }) => (
+            <>
+              {unreachable.length > 0 && (
+                <p class="muted">Without the records of {unreachable.join(", ")}.</p>
+              )}
+              {changes.length === 0 && <p class="muted">None.</p>}
+              <ol class="divided">
+                {changes.map((change, index) => (
+                  <li key={change.term}>
+                    <ChangeDetails change={change} open={index === 0} />
+                  </li>
+                ))}
+              </ol>
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+function ChangeDetails({ change, open }: { readonly change: Change; readonly open: boolean }) {
+  const { previous, primary, cause, writeDowntime, votes, steps, rewound } = change;
+  const kind = previous === null
+    ? "Bootstrap"
+    : cause.name === "handed_over"
+    ? "Switchover"
+    : "Failover";
+  const downtime = writeDowntime &&
+    `${writeDowntime.atMost ? "at most " : ""}${duration(writeDowntime.ms)}`;
+  return (
+    <details open={open}>
+      <summary>
+        <strong>{kind}: {previous !== null && `${previous} → `}{primary}</strong>
+        <span class="muted">
+          {` · ${dateTime(change.at)}`}
+          {downtime !== null && ` · write downtime ${downtime}`}
+          {!change.becameWritable && " · never became writable"}
+        </span>
+      </summary>
+      <div class="stack">
+        <Pairs
+          of={{
+            Cause: sentence(cause.message),
+            [`Votes in term ${change.term}`]:
+              votes.map(({ node, granted }) => `${node} (${granted})`)
+                .join(", ") || "Not recorded",
+            "Rewound transactions": <Gtids set={rewound} />,
+          }}
+        />
+        <Steps steps={steps} />
+      </div>
+    </details>
+  );
+}
+
+function Steps({ steps }: Pick<Change, "steps">) {
+  const percent = (ms: number) => `${100 * ms / (steps.at(-1)?.ms || 1)}%`;
+  return (
+    <ol class="steps">
+      {steps.map(({ ms, message }, index) => (
+        <li key={index}>
+          <span>{Math.round(ms)} ms</span>
+          <div class="track" aria-hidden="true">
+            <span
+              style={{ left: percent(ms), width: percent((steps[index + 1]?.ms ?? ms) - ms) }}
+            />
+          </div>
+          <span>{sentence(message)}</span>
+        </li>
+      ))}
+    </ol>
+  );
+}

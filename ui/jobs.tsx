@@ -1,0 +1,42 @@
+/** Rebuilds, backups and restores, with the progress of those that run. */
+import type { Job } from "../agent/api/schemas.ts";
+import { bytes, dateTime, duration, sentence } from "./format.ts";
+import { Card, State } from "./widgets.tsx";
+
+const tones = { running: "neutral", done: "ok", failed: "bad", canceled: "warn" } as const;
+
+export function Jobs({ title, jobs }: { readonly title: string; readonly jobs: readonly Job[] }) {
+  return (
+    <Card title={title}>
+      {jobs.length === 0 && <p class="muted">None.</p>}
+      <ul class="divided">
+        {jobs.map((job) => (
+          <li key={`${job.node} ${job.number}`} class="stack tight">
+            <p class="row">
+              <strong>{sentence(`${job.kind.replaceAll("-", " ")} on ${job.node}`)}</strong>
+              <State tone={tones[job.state]}>{job.state}</State>
+              <span class="note muted">Job {job.number}, started {dateTime(job.startedAt)}</span>
+            </p>
+            <p>{job.sentence}</p>
+            {job.state === "running" && <Progress job={job} />}
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
+function Progress({ job: { progress, kind } }: { readonly job: Job }) {
+  const label = `Progress of the ${kind}`;
+  if (!progress?.bytesTotal) return <progress aria-label={label} />;
+  const { bytesDone, bytesTotal, bytesPerSecond, etaSeconds } = progress;
+  return (
+    <>
+      <progress aria-label={label} value={bytesDone} max={bytesTotal} />
+      <p class="note muted">
+        {bytes(bytesDone)} of {bytes(bytesTotal)} at {bytes(bytesPerSecond)}/s
+        {etaSeconds !== null && `, about ${duration(etaSeconds * 1_000)} left`}
+      </p>
+    </>
+  );
+}

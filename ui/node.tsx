@@ -1,0 +1,153 @@
+/** One member: its state, GTID sets, errant transactions, differing settings and log. */
+import type { ClusterDocument, NodeDetails } from "../agent/api/schemas.ts";
+import { ActionButton } from "./actions.tsx";
+import { useResource } from "./api.ts";
+import { duration, sentence } from "./format.ts";
+import { Jobs } from "./jobs.tsx";
+import { rebuild, switchover } from "./operations.ts";
+import { Warnings } from "./overview.tsx";
+import { describeLink, describeMember, type Member } from "./summary.ts";
+import { Card, Command, Gtids, Loaded, Pairs, Problem, State } from "./widgets.tsx";
+
+const refreshMs = 3_000;
+
+export function NodePage(
+  { cluster, id }: { readonly cluster: ClusterDocument; readonly id: string },
+) {
+  const details = useResource<NodeDetails>(
+    `/nodes/${encodeURIComponent(id)}`,
+    refreshMs,
+    cluster.term,
+  );
+  const member = cluster.members.find((member) => member.id === id);
+  if (member === undefined) return <Problem>{id} is not a member of this cluster.</Problem>;
+  const jobs = cluster.jobs.filter(({ node }) => node === id);
+  return (
+    <>
+      <Status cluster={cluster} member={member} />
+      <Warnings warnings={cluster.warnings.filter(({ node }) => node === id)} />
+      {jobs.length > 0 && <Jobs title="Running jobs" jobs={jobs} />}
+      <Loaded resource={details}>
+        {({ answered, gtids, errant, settings, log, errors }) =>
+          answered && (
+            <>
+              {errors.map((error) => <Problem key={error}>Cannot read {error}</Problem>)}
+              {gtids !== null && <GtidSets gtids={gtids} />}
+              <div class="columns">
+                {errant !== null && <Errant errant={errant} />}
+                <Settings settings={settings.filter(({ differs }) => differs)} />
+              </div>
+              <Card title="Agent log, newest first">
+                <pre class="scroll" tabIndex={0}>{log.toReversed().join("\n")}</pre>
+              </Card>
+            </>
+          )}
+      </Loaded>
+    </>
+  );
+}
+
+function Status(
+  { cluster, member }: { readonly cluster: ClusterDocument; readonly member: Member },
+) {
+  const { id, status, error } = member;
+  const { role, state, tone } = describeMember(cluster, member);
+  const link = describeLink(cluster, member);
+  const isReplica = status !== null && id !== cluster.primary;
+  const actions = isReplica && (
+    <div class="row">
+      {status.role === "FOLLOWER" && <ActionButton action={switchover(cluster, id)} />}
+      <ActionButton action={rebuild(cluster, id)} />
+    </div>
+  );
+  return (
+    <Card title={id} aside={actions}>
+      <Pairs
+        of={{
+          [role]: <State tone={tone}>{state}</State>,
+          ...(isReplica && { Replication: <State tone={link.tone}>{link.text}</State> }),
+          Status: sentence(status?.sentence ?? error ?? ""),
+          ...(status?.mysql.lastError &&
+            { "Last MySQL error": <pre>{status.mysql.lastError}</pre> }),
+          ...(status && {
+            MySQL: [status.mysql.endpoint, status.mysql.version].filter(Boolean).join(", version "),
+            Agent:
+              `xenon ${status.agentVersion}, ${status.role.toLowerCase()} in term ${status.term}, up ${
+                duration(status.uptimeSeconds * 1_000)
+              }`,
+          }),
+        }}
+      />
+    </Card>
+  );
+}
+
+function GtidSets({ gtids }: { readonly gtids: NonNullable<NodeDetails["gtids"]> }) {
+  const compared = (set: string | null) => set === null ? "Unknown" : <Gtids set={set} />;
+  return (
+    <Card title="GTID sets">
+      <Pairs
+        of={{
+          Executed: <Gtids set={gtids.executed} />,
+          Retrieved: <Gtids set={gtids.retrieved} />,
+          "Only on the primary": compared(gtids.missing),
+          "Only on this server": compared(gtids.extra),
+        }}
+      />
+    </Card>
+  );
+}
+
+function Errant({ errant }: { readonly errant: NonNullable<NodeDetails["errant"]> }) {
+  const { gtids, diverged, classes, tables } = errant;
+  return (
+    <Card title="Errant transactions">
+      {diverged && <State tone="bad">The data may differ from the primary's</State>}
+      <Gtids set={gtids} />
+      {(gtids !== "" || diverged) && (
+        <>
+          <Pairs
+            of={{
+              ...Object.fromEntries(
+                classes.map(({ kind, gtids }) => [kind, <Gtids key={kind} set={gtids} />]),
+              ),
+              Tables: tables.join(", ") || "None",
+            }}
+          />
+          <Command text="xenon errant list" />
+        </>
+      )}
+    </Card>
+  );
+}
+
+function Settings({ settings }: Pick<NodeDetails, "settings">) {
+  return (
+    <Card title="Settings that differ from the primary">
+      {settings.length === 0 ? <p class="muted">None</p> : (
+        <div class="scroll" tabIndex={0}>
+          <table>
+            <thead>
+              <tr>
+                <th>Setting</th>
+                <th>This node</th>
+                <th>Primary</th>
+              </tr>
+            </thead>
+            <tbody>
+              {settings.map(({ key, value, primaryValue }) => (
+                <tr key={key}>
+                  <td>
+                    <code>{key}</code>
+                  </td>
+                  <td>{String(value ?? "not set")}</td>
+                  <td>{String(primaryValue ?? "not set")}</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+    </Card>
+  );
+}

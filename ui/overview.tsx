@@ -1,0 +1,78 @@
+/** The first page: key figures, what needs attention, and the topology. */
+import type { ClusterDocument, Warning } from "../agent/api/schemas.ts";
+import { ActionButton } from "./actions.tsx";
+import { dateTime, duration, sentence } from "./format.ts";
+import { Jobs } from "./jobs.tsx";
+import { pause, resume, switchover } from "./operations.ts";
+import { Topology } from "./topology.tsx";
+import { Card, Command, Fact, State } from "./widgets.tsx";
+
+export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
+  const actions = cluster.cluster !== null && (
+    <div class="row">
+      {cluster.primary !== null && <ActionButton action={switchover(cluster)} />}
+      <ActionButton action={cluster.pause === null ? pause : resume} />
+    </div>
+  );
+  return (
+    <>
+      <Warnings warnings={cluster.warnings} />
+      <Figures cluster={cluster} />
+      <Card title="Topology" aside={actions}>
+        <Topology cluster={cluster} />
+      </Card>
+      {cluster.jobs.length > 0 && <Jobs title="Running jobs" jobs={cluster.jobs} />}
+    </>
+  );
+}
+
+function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
+  const { primary, term, tolerance, predictedDowntime, pause } = cluster;
+  const failures = tolerance?.failures ?? 0;
+  return (
+    <dl class="facts">
+      <Fact label="Primary" value={primary ?? "None"} note={`Election term ${term}`} />
+      <Fact
+        label="Failure tolerance"
+        value={tolerance === null
+          ? "Unknown"
+          : failures === 0
+          ? <State tone="warn">None left</State>
+          : `${failures} ${failures === 1 ? "failure" : "failures"}`}
+        note="For a failover without data loss"
+      />
+      <Fact
+        label="Predicted downtime"
+        value={predictedDowntime === null ? "Unknown" : duration(predictedDowntime.ms)}
+        note="If the primary's host fails now"
+      />
+      <Fact
+        label="Automatic failover"
+        value={pause === null ? "On" : <State tone="warn">Paused</State>}
+        note={pause === null
+          ? undefined
+          : `Until ${dateTime(pause.until)}${pause.reason && `: ${pause.reason}`}`}
+      />
+    </dl>
+  );
+}
+
+export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }) {
+  if (warnings.length === 0) return null;
+  return (
+    <Card title="Needs attention">
+      <ul class="divided">
+        {warnings.map(({ node, name, message, fix }) => (
+          <li key={`${node} ${name} ${message}`} class="stack tight">
+            <p class="row">
+              <State tone="warn">{node}</State>
+              <code class="muted">{name}</code>
+            </p>
+            <p>{sentence(message)}</p>
+            {fix !== null && <Command text={fix} />}
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}

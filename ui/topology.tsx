@@ -1,0 +1,84 @@
+/** The replication tree: the virtual IP, the primary, and everything that reads from it. */
+import type { ClusterDocument } from "../agent/api/schemas.ts";
+import { describeLink, describeMember, type Link, type Member } from "./summary.ts";
+import { State } from "./widgets.tsx";
+
+export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
+  const { vip, members } = cluster;
+  const primary = members.find(({ id }) => id === cluster.primary);
+  const readers = members.flatMap(({ id, status }) =>
+    status?.readers?.map((reader) => ({ ...reader, source: id })) ?? []
+  );
+  return (
+    <div class={primary === undefined ? "topology rootless" : "topology"}>
+      {vip !== null && (
+        <>
+          <p class="vip">
+            Virtual IP <strong>{vip.address}</strong>
+            {vip.holder === null
+              ? " is not assigned"
+              : vip.holder !== cluster.primary && ` is on ${vip.holder}`}
+          </p>
+          <div class="trunk" />
+        </>
+      )}
+      {primary === undefined
+        ? <State tone="bad">No primary</State>
+        : <MemberCard cluster={cluster} member={primary} />}
+      {primary !== undefined && members.length + readers.length > 1 && <div class="trunk" />}
+      <ul class="branches">
+        {members.filter((member) => member !== primary).map((member) => (
+          <li key={member.id}>
+            <Edge link={describeLink(cluster, member)} />
+            <MemberCard cluster={cluster} member={member} />
+          </li>
+        ))}
+        {readers.map(({ user, host, serverUuid, connected, source }) => (
+          <li key={`${source} ${user} ${host} ${serverUuid}`}>
+            <Edge
+              link={{
+                tone: connected ? "neutral" : "warn",
+                text: connected ? `Reads from ${source}` : "Disconnected",
+                broken: !connected,
+              }}
+            />
+            <div class="node unmanaged">
+              <span class="name">{host}</span>
+              <span>Unmanaged replica</span>
+              <span class="note muted">Account {user}</span>
+            </div>
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
+function Edge({ link: { tone, text, broken } }: { readonly link: Link }) {
+  return (
+    <div class={`edge ${tone} ${broken ? "broken" : ""}`}>
+      <State tone={tone}>{text}</State>
+    </div>
+  );
+}
+
+function MemberCard(
+  { cluster, member }: { readonly cluster: ClusterDocument; readonly member: Member },
+) {
+  const { id, status } = member;
+  const { role, state, tone } = describeMember(cluster, member);
+  const notes = [
+    status?.mysql.version && `MySQL ${status.mysql.version}`,
+    status?.zone && `zone ${status.zone}`,
+  ];
+  return (
+    <div class={`node ${tone} ${id === cluster.primary ? "primary" : ""}`}>
+      <div class="row spread">
+        <a class="name" href={`#/node/${id}`}>{id}</a>
+        <span class="badge">{role}</span>
+      </div>
+      <State tone={tone}>{state}</State>
+      <span class="note muted">{notes.filter(Boolean).join(", ")}</span>
+    </div>
+  );
+}
