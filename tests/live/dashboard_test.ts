@@ -8,6 +8,7 @@ import grafana from "../../packaging/grafana/xenon.json" with { type: "json" };
 import { skippable, whyMissing } from "../programs.ts";
 import { openAgents, sentencesOf } from "./agents_lab.ts";
 import { assertAccessible, launchBrowser, openPage } from "./browser.ts";
+import { TemporaryFolder } from "./lab.ts";
 import { Prometheus, prometheusIsThere } from "./prometheus.ts";
 import { assertSameData } from "./safety.ts";
 
@@ -30,8 +31,12 @@ Deno.test({
   sanitizeOps: false,
   sanitizeResources: false,
   async fn(t) {
-    await using lab = await openAgents(timeoutMs, { edit: withRepository });
-    await using monitor = prometheusIsThere ? Prometheus.start(lab.nodes.map(({ id }) => id)) : null;
+    using repository = new TemporaryFolder();
+    const edit = (config: string) => `${config}[repository]\nurl = "${repository.path}"\n`;
+    await using lab = await openAgents(timeoutMs, { edit });
+    await using monitor = prometheusIsThere
+      ? Prometheus.start(lab.nodes.map(({ id }) => id))
+      : null;
     await using browser = await launchBrowser();
     const { replica: home } = await rolesOf(lab);
     const link = await xenon(lab, home, "ui");
@@ -57,10 +62,6 @@ Deno.test({
   },
 });
 
-function withRepository(config: string): string {
-  return config;
-}
-
 async function xenon(lab: Lab, node: LabNode, ...args: string[]): Promise<string> {
   const result = await lab.xenon(node, args);
   assert.ok(succeeded(result), result.stderrTail);
@@ -75,7 +76,8 @@ async function rolesOf(lab: Lab, except?: LabNode) {
   return { primary, replica };
 }
 
-const heading = (page: Page, name: string | RegExp) => page.getByRole("heading", { name }).waitFor();
+const heading = (page: Page, name: string | RegExp) =>
+  page.getByRole("heading", { name }).waitFor();
 const tab = (page: Page, name: string) => page.getByRole("link", { name, exact: true }).click();
 const showsPrimary = (page: Page, { id }: LabNode) =>
   page.locator(".node.primary.ok", { hasText: id }).waitFor();
@@ -109,7 +111,10 @@ async function viewer({ lab, browser, home, errors }: Scene) {
   assert.ok(!session.includes(token));
   const headers = { authorization: `Bearer ${session}` };
   for (const action of ["switchover", "pause", "resume", "rebuild", "backup"]) {
-    const reply = await page.request.post(`http://${home.id}/api/v1/${action}`, { headers, data: {} });
+    const reply = await page.request.post(`http://${home.id}/api/v1/${action}`, {
+      headers,
+      data: {},
+    });
     assert.equal(reply.status(), 403, action);
   }
   await xenon(lab, home, "token", "revoke", "wallboard");
@@ -129,9 +134,13 @@ async function pause({ page }: Scene) {
 
 async function backup({ page }: Scene) {
   await tab(page, "Backups");
+  // The first backup starts by itself.
+  await page.locator(".range .mark").waitFor();
+  await page.getByRole("progressbar").waitFor({ state: "detached" });
   await page.getByRole("button", { name: "Back up now" }).click();
   await confirm(page, "Start the backup");
-  await page.locator(".range .mark").first().waitFor();
+  await page.getByRole("progressbar").waitFor();
+  await page.locator(".range .mark").nth(1).waitFor();
   await assertAccessible(page, "backups");
   await tab(page, "Overview");
 }
