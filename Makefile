@@ -14,7 +14,7 @@ DENO := node_modules/.bin/deno
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json agent/dashboard/assets.json \
 	$(wildcard packaging/*.*)
-PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* redhat/* prometheus/*) docs/*.md docs/*/*) \
+PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* redhat/* prometheus/* grafana/*) docs/*.md docs/*/*) \
 	config.example.toml README.md CHANGELOG.md
 # The packages that this machine can build.
 PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
@@ -41,7 +41,7 @@ help: ## List the targets.
 build: dist/xenon ## Build dist/xenon, a self-extracting executable, with checksums and an SBOM.
 
 ui: $(DENO) ## Bundle the dashboard after a change in ui/.
-	cd ui && ../$(DENO) run -A build.ts
+	$(DENO) run -A ui/build.ts
 
 compile: $(DENO) ## Build dist/xenon-compiled with deno compile; downloads Deno's base binary.
 	packaging/compile.sh
@@ -132,11 +132,7 @@ check: $(DENO)
 	$(DENO) fmt --check
 	$(DENO) lint
 	$(DENO) check .
-	cd ui
-	../$(DENO) fmt --check
-	../$(DENO) lint
-	../$(DENO) check .
-	../$(DENO) run -A build.ts --check
+	$(DENO) run -A ui/build.ts --check
 
 tidy: $(DENO)
 	$(DENO) run -A tests/run.ts tidy

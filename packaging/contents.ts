@@ -37,6 +37,8 @@ function npmParts(): readonly Part[] {
     .matchAll(/^ *\/\/ \S*?((?:node_modules\/(?:@[^/\s]+\/)?[^/\s]+\/)+)/gm);
   const directories = new Set([...found].map(([, path = ""]) => path.slice(0, -1)));
   if (directories.size === 0) throw new Error(`Cannot find any npm package in "${program}"`);
+  // The dashboard is bundled separately.
+  directories.add("node_modules/preact");
   return [...directories].sort().map(npmPart);
 }
 

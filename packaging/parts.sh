@@ -68,7 +68,7 @@ lay_out_tree() {
   install -m 644 README.md CHANGELOG.md "$documents"
   find docs -type f -exec install -D -m 644 {} "$documents/{}" \;
   install -m 644 config.example.toml "$documents/examples/xenon.toml"
-  install -m 644 packaging/prometheus/*.yml "$documents/examples"
+  install -m 644 packaging/prometheus/*.yml packaging/grafana/*.json "$documents/examples"
 
   install -D -m 644 packaging/xenon.service "$1/$2/xenon.service"
   for unit in mysql mysqld; do

@@ -150,7 +150,7 @@ Deno.test("no file names an unknown host", () => {
 function importProblem(path: string, target: string): string {
   const from = directoryOf(path);
   if (from === "tests" || from === "packaging") return "";
-  if (path === "mod.ts") return "";
+  if (path === "mod.ts" || (from === "bench" && target === "mod.ts")) return "";
   if (!target.endsWith(".ts")) {
     const foreign = from === "raft" && !path.endsWith("_test.ts");
     return foreign ? `${path} imports ${target}, raft imports nothing` : "";

@@ -15,8 +15,6 @@ function bundle(entry: string): string {
       "--minify",
       "--platform",
       "browser",
-      "--config",
-      "deno.json",
       entry,
     ],
     cwd: directory ?? ".",

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import * as v from "valibot";
 import { fakeStatus } from "../../tests/fakes/status.ts";
 import { Samples } from "./samples.ts";
+import { nodeStatusSchema } from "./wire_status.ts";
 
 function replica(last: number, state: "ALIVE" | "DEAD" = "ALIVE") {
   const executed = `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-${last}`;
-  const mysql = { ...fakeStatus("b:8801").mysql, executed, state, secondsBehind: "7" };
-  return { role: "FOLLOWER", mysql } as const;
+  return v.parse(nodeStatusSchema, fakeStatus("b:8801", { executed, state, secondsBehind: "7" }));
 }
 
 Deno.test("the rate is unknown at first, across a restart, and after a rewind", () => {
