@@ -8,7 +8,7 @@ import { has } from "../../mysql/capabilities.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
 import { syncDirectory } from "../files/directory.ts";
-import type { Isolate } from "../isolation.ts";
+import type { Isolate } from "../ports.ts";
 import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
 import { persistedSettings } from "../rebuild/persisted.ts";
 import type { Owner } from "../ports.ts";

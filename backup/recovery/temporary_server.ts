@@ -141,7 +141,7 @@ function commandLine(
   socket: string,
 ): readonly string[] {
   const replica = has(version, "variables with replica and source") ? "replica" : "slave";
-  const ordered = has(version, "appliers that keep the order of commits by themselves");
+  const ordered = has(version, "ordered parallel apply by default");
   return [
     "--no-defaults",
     ...Deno.uid() === 0 ? [`--user=${owner.uid}`] : [],
