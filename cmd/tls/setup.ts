@@ -24,7 +24,9 @@ export interface TlsSetup {
 const withoutTls: TlsSetup = {
   settings: {},
   write: () =>
-    Promise.resolve(["TLS between the agents is off; xenon help tls shows how to add it"]),
+    Promise.resolve([
+      "TLS between the agents is off, and must be off on the other nodes too; see xenon help tls",
+    ]),
 };
 
 /**

@@ -2,7 +2,17 @@
 import type { Random } from "../sim/random.ts";
 
 const encoder = new TextEncoder();
-const paths = ["/metrics", "/status", "/primary", "/replica", "/leader", "/health", "/rpc", "/"];
+const paths = [
+  "/metrics",
+  "/status",
+  "/primary",
+  "/replica",
+  "/leader",
+  "/health",
+  "/rpc",
+  "/",
+  "/api/v1/cluster",
+];
 const methods = ["GET", "GET", "GET", "GET", "HEAD", "POST", "OPTIONS", "DELETE"];
 const bodies = ["", "{}", "null", '{"jsonrpc":"2.0","method":"mysql.kill"}', "[".repeat(500)];
 

@@ -4,6 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { Secret } from "../../agent/config/secret.ts";
+import { readBody } from "../../agent/http/body.ts";
+import { createHttpTransport } from "../../agent/http/transport.ts";
 import { cloneAccount } from "../../agent/jobs/copy_calls.ts";
 import { createClient } from "../../agent/rpc/client.ts";
 import { getPage } from "../../lab/get_page.ts";
@@ -143,10 +145,26 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
   for (const { name } of Deno.readDirSync(`${lab.folder}/backups`)) {
     assert.equal((Deno.statSync(`${lab.folder}/backups/${name}`).mode ?? 0) & 0o007, 0, name);
   }
+  const created = await lab.xenon(leader, ["token", "create", "alice"]);
+  const token = created.stdoutTail.trim();
+  const ca = Deno.readTextFileSync(`${tlsDirectory(leader)}/ca.pem`);
+  const transport = createHttpTransport({ tls: () => ({ ca, required: true }) });
+  for (const path of ["/metrics", "/api/v1/cluster"]) {
+    const headers = { authorization: `Bearer ${token}` };
+    const signal = AbortSignal.timeout(timeoutMs);
+    const init = { method: "GET", headers, body: new Uint8Array(), signal };
+    const answer = await transport.send(new URL(`https://${leader.id}${path}`), init);
+    const body = await readBody(answer, { bytesMax: 1_000_000, signal });
+    assert.ok(answer.status === 200 && body.kind === "read", `${path} needs only the CA`);
+    search.texts.add(new TextDecoder().decode(body.bytes));
+  }
+  transport.close();
+  await xenon(fixture, leader, "audit");
   const line = (path: string, at = 0) => Deno.readTextFileSync(path).split("\n")[at] ?? "";
   const [old, current] = [line(`${lab.folder}/secret`), secretOf(leader)];
   const keys = [`${lab.folder}/ca/ca.key`, ...lab.nodes.map((n) => `${tlsDirectory(n)}/node.key`)];
   search.assertAbsent({
+    "the token": token,
     "the old secret": old,
     "the new secret": current,
     "the old clone password": cloneAccount(new Secret(old)).password,
