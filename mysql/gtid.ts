@@ -62,39 +62,55 @@ function remember(text: string, set: GtidSet): GtidSet {
 
 type Source = readonly [key: string, intervals: readonly Interval[]];
 
-/** The last text that was parsed for each server UUID. */
-const recentParts = new Map<string, { readonly text: string; readonly sources: Source[] }>();
+/** The text between two commas. */
+interface Part {
+  readonly text: string;
+  readonly sources: readonly Source[];
+  /** The part that last followed this one. Usually it does again, which saves the lookup. */
+  next: Part | undefined;
+}
+
+/** The last part that was parsed for each server UUID. */
+const recentParts = new Map<string, Part>();
 const recentPartsMax = 25_000;
 const uuidLength = 36;
 
 function parseNew(text: string): GtidSet {
   const sources = new Map<string, readonly Interval[]>();
-  let [position, sorted, previous] = [0, true, ""];
-  for (const part of text.split(",")) {
-    for (const [key, intervals] of sourcesIn(part, position)) {
-      sorted &&= previous < key;
-      previous = key;
+  let sorted = true;
+  let previousKey = "";
+  let previous: Part | undefined;
+  for (let start = 0, end; start < text.length; start = end + 1) {
+    end = text.indexOf(",", start);
+    if (end < 0) end = text.length;
+    const trimmed = text.slice(start, end).trim();
+    if (trimmed === "") continue;
+    let part = previous?.next;
+    if (part?.text !== trimmed) part = recentParts.get(trimmed.slice(0, uuidLength));
+    if (part?.text !== trimmed) part = newPart(text.slice(start, end), start);
+    if (previous !== undefined) previous.next = part;
+    previous = part;
+    for (const source of part.sources) {
+      const key = source[0];
+      sorted &&= previousKey < key;
+      previousKey = key;
       const others = sorted ? undefined : sources.get(key);
-      sources.set(key, others === undefined ? intervals : merge([...others, ...intervals]));
+      sources.set(key, others === undefined ? source[1] : merge([...others, ...source[1]]));
     }
-    position += part.length + 1;
   }
   return sorted ? { sources } : sortedSet(sources);
 }
 
-function sourcesIn(part: string, position: number): readonly Source[] {
-  const trimmed = part.trim();
-  if (trimmed === "") return [];
-  const recent = recentParts.get(trimmed.slice(0, uuidLength));
-  if (recent?.text === trimmed) return recent.sources;
+function newPart(substring: string, position: number): Part {
   // A substring would keep the text of the whole set in memory.
-  const copy: string = JSON.parse(JSON.stringify(part));
+  const text: string = JSON.parse(JSON.stringify(substring));
   const found = new Map<string, Interval[]>();
-  parsePart(copy, position, found);
+  parsePart(text, position, found);
   const sources = [...found].map(([key, intervals]): Source => [key, merge(intervals)]);
+  const part = { text: text.trim(), sources, next: undefined };
   if (recentParts.size >= recentPartsMax) recentParts.clear();
-  recentParts.set(copy.trim().slice(0, uuidLength), { text: copy.trim(), sources });
-  return sources;
+  recentParts.set(part.text.slice(0, uuidLength), part);
+  return part;
 }
 
 function parsePart(part: string, start: number, found: Map<string, Interval[]>): void {
@@ -157,24 +173,22 @@ export function formatLine(set: GtidSet): string {
 }
 
 const lines = new WeakMap<GtidSet, string>();
-const intervalTexts = new WeakMap<readonly Interval[], string>();
+/** The key and the numbers of a source. Each list of intervals belongs to one key. */
+const sourceTexts = new WeakMap<readonly Interval[], string>();
 
 function formatParts(set: GtidSet): string[] {
   const parts: string[] = [];
-  let uuidBefore = "";
-  for (const [key, intervals] of set.sources) {
-    const tagged = key.length > uuidLength;
-    const uuid = tagged ? key.slice(0, uuidLength) : key;
-    let numbers = intervalTexts.get(intervals);
-    if (numbers === undefined) {
-      numbers = intervals.map(formatInterval).join(":");
-      intervalTexts.set(intervals, numbers);
+  let keyBefore = "";
+  set.sources.forEach((intervals, key) => {
+    let text = sourceTexts.get(intervals);
+    if (text === undefined) {
+      text = [key, ...intervals.map(formatInterval)].join(":");
+      sourceTexts.set(intervals, text);
     }
-    if (tagged && uuid === uuidBefore) {
-      parts.push(`${parts.pop()}${key.slice(uuidLength)}:${numbers}`);
-    } else parts.push(`${key}:${numbers}`);
-    uuidBefore = uuid;
-  }
+    const continues = key.length > uuidLength && keyBefore.startsWith(key.slice(0, uuidLength));
+    parts.push(continues ? parts.pop() + text.slice(uuidLength) : text);
+    keyBefore = key;
+  });
   return parts;
 }
 
@@ -210,7 +224,8 @@ export function count(set: GtidSet): bigint {
 export function union(a: GtidSet, b: GtidSet): GtidSet {
   if (contains(a, b)) return a;
   if (contains(b, a)) return b;
-  const sources = new Map(a.sources);
+  const sources = new Map<string, readonly Interval[]>();
+  a.sources.forEach((intervals, key) => sources.set(key, intervals));
   b.sources.forEach((intervals, key) => {
     const others = sources.get(key);
     if (others === intervals) return;

@@ -58,11 +58,9 @@ export function rateLimiter(nowMs: () => number): (remote: string) => boolean {
 export function exceededJsonLimit(text: string): string | null {
   let depth = 0;
   let values = 0;
-  let quoted = false;
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
-    if (character === '"') quoted = !quoted;
-    else if (quoted) at += character === "\\" ? 1 : 0;
+    if (character === '"') at = endOfString(text, at);
     else if (character === "]" || character === "}") depth--;
     else if (character === "[" || character === "{" || character === ",") {
       if (character !== "," && ++depth > JSON_DEPTH_MAX) {
@@ -72,4 +70,14 @@ export function exceededJsonLimit(text: string): string | null {
     }
   }
   return null;
+}
+
+/** The position of the closing quote. Searching for it is fast even in a long GTID set. */
+function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (text[at - backslashes - 1] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return at;
+  }
+  return text.length;
 }
