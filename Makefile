@@ -32,7 +32,7 @@ CALM ?= 0.5
 MIXED ?=
 
 .PHONY: help build ui compile deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
-	packages servers bench-settings bench-faults bench-beside bench-rate bench-rest \
+	packages servers bench-settings bench-faults bench-beside bench-rate bench-downtime bench-rest \
 	bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
 
 help: ## List the targets.
@@ -108,6 +108,10 @@ bench-recovery: $(DENO) ## Measure replay, transfer and archiving; BENCH='--giga
 bench-rate: dist/xenon ## Measure the agents' effect on write throughput; BENCH='--writers 8 --runs 5'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A bench/rate.ts $(BENCH)
+
+bench-downtime: dist/xenon ## Measure failover downtime under load; BENCH='--runs 3 --budget 400'.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	$(DENO) run -A bench/downtime.ts $(BENCH)
 
 bench-rest: dist/xenon ## Measure idle agents' CPU and memory; BENCH='--commit 4012f69' compares with a commit.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

@@ -134,8 +134,8 @@ export interface Database {
    * again, or reports that it could not.
    */
   close(deadlineMs: number, scope: Scope): Promise<string>;
-  /** Starts or stops throttling commits, so that a lagging successor can catch up. */
-  brake(wanted: boolean, facts: ServerFacts): Promise<void>;
+  /** Delays commits so that replicas can catch up; 0 removes the delay. */
+  brake(micros: number, facts: ServerFacts): Promise<void>;
   /** After a demotion, disables semi-sync while the candidate is still connected. Never rejects. */
   release(): Promise<void>;
   /**

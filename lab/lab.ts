@@ -24,6 +24,8 @@ export interface LabOptions {
   readonly edit?: (config: string) => string;
   /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
+  /** Edits each server's my.cnf before its first start. */
+  readonly editServer?: (optionFile: string, node: number) => string;
   /** Runs for each node after its server has started and before its agent starts. */
   readonly prepare?: (node: LabNode) => Promise<void>;
   /** Receives a progress message for each step. */

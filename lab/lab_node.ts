@@ -25,6 +25,8 @@ export interface LabNodeOptions {
   readonly edit?: (config: string) => string;
   /** Extra [mysqld] lines. */
   readonly serverLines?: readonly string[];
+  /** Edits the text of my.cnf. */
+  readonly editServer?: (optionFile: string, node: number) => string;
 }
 
 const serverIdStep = 10;
@@ -83,6 +85,8 @@ export class LabNode extends AgentClient {
       port: mysqlPort,
       extraLines: serverLines,
     });
+    const edited = this.#options.editServer?.(Deno.readTextFileSync(made.myCnfPath), number);
+    if (edited !== undefined) Deno.writeTextFileSync(made.myCnfPath, edited);
     this.#sandbox = made;
     this.#writeConfig();
   }

@@ -49,6 +49,11 @@ export function sandboxOptionFile(options: SandboxOptions): string {
   ].join("\n");
 }
 
+/** Removes the applier settings, as on a server that was installed with MySQL's defaults. */
+export function withDefaultApplier(optionFile: string): string {
+  return optionFile.replaceAll(/^\w+_(parallel_workers|parallel_type|commit_order)=.*\n/gm, "");
+}
+
 /** A small redo log, because every new server copies a whole data directory. */
 export function redoLogLine(version: Version): string {
   return has(version, "the variable innodb_redo_log_capacity")

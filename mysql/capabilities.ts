@@ -54,6 +54,10 @@ const spans = {
     from: "8.0.27",
     source: `${notes("8.0.27")}, default of replica_parallel_type`,
   },
+  "parallel appliers that accept events of any size": {
+    from: "5.7.22",
+    source: "early 5.7 releases stop with error 1864; the exact release of the fix is not verified",
+  },
   "the variable innodb_redo_log_capacity": { from: "8.0.30", source: notes("8.0.30") },
   "the variable innodb_log_file_size": {
     from: first,

@@ -267,15 +267,15 @@ export class MysqlDatabase implements AsyncDisposable {
     });
   }
 
-  /** Turns commit throttling on or off. It lets a lagging switchover candidate catch up. */
-  async brake(wanted: boolean, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
-    this.#throttled ||= wanted;
+  /** Sets the commit delay to one of `throttleSteps`; 0 removes the throttle. */
+  async brake(micros: number, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
+    this.#throttled ||= micros > 0;
     await this.#executor.change(
       "throttle commits",
       {},
-      (runner) => runner.run(throttleCommits(facts, wanted)),
+      (runner) => runner.run(throttleCommits(facts, micros)),
     );
-    this.#throttled = wanted;
+    this.#throttled = micros > 0;
   }
 
   /**
@@ -325,7 +325,7 @@ export class MysqlDatabase implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     // An agent that switches over in order to exit does not poll again, so throttling is removed
     // here.
-    const unthrottle = async () => await this.brake(false, await this.#executor.readFacts("look"));
+    const unthrottle = async () => await this.brake(0, await this.#executor.readFacts("look"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
     await this.finish();
     this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));

@@ -31,6 +31,10 @@ prometheus unpack  prometheus
 promtool   unpack  promtool prometheus
 script     unpack  bsdutils
 chromium   install chromium
+knotd      unpack  knot
+nsupdate   unpack  bind9-dnsutils
+dig        unpack  bind9-dnsutils
+socat      unpack  socat
 faketime   install faketime
 fish       install fish
 gdb        install gdb-minimal gdb
@@ -101,7 +105,7 @@ get_packages() {
     give_up "apt-get failed: $(tail -n 1 "$tools/apt.log") (log: $tools/apt.log)"
 }
 
-# The tests start their own sshd, HAProxy and Prometheus, so the packaged services must not start.
+# The tests start their own sshd, HAProxy, Knot DNS and Prometheus, so the packaged services must not start.
 install_packages() {
   say "installing as root, with apt-get: $packages"
   policy=/usr/sbin/policy-rc.d
@@ -120,7 +124,7 @@ finish_installation() {
   for package in $packages; do
     case $package in
     openssh-server) unit=ssh ;;
-    haproxy | prometheus) unit=$package ;;
+    haproxy | knot | prometheus) unit=$package ;;
     *) continue ;;
     esac
     systemctl disable "$unit" >>"$tools/apt.log" 2>&1 || true

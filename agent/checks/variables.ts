@@ -112,13 +112,14 @@ function* durability({ facts, followerSets }: ServerSettingFacts): Recommendatio
 const workersMin = 16;
 
 function* replication(
-  { facts: { version }, variables, startsClosed }: ServerSettingFacts,
+  { facts: { version }, variables, startsClosed, untouched }: ServerSettingFacts,
 ): Recommendations {
   const word = has(version, "variables with replica and source") ? "replica" : "slave";
   const name = `${word}_parallel_workers`;
   yield expect(
     { name, value: String(workersMin), live: true, severity: "note" },
-    Math.min(Number(variables.get(name) ?? 0), workersMin),
+    // The agent raises a value that was never set.
+    untouched.has(name) ? workersMin : Math.min(Number(variables.get(name) ?? 0), workersMin),
     "this server can lag behind a busy primary, which delays a failover",
   );
   yield expect(

@@ -48,6 +48,13 @@ const raft = {
     .doc("Site name.", "At equal priority, a failover prefers the zone of the old primary."),
   lagMsMax: ms("max-lag", 3000, [0]).reload().shared()
     .doc("Maximum apply lag of a switchover target."),
+  downtimeBudgetMs: key<number>("downtime-budget", 0, {
+    shape: v.pipe(v.number(), v.integer(), v.check((ms) => ms === 0 || ms >= 300 && ms <= dayMs)),
+    wanted: "0 for no budget, or a whole number of milliseconds from 300",
+  }).reload().shared().doc(
+    "Throttle commits above this predicted downtime.",
+    "It limits replica lag at the cost of write throughput. 0 disables it.",
+  ),
   cooldownMs: ms("cooldown", 600_000, [0]).reload().shared().doc(
     "Window for flapping protection; 0 disables it.",
     "After two failovers for a slow MySQL within it, the next primary may be unresponsive for",
@@ -134,6 +141,10 @@ const mysql = {
   ),
   followerSysvars: sysvars("slave-sysvars").reload()
     .doc("Variables for a replica.", "A removed variable keeps its value until MySQL restarts."),
+  applierWorkers: count("applier-workers", 16, [0, 1024]).shared().doc(
+    "Applier workers, unless set in MySQL.",
+    "The agent raises replica_parallel_workers to this once per MySQL start. 0 disables that.",
+  ),
   statementMs: ms("statement-timeout", 3000, [100]).reload().shared()
     .doc("Timeout of the agent's statements."),
 };

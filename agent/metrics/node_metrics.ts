@@ -96,6 +96,11 @@ function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
       present(margin.reasons.map(({ name: reason, node }) => ({ reason, node: node ?? "" }))),
     ),
     gauge(
+      "xenon_commit_throttle_seconds",
+      "The delay that the agent adds to commits so that replicas can catch up.",
+      (status.commitThrottleMs ?? 0) / 1_000,
+    ),
+    gauge(
       "xenon_writes_away_estimate_seconds",
       "Estimated write downtime if the primary's host failed now.",
       away === null ? null : away.ms / 1_000,

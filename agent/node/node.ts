@@ -12,7 +12,6 @@ import { formatEndpoint } from "../config/endpoint.ts";
 import { RepeatFilter } from "../log/repeats.ts";
 import { serve } from "../rpc/serve.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import { DowntimeEstimator } from "../status/downtime.ts";
 import { leaderOf, roleOf, snapshot, sourceOf, statusMessage } from "../status/snapshot.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import { confirmedAt } from "../vip/vip.ts";
@@ -23,7 +22,6 @@ import { NodeParts } from "./parts.ts";
 export class Node {
   readonly #options: NodeOptions;
   readonly #parts: NodeParts;
-  readonly #downtime = new DowntimeEstimator();
   readonly #repeats = new RepeatFilter();
   readonly #startedAt: number;
   #roleSince: number;
@@ -114,12 +112,13 @@ export class Node {
       return durable;
     });
     await this.#options.mysql.database.finish();
+    await this.#undoTuning();
   }
 
   /** The status behind `node.status` and the health check endpoints. */
   status(): NodeStatus {
     const { clock, config, store, jobs, settings } = this.#options;
-    const { watch, operations, rewind, health, counters } = this.#parts;
+    const { watch, operations, rewind, health, counters, throttle } = this.#parts;
     const now = clock.now();
     return snapshot({
       config,
@@ -131,7 +130,7 @@ export class Node {
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
       monitor: this.#parts.restartsServer(),
-      notes: [...operations.notes(), ...[rewind.note ?? []].flat()],
+      notes: [...operations.notes(), ...[rewind.note ?? [], throttle.note(watch.facts) ?? []].flat()],
       troubles: health.troubles,
       memory: store.current.memory,
       jobs: jobs(),
@@ -142,7 +141,7 @@ export class Node {
       settings: settings.shown(),
       counters: counters.current,
       cooldown: this.#parts.cooldown(),
-      away: this.#downtime.now(config, this.state),
+      away: this.#parts.downtime.now(config, this.state),
     });
   }
 
@@ -180,6 +179,15 @@ export class Node {
     };
   }
 
+  /** Removes the commit throttle and the applier sizing. A server that is down has lost both. */
+  async #undoTuning(): Promise<void> {
+    const { database } = this.#options.mysql;
+    const polled = await database.look(this.#options.settings.hungMs());
+    if (polled.kind === "failed") return;
+    await database.brake(0, polled.facts);
+    await this.#parts.applier.restore(polled.facts);
+  }
+
   /** False after a reboot: only the first poll shows which received transactions the reboot lost. */
   #serverIsRestarting(): boolean {
     const { run, identity, starting } = this.#parts.watch;
@@ -194,7 +202,7 @@ export class Node {
     const { health, reconciler, errants, adoption, post } = this.#parts;
     health.seen(facts);
     const at = clock.now();
-    const unappliedMs = this.#downtime.seen(this.state, view, at);
+    const unappliedMs = this.#parts.downtime.seen(this.state, view, at);
     const annotated = reconciler.annotate(withSettings(view, settings.followerForgets()), facts);
     post({
       kind: "server",

@@ -1,4 +1,5 @@
 /** The ports and settings from which a node is built. `parts.ts` gives each part the ones it needs. */
+import type { ApplierSizingOptions } from "./applier_sizing.ts";
 import type { Config } from "../../raft/types.ts";
 import type { AdoptingServer } from "../adoption/steps.ts";
 import type { Part } from "../history/part.ts";
@@ -61,6 +62,7 @@ export interface MysqlPorts {
   readonly temporaryAccounts: TemporaryAccountsPort;
   readonly adopting: AdoptingServer;
   readonly certificates: Certificates;
+  readonly readApplierSettings: ApplierSizingOptions["readSettings"];
   /** Opens the binary log of the stopped server for a rewind. */
   readonly openOfflineBinlog: (killed: boolean) => ReturnType<RewindOptions["open"]>;
 }
@@ -72,6 +74,8 @@ export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly fenceMs: number;
   readonly requestMs: () => number;
   readonly cooldownMs: () => number;
+  readonly downtimeBudgetMs: () => number;
+  readonly applierWorkers: number;
   /** Whether a crashed server is restarted, unless an operator has overridden that. */
   readonly monitored: () => boolean;
   readonly purge: () => PurgeSettings;

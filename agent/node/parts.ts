@@ -25,6 +25,9 @@ import { TroubleRounds } from "../checks/probes.ts";
 import { type Cooldown, cooldownOf } from "../watch/cooldown.ts";
 import type { LeaderEnd } from "../watch/view.ts";
 import { Watch } from "../watch/watch.ts";
+import { DowntimeEstimator } from "../status/downtime.ts";
+import { ApplierSizing } from "./applier_sizing.ts";
+import { Throttle } from "./throttle.ts";
 import { Interpreter } from "./interpreter.ts";
 import { LeaderProbe } from "./leader_probe.ts";
 import { Loop } from "./loop.ts";
@@ -45,6 +48,7 @@ export interface NodeCallbacks {
 
 export class NodeParts {
   readonly counters = new Counters();
+  readonly downtime = new DowntimeEstimator();
   readonly rewind: Rewind;
   readonly errants: ErrantReconciler;
   readonly watch: Watch;
@@ -52,6 +56,8 @@ export class NodeParts {
   readonly healthChecks: TroubleRounds;
   readonly exchanges: Exchanges;
   readonly interpreter: Interpreter;
+  readonly throttle: Throttle;
+  readonly applier: ApplierSizing;
   readonly reconciler: Reconciler;
   readonly operations: Operations;
   readonly membership: MembershipCalls;
@@ -74,6 +80,8 @@ export class NodeParts {
     this.healthChecks = this.#createHealthChecks();
     this.exchanges = this.#createExchanges();
     this.interpreter = this.#createInterpreter();
+    this.throttle = this.#createThrottle();
+    this.applier = this.#createApplierSizing();
     this.reconciler = this.#createReconciler();
     this.operations = this.#createOperations();
     this.membership = this.#createMembership();
@@ -242,6 +250,32 @@ export class NodeParts {
     });
   }
 
+  #createThrottle(): Throttle {
+    const { config, clock, log, mysql: { database }, settings } = this.#options;
+    return new Throttle({
+      clock,
+      log,
+      database,
+      state: this.#state,
+      budgetMs: settings.downtimeBudgetMs,
+      catchUpMs: () => this.downtime.backlog(config, this.loop.state)?.ms ?? null,
+    });
+  }
+
+  #createApplierSizing(): ApplierSizing {
+    const { clock, log, store, jobs, mysql, settings } = this.#options;
+    return new ApplierSizing({
+      clock,
+      log,
+      store,
+      administration: mysql.administration,
+      readSettings: mysql.readApplierSettings,
+      workers: settings.applierWorkers,
+      state: this.#state,
+      busy: () => this.interpreter.busy || jobs().apart !== null,
+    });
+  }
+
   #createReconciler(): Reconciler {
     const { config, clock, log, store, mysql: { database, takesConnections } } = this.#options;
     return new Reconciler({
@@ -253,6 +287,8 @@ export class NodeParts {
       takesConnections,
       interpreter: this.interpreter,
       errants: this.errants,
+      throttle: this.throttle,
+      applier: this.applier,
       state: this.#state,
       repair: () => store.current.memory.semiSyncCheck,
     });

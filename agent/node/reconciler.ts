@@ -5,7 +5,6 @@
 import { enoughNoopCommits, purposeUuid } from "../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts } from "../../mysql/facts/facts.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { throttleCommits } from "../../mysql/plans/plan_throttle.ts";
 import { acceptsWrites, hasMarker, isManaged, type Leader, type State } from "../../raft/state.ts";
 import { quorum, replicas } from "../../raft/quorum.ts";
 import { mayForget } from "../../raft/receipt.ts";
@@ -15,6 +14,8 @@ import {
   CommittedRecord,
   type CommittedRecordOptions,
 } from "./committed_record.ts";
+import type { ApplierSizing } from "./applier_sizing.ts";
+import type { Throttle } from "./throttle.ts";
 import { HeldReplica, relayLogReplacement } from "./held_replica.ts";
 import type { Interpreter } from "./interpreter.ts";
 import type { Clock, Database, Log } from "../ports.ts";
@@ -27,8 +28,6 @@ const noopCommitMs = 2_000;
 const raisesMax = 8;
 /** The retry interval for an applier that stopped on a temporary error. */
 const resumeMs = 10_000;
-/** A successor's backlog up to this size does not throttle commits. */
-const unthrottledMax = 16;
 
 export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitorOptions {
   readonly config: Config;
@@ -37,6 +36,8 @@ export interface ReconcilerOptions extends CommittedRecordOptions, SourceMonitor
   readonly log: Log;
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
+  readonly throttle: Pick<Throttle, "adjust">;
+  readonly applier: Pick<ApplierSizing, "seen">;
   readonly state: () => State;
   /** Whether the primary's semi-sync settings are repaired. */
   readonly repair: () => boolean;
@@ -80,7 +81,8 @@ export class Reconciler {
   seen(view: ServerView, facts: ServerFacts): void {
     const managed = isManaged(this.#options.state().durable);
     if (!managed) this.#prepared = "";
-    if (this.#running || !managed) return;
+    // Outside a cluster, only a throttle that an earlier agent process left behind is removed.
+    if (this.#running || !managed && facts.commitDelayMicros === 0) return;
     this.#running = true;
     this.#round(view, facts).then((because) => this.#logBlocker(because ?? ""), (error) => {
       this.#logBlocker(messageOf(error));
@@ -90,9 +92,10 @@ export class Reconciler {
   }
 
   async #round(view: ServerView, facts: ServerFacts): Promise<string | null> {
-    const throttle = this.#throttleChange(facts);
-    if (throttle !== null) await this.#setThrottle(throttle, facts);
+    const throttling = this.#options.interpreter.busy ? null : this.#options.throttle.adjust(facts);
+    if (throttling !== null) await throttling;
     const state = this.#options.state();
+    if (!isManaged(state.durable)) return null;
     if (state.role === "leader") return await this.#reconcilePrimary(state, { view, facts });
     if (this.#options.interpreter.busy || state.role === "fencing" || view.open) return null;
     if (this.#source.isGone(state, facts)) return await this.#stopReceiver(facts);
@@ -102,28 +105,11 @@ export class Reconciler {
       await this.#options.database.prepare();
       this.#prepared = run;
     }
+    // This comes first, so that a stopped applier starts with the new size. It can take a moment,
+    // in which the role may change.
+    if (await this.#options.applier.seen(facts)) return null;
+    if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
     return await this.#reconcileReplica(view, facts);
-  }
-
-  /**
-   * The throttle setting to apply, or null for no change. It stays on until the switchover ends, or
-   * the backlog would return.
-   */
-  #throttleChange(facts: ServerFacts): boolean | null {
-    if (this.#options.interpreter.busy) return null;
-    const state = this.#options.state();
-    const wanted = state.role === "leader" && state.handover !== null;
-    if (throttleCommits(facts, wanted).length === 0) return null;
-    return wanted && !isSuccessorBehind(state) ? null : wanted;
-  }
-
-  async #setThrottle(wanted: boolean, facts: ServerFacts): Promise<void> {
-    const { database, log } = this.#options;
-    await database.brake(wanted, facts);
-    const message = wanted
-      ? "Throttling commits for the switchover so that the successor can catch up"
-      : "Commits are no longer throttled";
-    log.write("info", message, {});
   }
 
   async #reconcileReplica(view: ServerView, facts: ServerFacts): Promise<string | null> {
@@ -202,6 +188,8 @@ export class Reconciler {
     const { because, mended = "" } = await database.settle(request, seen.facts);
     if (mended !== "" && mended !== this.#lastRepair) log.write("warning", mended, {});
     this.#lastRepair = mended;
+    // The applier is not running now, and will have the right size after a demotion.
+    await this.#options.applier.seen(seen.facts);
     return because;
   }
 
@@ -257,10 +245,6 @@ export class Reconciler {
       this.#options.log.write("warning", `Cannot reconcile MySQL yet: ${because}`, {});
     }
   }
-}
-
-function isSuccessorBehind({ handover, replies }: Leader): boolean {
-  return handover !== null && (replies[handover.candidate]?.unapplied ?? 0) > unthrottledMax;
 }
 
 /**

@@ -1,7 +1,6 @@
 /** How the reconciler treats blocked commits and changed settings. */
 import assert from "node:assert/strict";
 import { followerWith } from "../../tests/fakes/mysql_server.ts";
-import { throttleMicros } from "../../mysql/plans/plan_throttle.ts";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
 import { purposeUuid } from "../../mysql/sql/empty_transaction.ts";
@@ -24,8 +23,6 @@ class Stage {
   mended = "";
   stage = "leading";
   handover: { readonly candidate: string } | null = null;
-  unapplied = 0;
-  commitDelayMicros = 0;
   readonly wishes: unknown[] = [];
   readonly upkeep = new Reconciler({
     clock: this.clock,
@@ -33,10 +30,6 @@ class Stage {
       nudge: () => {
         this.waiting++;
         return Promise.reject(new Error("Cannot release commits: no answer"));
-      },
-      brake: (wanted: boolean) => {
-        this.commitDelayMicros = wanted ? throttleMicros : 0;
-        return Promise.resolve();
       },
       makeRoom: (more: number) => {
         if (!this.exhausted) return Promise.resolve(null);
@@ -49,13 +42,14 @@ class Stage {
       },
     },
     log: { write: (_: string, sentence: string) => void this.lines.push(sentence) },
+    throttle: { adjust: () => null },
+    applier: { seen: () => Promise.resolve(false) },
     interpreter: { busy: false, following: null },
     state: () => ({
       role: "leader",
       stage: this.stage,
       change: null,
       handover: this.handover,
-      replies: { b: { unapplied: this.unapplied } },
       durable: { membership: { cluster: "c", epoch: 1, members }, term: 1 },
     }),
     repair: () => true,
@@ -70,7 +64,7 @@ class Stage {
       const { clients, waitForCount } = this;
       const semiSyncSource = { ...base.semiSyncSource, clients, waitForCount, waitSessions: 1 };
       const view = { health: this.blocked ? "blocked" : "alive", open: true };
-      const facts = { ...base, owned, semiSyncSource, commitDelayMicros: this.commitDelayMicros };
+      const facts = { ...base, owned, semiSyncSource };
       this.upkeep.seen(view as Parameters<Reconciler["seen"]>[0], facts);
       await settle();
     }
@@ -150,18 +144,4 @@ Deno.test("an interim leader maintains the accounts, but a promoting leader does
     await stage.pass(lookMs / 1_000);
     assert.deepEqual(stage.wishes, wishes, name);
   }
-});
-
-Deno.test("commits are throttled from when the successor lags until the switchover ends", async () => {
-  const stage = Object.assign(new Stage(), { blocked: false });
-  const delay = async (how: Partial<Stage>) => {
-    await Object.assign(stage, how).pass(1);
-    return stage.commitDelayMicros;
-  };
-  assert.equal(await delay({ unapplied: 5_000 }), 0, "nobody takes over");
-  assert.equal(await delay({ handover: { candidate: "b" }, unapplied: 16 }), 0);
-  assert.equal(await delay({ unapplied: 17 }), throttleMicros);
-  assert.equal(await delay({ unapplied: 0 }), throttleMicros);
-  assert.equal(await delay({ handover: null }), 0);
-  assert.equal(stage.lines.length, 2);
 });

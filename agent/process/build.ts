@@ -26,6 +26,7 @@ import { isManaged } from "../../raft/state.ts";
 import { keepsLeading, mayResume } from "../../raft/resume.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
 import { offlineBinlog, openServer, readServerPlace, serverPort } from "./server.ts";
+import { readApplierSettings } from "./applier_settings.ts";
 import { openCertificates } from "./certificates.ts";
 import { createSender } from "./backups.ts";
 import { databaseSettings, purgeSettings } from "./database.ts";
@@ -109,6 +110,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
       temporaryAccounts: database.trials,
       adopting: database.adopting,
       certificates: openCertificates(config, database.administration, security.tls.files),
+      readApplierSettings: (version) => readApplierSettings(config, version, database.cloning),
       openOfflineBinlog: offlineBinlog(config, place, server),
     },
     clock,
@@ -156,6 +158,8 @@ function nodeSettings({ config, version, traits }: Parts, backups: BackupService
     hungMs: () => config.mysql.hungMs,
     stillMs: () => config.mysql.stillMs,
     cooldownMs: () => config.raft.cooldownMs,
+    downtimeBudgetMs: () => config.raft.downtimeBudgetMs,
+    applierWorkers: config.mysql.applierWorkers,
     followerForgets: () => settingsForget(config.mysql.followerSysvars.settings),
     requestMs: () => config.rpc.requestMs,
     monitored: () => config.mysql.monitored,

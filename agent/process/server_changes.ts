@@ -124,7 +124,7 @@ function manualIn(changes: readonly ServerChange[]): string[] {
 }
 
 /** Ignores command-line options, which the agent itself may have set. */
-async function readFiles(
+export async function readFiles(
   config: Config,
   { major, minor }: Version,
 ): Promise<Pick<StartupFacts, "written" | "file" | "ownFile">> {

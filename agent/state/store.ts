@@ -6,6 +6,7 @@ import * as v from "valibot";
 import { type AdoptionJournal, journalSchema } from "../adoption/journal.ts";
 import { decodeState, encodeState } from "./codec.ts";
 import type { Json } from "./envelope.ts";
+import type { VariableChange } from "../../mysql/plans/plan_applier.ts";
 import type { ThreadRecord } from "../../mysql/replication/threads.ts";
 import type { Files } from "../ports.ts";
 import { type Durable, freshDurable } from "../../raft/types.ts";
@@ -52,6 +53,8 @@ export interface NodeMemory {
   readonly adoption: AdoptionJournal | null;
   /** Who stopped the replication threads; null before the first poll. */
   readonly threads: ThreadRecord | null;
+  /** How the agent sized the applier, and in which mysqld run. */
+  readonly applier?: { readonly run: string; readonly changes: readonly VariableChange[] };
   /** The last "xenon mysql hold", with its end by the wall clock. */
   readonly hold: { readonly until: number; readonly reason: string } | null;
 }
@@ -85,6 +88,8 @@ const threadsSchema = v.object({
   delaySeconds: v.number(),
 });
 
+const changeSchema = v.object({ name: v.string(), from: v.string(), to: v.string() });
+
 const storedSchema = v.object({
   durable: durableSchema,
   memory: v.object({
@@ -108,6 +113,10 @@ const storedSchema = v.object({
     unitStop: v.exactOptional(v.nullable(v.string())),
     semiSyncCheck: v.optional(v.boolean(), freshMemory.semiSyncCheck),
     adoption: v.optional(v.nullable(journalSchema), freshMemory.adoption),
+    applier: v.exactOptional(v.object({
+      run: v.string(),
+      changes: v.pipe(v.array(changeSchema), v.readonly()),
+    })),
     threads: v.optional(v.nullable(threadsSchema), null),
     hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
   }),

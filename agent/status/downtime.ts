@@ -22,7 +22,7 @@ const answerAgeMs = 500;
  * From the vote to the first write if nothing is left to apply: the promotion, the term marker and
  * the virtual IP.
  */
-const openingMs = 200;
+export const openingMs = 200;
 /** A backlog shorter than this is not mentioned. */
 const unreportedMs = 500;
 
@@ -50,6 +50,17 @@ export class DowntimeEstimator {
 
   /** Null if there is no writable primary, or no replica could take over. */
   now(config: Config, state: State): PredictedDowntime | null {
+    const rest = this.backlog(config, state);
+    if (rest === null) return null;
+    // The earliest election timer; they are spread over a quarter of the timeout.
+    const electionMs = 1.1 * config.electionMs;
+    const ms = Math.max(electionMs, rest.ms) + openingMs;
+    const because = rest.ms > electionMs + unreportedMs ? `: ${rest.what}` : "";
+    return { ms: Math.round(ms), sentence: `${durationOf(ms)}${because}` };
+  }
+
+  /** The backlog that a failover would wait for longest. Null in the same cases as `now`. */
+  backlog(config: Config, state: State): Backlog | null {
     const { membership } = state.durable;
     if (!acceptsWrites(state) || membership === null) return null;
     const { k } = quorum(membership);
@@ -65,12 +76,7 @@ export class DowntimeEstimator {
     const receiving = able.map((id) => this.#receiving(id)).toSorted(byMs)[k] ?? idle;
     const handing = others.filter((id) => relaysOnly(config, state, id))
       .map((id) => this.#handing(id, state));
-    const rest = [receiving, applying, ...handing].toSorted(byMs).at(-1) ?? idle;
-    // The earliest election timer; they are spread over a quarter of the timeout.
-    const electionMs = 1.1 * config.electionMs;
-    const ms = Math.max(electionMs, rest.ms) + openingMs;
-    const because = rest.ms > electionMs + unreportedMs ? `: ${rest.what}` : "";
-    return { ms: Math.round(ms), sentence: `${durationOf(ms)}${because}` };
+    return [receiving, applying, ...handing].toSorted(byMs).at(-1) ?? idle;
   }
 
   #applying(id: NodeId, state: Leader): Backlog {

@@ -1,5 +1,6 @@
 /** Builds the node's status record from the last poll of MySQL and the Raft state. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
+import { isOperatorDelay } from "../../mysql/plans/plan_throttle.ts";
 import { describe, reasonOf } from "../../raft/describe.ts";
 import { pauseRefusal } from "../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters } from "../../raft/quorum.ts";
@@ -70,6 +71,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     margin: failureTolerance(context),
     // During a pause there is no automatic failover to predict.
     away: state.paused ? null : context.away,
+    ...throttleOf(context.facts),
     priority: config.priority,
     zone: config.zone,
     pause: pauseOf(state, context.now),
@@ -145,6 +147,11 @@ export function statusMessage(config: Config, state: State): string {
   const sentence = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return sentence;
   return `${sentence}; MySQL is ${health}: ${reasonMessage(unfit ?? "no reason known")}`;
+}
+
+function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottleMs"> {
+  const micros = facts?.commitDelayMicros ?? 0;
+  return micros === 0 || isOperatorDelay(micros) ? {} : { commitThrottleMs: micros / 1_000 };
 }
 
 function pauseOf(state: State, now: number): NonNullable<NodeStatus["pause"]> | null {

@@ -112,6 +112,8 @@ export const nodeStatusSchema = v.object({
   margin: v.object({ losses: count, sentence: text, reasons: v.optional(marginReasons, []) }),
   /** The predicted write downtime if the primary's host failed now; null if unknown. */
   away: v.optional(v.nullable(v.object({ ms: seconds, sentence: text })), null),
+  /** The delay that the agent currently adds to commits; absent if there is none. */
+  commitThrottleMs: v.exactOptional(seconds),
   /** The status message. */
   sentence: text,
   /** The reasons behind the message, the outermost first. See `raft/reason.ts`. */

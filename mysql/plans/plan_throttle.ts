@@ -1,31 +1,33 @@
 /**
- * Throttles commits on the primary so that a lagging switchover candidate can catch up while
- * clients keep writing. Each commit group is delayed before its sync. Durability is unchanged, and
- * no client is refused.
+ * Throttles the primary's commits, so that replicas can catch up while clients still write. Each
+ * group of commits waits before its sync: durability is unchanged, and no write is rejected.
  */
-
 import type { ServerFacts } from "../facts/facts.ts";
 import { type Statement, statement } from "./plan.ts";
 
-/**
- * An unusual value, so that a restarted agent can tell its own throttle from an operator's setting.
- * It must be a multiple of ten, or early 5.7 releases hang on every commit.
- */
+/** The delay during a switchover, and the longest one. */
 export const throttleMicros = 50_020;
 
-/** Turns the throttle on or off. A delay that an operator set is left alone. */
+/**
+ * The only delays that the agent sets. They are not round, so that it can distinguish one that an
+ * earlier agent process left behind from an operator's setting. They are multiples of ten, because
+ * with any other value early 5.7 servers never finish a commit.
+ */
+export const throttleSteps: readonly number[] = [
+  ...[0, 520, 1_020, 2_020, 3_020, 4_520, 6_520, 9_520, 14_020, 21_020, 32_020],
+  throttleMicros,
+];
+
+export function isOperatorDelay(micros: number): boolean {
+  return !throttleSteps.includes(micros);
+}
+
+/** Sets one of `throttleSteps`, unless an operator has set a delay. */
 export function throttleCommits(
   { commitDelayMicros }: Pick<ServerFacts, "commitDelayMicros">,
-  wanted: boolean,
+  micros: number,
 ): readonly Statement[] {
-  const set = "SET GLOBAL binlog_group_commit_sync_delay";
-  if (wanted && commitDelayMicros === 0) {
-    return [
-      statement(`${set} = ${throttleMicros}`, "throttle commits while the candidate catches up"),
-    ];
-  }
-  if (!wanted && commitDelayMicros === throttleMicros) {
-    return [statement(`${set} = 0`, "stop throttling commits")];
-  }
-  return [];
+  if (commitDelayMicros === micros || isOperatorDelay(commitDelayMicros)) return [];
+  const what = micros === 0 ? "stop throttling commits" : "throttle commits";
+  return [statement(`SET GLOBAL binlog_group_commit_sync_delay = ${micros}`, what)];
 }

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
-import { throttleCommits } from "../../mysql/plans/plan_throttle.ts";
+import { throttleCommits, throttleMicros } from "../../mysql/plans/plan_throttle.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
@@ -81,7 +81,7 @@ async function comeBack(former: LabNode): Promise<void> {
 async function commitBraked(ward: RebuildLab): Promise<void> {
   const { leader } = await ward.cast();
   await using root = await leader.root(commitMs);
-  const braking = throttleCommits({ commitDelayMicros: 0 }, true).map(({ sql }) => sql);
+  const braking = throttleCommits({ commitDelayMicros: 0 }, throttleMicros).map(({ sql }) => sql);
   for (const sql of [...braking, "CREATE DATABASE braked"]) {
     await root.query(sql, { deadlineMs: commitMs });
   }

@@ -16,6 +16,7 @@ import { killPartialAppliers } from "../../mysql/replication/partial_transaction
 import { installSource, semiSync, sourceOff } from "../../mysql/plans/primary_settings.ts";
 import { enableSemiSync, tolerateRestarts } from "../../mysql/plans/plan_adopt.ts";
 import * as shared from "../../mysql/plans/statements.ts";
+import { applierQueries } from "../../mysql/plans/plan_applier.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
 import { rowWaitsQuery } from "../../mysql/plans/plan_blocking_sessions.ts";
 import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
@@ -66,6 +67,8 @@ export async function saidTo(
       ...statementsOf(tolerateRestarts(facts, 1)),
       ...enableSemiSync(whole(facts), 1),
     ].map(({ sql }) => sql),
+    "mysql/plans/plan_applier.ts": Object.values(applierQueries(version))
+      .filter((sql) => sql !== null),
     "mysql/plans/plan_follow.ts": followed(facts),
     "mysql/plans/statements.ts": [
       shared.installPlugin(dialect.semiSyncSource),
