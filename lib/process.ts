@@ -20,7 +20,7 @@ export interface RunOptions {
   /** How long a child may take to stop after SIGTERM before SIGKILL follows. */
   readonly termMs?: number;
   /** Written to standard input, which is then closed. The default is /dev/null. */
-  readonly stdin?: string;
+  readonly stdin?: string | AsyncIterable<string>;
   /** Variables added to those of this process. */
   readonly env?: Readonly<Record<string, string>>;
   readonly folder?: string;
@@ -248,10 +248,15 @@ async function drain(pipes: readonly Pipe[]): Promise<void> {
   if (ended === undefined) await Promise.all(pipes.map((pipe) => pipe.cancel()));
 }
 
-async function writeAll(stream: WritableStream<Uint8Array>, text: string): Promise<void> {
+async function writeAll(
+  stream: WritableStream<Uint8Array>,
+  input: string | AsyncIterable<string>,
+): Promise<void> {
   const writer = stream.getWriter();
   try {
-    await writer.write(new TextEncoder().encode(text));
+    for await (const text of typeof input === "string" ? [input] : input) {
+      await writer.write(new TextEncoder().encode(text));
+    }
     await writer.close();
   } catch {
     // A child may exit without reading its input (a broken pipe); its exit code reports any

@@ -54,7 +54,7 @@ const spans = {
     from: "8.0.27",
     source: `${notes("8.0.27")}, default of replica_parallel_type`,
   },
-  "parallel appliers that accept events of any size": {
+  "parallel apply of large events": {
     from: "5.7.22",
     source: "early 5.7 releases stop with error 1864; the exact release of the fix is not verified",
   },

@@ -70,6 +70,11 @@ lay_out_tree() {
   install -m 644 config.example.toml "$documents/examples/xenon.toml"
   install -m 644 packaging/prometheus/*.yml packaging/grafana/*.json "$documents/examples"
 
+  install -D -m 644 packaging/publish/common.sh "$1/usr/lib/xenon/publish/common.sh"
+  for recipe in dns aws gcp azure hetzner; do
+    install -m 755 "packaging/publish/$recipe" "$1/usr/lib/xenon/publish"
+  done
+
   install -D -m 644 packaging/xenon.service "$1/$2/xenon.service"
   for unit in mysql mysqld; do
     install -D -m 644 packaging/xenon-switchover.conf "$1/$2/$unit.service.d/xenon-switchover.conf"

@@ -36,6 +36,7 @@ main() {
 list_files() {
   echo "%defattr(-,root,root)"
   echo "%dir /usr/lib/xenon"
+  echo "%dir /usr/lib/xenon/publish"
   echo "%dir /usr/share/doc/xenon"
   echo "%dir /usr/share/doc/xenon/examples"
   find "$1" -type f -printf '/%P\n' | LC_ALL=C sort | sed \

@@ -42,6 +42,7 @@ export const impureFiles: readonly string[] = [
   "agent/jobs/scratch_keyring.ts",
   "agent/log/logger.ts",
   "agent/process/",
+  "agent/publish/command.ts",
   "agent/rewind/forced_shutdown.ts",
   "agent/rewind/offline_binlog.ts",
   "agent/rpc/client.ts",

@@ -44,9 +44,14 @@ const serverChecks: Checks<LoggedIn> = {
   server_unreachable({ config, reachable, server: { door } }) {
     const port = wrongPort(door, config.mysql.port);
     if (port !== null || reachable === null) return port;
-    const address = formatEndpoint({ ...config.server.endpoint, port: door.port });
+    const address = formatEndpoint(config.mysql.advertised);
     if (reachable) return passed(`MySQL accepts connections at ${address}`);
     const sentence = `MySQL accepts no connections at ${address}, which other nodes use`;
+    if (config.mysql.advertise !== null) {
+      // Some NAT devices do not forward connections from the inside.
+      const fix = "check mysql.advertise and the port forward from another host";
+      return { sentence, fix, severity: "warning" };
+    }
     return { sentence, fix: `${remedies.network()} (now ${door.bindAddress})` };
   },
   semi_sync_missing: ({ semiSync }) =>
@@ -104,15 +109,17 @@ const hostChecks: Checks<HostFacts> = {
     const fix = `${start}, or correct [mysql] socket and port`;
     return { sentence: `MySQL does not respond: ${login.because}`, fix };
   },
-  agent_port({ port, config: { rpc: { bindHost }, server: { endpoint } } }) {
-    const about = formatEndpoint({ ...endpoint, host: bindHost });
+  agent_port({ port, config: { rpc: { bindHost, bindPort }, server } }) {
+    const endpoint = { host: bindHost, port: bindPort ?? server.endpoint.port };
+    const about = formatEndpoint(endpoint);
     if (port === null) return passed(`the agent can listen at ${about}`);
     if (port === "foreign") {
-      const fix = 'set server.endpoint to an address of this host: "ip address" lists them';
+      const fix = 'set server.endpoint to an address of this host: "ip address" lists them; ' +
+        "behind NAT, set rpc.bind instead";
       return { sentence: `${bindHost} is not an address of this host`, fix, about };
     }
     const fix = `find it with "ss -ltnp sport = :${endpoint.port}" and stop it, or choose ` +
-      "another port in server.endpoint";
+      `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { sentence: `another program listens at ${about}`, fix, about };
   },
   folder_closed({ closedFolders }) {

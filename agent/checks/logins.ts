@@ -182,7 +182,7 @@ function loginProblem(node: ProbedNode, login: LoginProbeResult): string | null 
   }
   if (login.serverUuid !== node.serverUuid) {
     return `a different server (${login.serverUuid}) answers at ${formatEndpoint(node)}; correct ` +
-      `server.endpoint or mysql.port on ${node.id}, or the address that its name resolves to`;
+      `server.endpoint or mysql.port (or mysql.advertise) on ${node.id}, or the address that its name resolves to`;
   }
   return login.greetingMs < 4_000 ? null : describe(slowLogin(login.greetingMs, node.id));
 }

@@ -21,6 +21,7 @@ export const checks = {
   folder_closed: ["error", "The state or log directory is not writable"],
   clock_free: ["note", "The clock is not synchronized"],
   virtual_address: ["error", "The host could not acquire the virtual IP"],
+  publish_failed: ["error", "The command that publishes the primary's address fails"],
   unit_order: ["warning", "At shutdown, systemd could stop MySQL before the agent"],
   unit_starts: ["warning", "systemd starts MySQL without the agent"],
   unit_stop: ["warning", "Stopping MySQL's unit does not switch over first"],

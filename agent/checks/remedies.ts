@@ -75,7 +75,8 @@ export function wrongPort(
   if (port === configured) return null;
   return {
     sentence: `MySQL listens on port ${port}, but other nodes connect to port ${configured}`,
-    fix: `set port = ${port} in [mysql] of the agent's configuration${on(node)} and restart it`,
+    fix: `set port = ${port} in [mysql] of the agent's configuration${on(node)} and restart it` +
+      (node === undefined ? "" : "; if it sets mysql.advertise, check the port forward instead"),
     about: "mysql.port",
   };
 }

@@ -7,6 +7,7 @@ import * as v from "valibot";
 import { sslModes } from "../../mysql/client/transport.ts";
 import { parseSysvars, type Sysvars } from "../../mysql/sql/sysvars.ts";
 import { repository } from "../backup/repository_keys.ts";
+import { publish } from "../publish/publish_config.ts";
 import type { Key, KeySpec } from "./config_key.ts";
 import { tls } from "../tls/config_keys.ts";
 import { choice, count, flag, hook, key, ms, password, path, port, text } from "./config_key.ts";
@@ -108,6 +109,12 @@ const mysql = {
     .accepts((host) => host === "" || isIpv6(host) || parseEndpoint(`${host}:1`) !== null)
     .doc("Address of the local MySQL."),
   port: port("port", 3306).doc("Its port, also used by replicas."),
+  advertise: text("advertise", "203.0.113.1:13306", "a host or host:port of this MySQL")
+    .accepts((text) => text === "" || !isWildcard(parseEndpoint(withPort(text))?.host ?? "*"))
+    .optional().doc(
+      "MySQL's address for others, behind NAT.",
+      "Default: the host of server.endpoint, and mysql.port.",
+    ),
   socket: path("socket", "/var/run/mysqld/mysqld.sock").optional()
     .doc("Used instead of host and port.", "They are still used while the socket file is missing."),
   service: text("service", "mysql", "the name of a systemd unit").optional()
@@ -214,6 +221,10 @@ const rpc = {
     .doc("Cluster secret file, mode 0600.", "Without it, only local callers are served."),
   bindHost: text("bind", "0.0.0.0", "an address of this host, or 0.0.0.0 for all").optional()
     .derived().doc("Listen address.", "Default: the host of server.endpoint."),
+  bindPort: port("bind-port", 8801).optional().doc(
+    "Listen port, behind a port forward.",
+    "Default: the port of server.endpoint. If it is set, local commands bypass the forward.",
+  ),
   agents: text("agents", "", 'a quoted list of agents, such as "10.0.0.2, 10.0.0.3"').reload()
     .map((list): readonly string[] => list.split(/[\s,]+/).filter(Boolean).map(withPort))
     .doc("Agents for commands run on another machine."),
@@ -245,6 +256,7 @@ export const sections = {
   mysql,
   replication,
   vip,
+  publish,
   backup,
   repository,
   rpc,

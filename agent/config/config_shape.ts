@@ -47,6 +47,10 @@ function derive(declared: Declared, given: ReadonlySet<string>) {
     raft: { ...raft, fenceMs, leaseMs: Math.min(raft.leaseMs ?? leaseMs, missedMs) },
     mysql: {
       ...withLogin(mysql),
+      /** The address at which replicas and clients reach the server. */
+      advertised: parseEndpoint(mysql.advertise ?? "") ??
+        parseEndpoint(`${mysql.advertise ?? ""}:${mysql.port}`) ??
+        { host: endpoint.host, port: mysql.port },
       /** A server that is unresponsive for this long counts as hung, unless it was slow before. */
       hungMs,
       stillMs: Math.max(hungMs, mysql.stillMs ?? 0),

@@ -14,15 +14,16 @@ const safeErrors =
   /unexpected EOF while looking for matching `..?'|unexpected end of file|unexpected token `([();&|<>{}]+|newline|then|elif|else|fi|do|done|esac)'/;
 
 /** Invalid start and stop commands are only warnings, because 0.1.0 started with them. */
-export async function checkCommandSyntax({ raft }: Config): Promise<FileFindings> {
+export async function checkCommandSyntax({ raft, publish }: Config): Promise<FileFindings> {
   const [problems, warnings] = await Promise.all([
     syntaxErrors([
-      ["leader-check-command", raft.leaderCheckCommand],
-      ["switchover-check-command", raft.handoverCheckCommand],
+      ["raft.leader-check-command", raft.leaderCheckCommand],
+      ["raft.switchover-check-command", raft.handoverCheckCommand],
+      ["publish.command", publish.command],
     ]),
     syntaxErrors([
-      ["leader-start-command", raft.leaderStartCommand],
-      ["leader-stop-command", raft.leaderStopCommand],
+      ["raft.leader-start-command", raft.leaderStartCommand],
+      ["raft.leader-stop-command", raft.leaderStopCommand],
     ]),
   ]);
   return { problems, warnings };
@@ -33,7 +34,7 @@ type Named = readonly [name: string, text: string | null];
 async function syntaxErrors(commands: readonly Named[]): Promise<readonly string[]> {
   const found = await Promise.all(commands.map(async ([name, text]) => {
     const because = text === null ? null : await syntaxError(text);
-    return because === null ? [] : [`raft.${name}: bash cannot parse it: ${because}`];
+    return because === null ? [] : [`${name}: bash cannot parse it: ${because}`];
   }));
   return found.flat();
 }

@@ -77,7 +77,7 @@ async function shell(
 }
 
 /** Kills the process group, because the command's children may have ignored the signal. */
-function killGroup(group: number): void {
+export function killGroup(group: number): void {
   try {
     Deno.kill(-group, "SIGKILL");
   } catch {
@@ -88,7 +88,7 @@ function killGroup(group: number): void {
 const lineCharactersMax = 200;
 
 /** Larger than the longest command, so that a line that quotes it keeps its identifying prefix. */
-const outputBytesMax = 65_536;
+export const outputBytesMax = 65_536;
 
 /**
  * Shell diagnostics, which may quote the command: "bash: ...", "check: line 3: ...", "/a/check:
@@ -100,7 +100,7 @@ const shellDiagnostic =
 /**
  * The last output line, for the status. It never includes the command, which may contain a secret.
  */
-function describeFailure(result: ProcessResult): string {
+export function describeFailure(result: ProcessResult): string {
   const { stderrTail, stdoutTail, ended } = result;
   const how = ended.how === "exit" ? `exit code ${ended.code}` : `it ${describeEnd(result)}`;
   const lines = [stdoutTail, stderrTail].flatMap((text) => text.split("\n"))

@@ -5,7 +5,7 @@
  */
 import * as http from "node:http";
 import * as https from "node:https";
-import { createSecureContext } from "node:tls";
+import { checkServerIdentity, createSecureContext, type PeerCertificate } from "node:tls";
 import { headerReader, type Message } from "./body.ts";
 
 /** Shorter than the server's limit, so that the client closes an idle connection first. */
@@ -20,6 +20,8 @@ export interface TransportInit {
   readonly body: Uint8Array;
   /** Also ends the reading of the response, and closes its connection. */
   readonly signal: AbortSignal;
+  /** Connects here instead. The certificate must still be that of the URL's host. */
+  readonly via?: { readonly host: string; readonly port: number };
 }
 
 /** The web's `Response` has this shape too. */
@@ -144,11 +146,16 @@ async function send(pool: Pool, url: URL, init: TransportInit) {
 
 /** Null if a kept connection turned out to be dead. */
 function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.IncomingMessage | null> {
-  const { method, headers, body, signal } = init;
+  const { method, headers, body, signal, via } = init;
+  const host = url.hostname.replace(/^\[|\]$/g, "");
   const request = pool.request({
     agent: pool.agent,
-    host: url.hostname.replace(/^\[|\]$/g, ""),
+    host,
     port: url.port === "" ? defaultPorts[url.protocol] : url.port,
+    ...via && {
+      ...via,
+      checkServerIdentity: (_: string, peer: PeerCertificate) => checkServerIdentity(host, peer),
+    },
     path: url.pathname + url.search,
     method,
     headers: { ...headers, "content-length": body.length },

@@ -3,6 +3,7 @@ import type { State } from "../../raft/state.ts";
 import { type NodeStatus, roles } from "../status/wire_status.ts";
 import { counter, gauge, type Metric, oneOf, present } from "./exposition.ts";
 import { count, parse } from "../../mysql/gtid.ts";
+import { publishMetrics } from "./publish_metrics.ts";
 
 export interface NodeFacts {
   readonly status: NodeStatus;
@@ -19,6 +20,7 @@ export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
   return [
     ...roleMetrics(facts),
     ...status.role === "LEADER" ? leaderMetrics(facts) : [],
+    ...publishMetrics(status.publish),
     ...fitnessMetrics(status),
     ...status.role === "WITNESS" ? [] : [...serverMetrics(facts), ...errantMetrics(facts.state)],
   ];

@@ -102,7 +102,9 @@ export class ApplierSizing {
   /** A running applier is restarted only while a writable primary is replicated normally. */
   #isSafeNow(facts: ServerFacts): boolean {
     const state = this.#options.state();
-    if (this.#options.busy() || state.durable.membership === null || !mayResize(facts)) return false;
+    if (this.#options.busy() || state.durable.membership === null || !mayResize(facts)) {
+      return false;
+    }
     if (facts.replication?.applier !== "running") return true;
     return state.role === "follower" && state.leader?.opened === true &&
       state.leader.handover === null && facts.replication.receiver === "running";

@@ -54,9 +54,11 @@ export class Node {
     try {
       await loop.run();
     } catch (error) {
+      this.#parts.publisher.stop();
       await interpreter.abandon(messageOf(error));
       throw error;
     } finally {
+      this.#parts.publisher.stop();
       operations.stop();
       healthChecks.stop();
       watch.stop();
@@ -118,7 +120,7 @@ export class Node {
   /** The status behind `node.status` and the health check endpoints. */
   status(): NodeStatus {
     const { clock, config, store, jobs, settings } = this.#options;
-    const { watch, operations, rewind, health, counters, throttle } = this.#parts;
+    const { watch, operations, rewind, health, counters, throttle, publisher } = this.#parts;
     const now = clock.now();
     return snapshot({
       config,
@@ -130,7 +132,9 @@ export class Node {
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
       monitor: this.#parts.restartsServer(),
-      notes: [...operations.notes(), ...[rewind.note ?? [], throttle.note(watch.facts) ?? []].flat()],
+      notes: [...operations.notes(), rewind.note, throttle.note(watch.facts), publisher.note]
+        .filter((note) => note !== null),
+      publish: publisher.status,
       troubles: health.troubles,
       memory: store.current.memory,
       jobs: jobs(),
@@ -219,6 +223,7 @@ export class Node {
     const { clock, config, log, vip, history } = this.#options;
     const { counters, leaderProbe, rewind } = this.#parts;
     if (state.role === "leader") vip.renew();
+    this.#parts.publisher.update();
     history.chronicle.changed(state, clock.now());
     if (counters.enter(roleOf(config, state))) this.#roleSince = clock.now();
     if (state.role === "follower" && state.leader !== null) {

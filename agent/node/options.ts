@@ -20,6 +20,7 @@ import type {
   TakesConnections,
   TemporaryAccountsPort,
 } from "../ports.ts";
+import type { PublisherOptions } from "../publish/publisher.ts";
 import type { RewindOptions } from "../rewind/rewind.ts";
 import type { NodeStatus } from "../status/wire_status.ts";
 import type { Store } from "../state/store.ts";
@@ -40,6 +41,7 @@ export interface NodeOptions {
   readonly store: Store;
   readonly peers: Peers;
   readonly hooks: Hooks;
+  readonly runPublishCommand: PublisherOptions["run"];
   readonly vip: VirtualIp;
   readonly log: Log;
   readonly jobs: () => JobView;
@@ -76,6 +78,7 @@ export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly cooldownMs: () => number;
   readonly downtimeBudgetMs: () => number;
   readonly applierWorkers: number;
+  readonly publish: PublisherOptions["settings"];
   /** Whether a crashed server is restarted, unless an operator has overridden that. */
   readonly monitored: () => boolean;
   readonly purge: () => PurgeSettings;

@@ -16,6 +16,8 @@ import {
 } from "../members/membership_messages.ts";
 import { localNodeInfo, type NodeInfo } from "../members/node_info.ts";
 import { Operations } from "../operations/operations.ts";
+import { mandateOf, publishVariables } from "../publish/mandate.ts";
+import { Publisher } from "../publish/publisher.ts";
 import { Rewind } from "../rewind/rewind.ts";
 import { Exchanges } from "../rpc/exchanges.ts";
 import { Counters } from "../status/counters.ts";
@@ -29,6 +31,7 @@ import { DowntimeEstimator } from "../status/downtime.ts";
 import { ApplierSizing } from "./applier_sizing.ts";
 import { Throttle } from "./throttle.ts";
 import { Interpreter } from "./interpreter.ts";
+import { hookFacts } from "./leader_hooks.ts";
 import { LeaderProbe } from "./leader_probe.ts";
 import { Loop } from "./loop.ts";
 import type { NodeOptions } from "./options.ts";
@@ -64,6 +67,7 @@ export class NodeParts {
   readonly failover: FailoverCalls;
   readonly adoption: AdoptionSteps;
   readonly leaderProbe: LeaderProbe;
+  readonly publisher: Publisher;
   readonly loop: Loop;
   readonly #options: NodeOptions;
   readonly #node: NodeCallbacks;
@@ -88,6 +92,7 @@ export class NodeParts {
     this.failover = new FailoverCalls({ config, store, peers, log, exchanges: this.exchanges });
     this.adoption = this.#createAdoption();
     this.leaderProbe = this.#createLeaderProbe();
+    this.publisher = this.#createPublisher();
     this.loop = this.#createLoop();
   }
 
@@ -366,6 +371,22 @@ export class NodeParts {
       heartbeatMs: config.heartbeatMs,
       state: this.#state,
       gone: (peer) => this.post({ kind: "peerGone", at: clock.now(), peer }),
+    });
+  }
+
+  #createPublisher(): Publisher {
+    const { config, clock, log, vip, settings, runPublishCommand } = this.#options;
+    return new Publisher({
+      clock,
+      log,
+      settings: settings.publish,
+      run: runPublishCommand,
+      mandate: () => mandateOf(config, this.loop.state),
+      environment: (term) => ({
+        ...hookFacts({ config, vip }, { role: "leader", term }),
+        ...publishVariables(config, this.loop.state),
+      }),
+      found: (findings) => this.health.found("publish", findings),
     });
   }
 

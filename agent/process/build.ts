@@ -8,6 +8,7 @@ import { VipLease } from "../vip/lease.ts";
 import { VipWatchdog } from "../vip/watchdog.ts";
 import type { RealClock } from "../../lib/real_clock.ts";
 import { read, writeDurably } from "../host/files.ts";
+import { runPublishCommand } from "../publish/command.ts";
 import { createHooks } from "../hooks/runner.ts";
 import type { Logger } from "../log/logger.ts";
 import type { Peers } from "../rpc/peers.ts";
@@ -120,6 +121,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
     store,
     peers,
     hooks: hooksOf(config),
+    runPublishCommand,
     vip,
     log: logger,
     jobs: () => ({ ...jobs.view, ...sender.busy ? { word: "BACKUPING" } : {} }),
@@ -151,7 +153,7 @@ async function openVip(
 function nodeSettings({ config, version, traits }: Parts, backups: BackupService): NodeSettings {
   return {
     agentVersion: version,
-    mysqlEndpoint: formatEndpoint({ ...config.server.endpoint, port: config.mysql.port }),
+    mysqlEndpoint: formatEndpoint(config.mysql.advertised),
     fenceMs: config.raft.fenceMs,
     traits,
     purge: () => ({ ...purgeSettings(config), archiveHold: backups.purgeHold() }),
@@ -160,6 +162,7 @@ function nodeSettings({ config, version, traits }: Parts, backups: BackupService
     cooldownMs: () => config.raft.cooldownMs,
     downtimeBudgetMs: () => config.raft.downtimeBudgetMs,
     applierWorkers: config.mysql.applierWorkers,
+    publish: () => config.publish,
     followerForgets: () => settingsForget(config.mysql.followerSysvars.settings),
     requestMs: () => config.rpc.requestMs,
     monitored: () => config.mysql.monitored,
@@ -219,7 +222,7 @@ function protocolConfig(config: FileConfig): Config {
   const { heartbeatMs, electionMs, leaseMs, witness, priority, superIdle, zone } = config.raft;
   return {
     id,
-    source: { id, host: config.server.endpoint.host, port: config.mysql.port },
+    source: { id, ...config.mysql.advertised },
     heartbeatMs,
     electionMs,
     leaseMs,

@@ -85,10 +85,10 @@ export function purgeSettings({ raft }: Config): PurgeSettings {
 /**
  * The socket file can be deleted while the server runs, so the TCP addresses serve as a fallback.
  */
-export function placeOf({ mysql, server }: Config): Omit<Endpoint, "user" | "password"> {
+export function placeOf({ mysql }: Config): Omit<Endpoint, "user" | "password"> {
   const { host, port, socket } = mysql;
   if (socket === null) return { host, port };
-  const elsewhere = [{ host, port }, { host: server.endpoint.host, port }];
+  const elsewhere = [{ host, port }, mysql.advertised];
   return { socketPath: socket, elsewhere };
 }
 

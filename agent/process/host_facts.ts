@@ -69,10 +69,10 @@ type LoggedIn = LoginFacts & { readonly kind: "in" };
  * Whether MySQL accepts connections at the node's address. Null if it listens only locally, or the
  * cluster is local.
  */
-async function reaches({ server: { endpoint } }: Config, { server }: LoggedIn) {
-  const { port, skipNetworking } = server.door;
-  if (isLoopback(endpoint.host) || skipNetworking || listensLocally(server.door)) return null;
-  return await takesConnections({ host: endpoint.host, port }, reachMs);
+async function reaches({ mysql: { advertised } }: Config, { server }: LoggedIn) {
+  const { skipNetworking } = server.door;
+  if (isLoopback(advertised.host) || skipNetworking || listensLocally(server.door)) return null;
+  return await takesConnections(advertised, reachMs);
 }
 
 async function hasNft(): Promise<boolean> {
@@ -117,7 +117,7 @@ async function isClockSynchronized(): Promise<boolean | null> {
 }
 
 async function checkPort({ rpc, server }: Config): Promise<HostFacts["port"]> {
-  const { port } = server.endpoint;
+  const port = rpc.bindPort ?? server.endpoint.port;
   try {
     using listener = Deno.listen({ hostname: rpc.bindHost, port });
     void listener;

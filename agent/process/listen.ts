@@ -48,7 +48,10 @@ export async function listen(
     onFault,
     onLimit,
   });
-  const address = { host: config.rpc.bindHost, port: config.server.endpoint.port };
+  const address = {
+    host: config.rpc.bindHost,
+    port: config.rpc.bindPort ?? config.server.endpoint.port,
+  };
   return await serveHttp({ ...address, handler, onFault, onLimit, tls: security.tls.files });
 }
 

@@ -22,7 +22,7 @@ export async function readNodeReplication(config: Config): Promise<NodeReplicati
   });
   return {
     id: config.server.id,
-    mysql: formatEndpoint({ host: config.server.endpoint.host, port: config.mysql.port }),
+    mysql: formatEndpoint(config.mysql.advertised),
     witness,
     server,
     error,

@@ -55,7 +55,8 @@ export async function readServerSettings(config: Config, place: ServerPlace): Pr
       greetingMs,
       server: {
         ...seen,
-        address: isLoopback(host) ? null : host,
+        // Behind a forward the server may listen on loopback, and hosts may share an address.
+        address: isLoopback(host) || mysql.advertise !== null ? null : host,
         startsClosed: closed !== undefined && isSame(closed, "ON"),
         knownByName: mysql.socket === null && seen.account.endsWith("@localhost"),
         followerSets: new Set(mysql.followerSysvars.settings.map(({ name }) => name)),

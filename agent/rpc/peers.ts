@@ -4,7 +4,7 @@
  */
 import { readBody } from "../http/body.ts";
 import { BODY_BYTES_MAX } from "../http/route.ts";
-import { isLoopback, parseEndpoint } from "../config/endpoint.ts";
+import { type Endpoint, isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Secret } from "../config/secret.ts";
 import {
   createPeerClocks,
@@ -90,6 +90,8 @@ export interface PeersOptions {
   /** The caller's cluster, sent with every call. */
   readonly clusterId?: () => string | null;
   readonly nowMs?: () => number;
+  /** Where to connect for a node whose advertised address may not work from this host. */
+  readonly via?: ReadonlyMap<string, Endpoint>;
   /** Replaces real connections in tests. */
   readonly transport?: Transport;
 }
@@ -243,7 +245,9 @@ async function exchange(caller: Caller, attempt: Attempt): Promise<Received | nu
       headers[HEADER_LENGTH_MAC] = signLength(secret, stamp, body.length);
     }
   }
-  const response = await caller.send(url, { method: "POST", headers, body, signal });
+  const via = caller.options.via?.get(endpoint);
+  const init = { method: "POST", headers, body, signal, ...via && { via } };
+  const response = await caller.send(url, init);
   const read = await readBody(response, { bytesMax: RPC_ANSWER_BYTES_MAX, signal });
   if (read.kind !== "read") return null;
   const proven = secret === null || verifyAnswer(caller, { endpoint, secret, stamp }, {

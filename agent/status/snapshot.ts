@@ -15,6 +15,7 @@ import type { PredictedDowntime } from "./downtime.ts";
 import { failureTolerance } from "./tolerance.ts";
 import type { JobView } from "../ports.ts";
 import { shownOrder } from "../operations/scheduled_switchover.ts";
+import type { PublishStatus } from "../publish/wire_publish.ts";
 import type { NodeMemory } from "../state/store.ts";
 import type { Finding } from "../checks/registry.ts";
 import type { Cooldown } from "../watch/cooldown.ts";
@@ -45,6 +46,7 @@ export interface SnapshotContext {
   readonly settings: NodeStatus["settings"];
   readonly away: PredictedDowntime | null;
   readonly cooldown: Cooldown | null;
+  readonly publish?: PublishStatus | null;
   readonly counters: Omit<NodeStatus["counters"], "stateUptimeSeconds">;
 }
 
@@ -71,6 +73,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     margin: failureTolerance(context),
     // During a pause there is no automatic failover to predict.
     away: state.paused ? null : context.away,
+    ...context.publish && { publish: context.publish },
     ...throttleOf(context.facts),
     priority: config.priority,
     zone: config.zone,

@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import { repositorySummarySchema } from "../backup/wire_backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "../rpc/wire_rpc.ts";
+import { publishSchema } from "../publish/wire_publish.ts";
 import { readerSchema } from "./readers.ts";
 
 /** The Raft roles as `cluster status` shows them. */
@@ -114,6 +115,8 @@ export const nodeStatusSchema = v.object({
   away: v.optional(v.nullable(v.object({ ms: seconds, sentence: text })), null),
   /** The delay that the agent currently adds to commits; absent if there is none. */
   commitThrottleMs: v.exactOptional(seconds),
+  /** On a leader that has a `[publish] command`. */
+  publish: v.exactOptional(publishSchema),
   /** The status message. */
   sentence: text,
   /** The reasons behind the message, the outermost first. See `raft/reason.ts`. */

@@ -5,6 +5,7 @@ import {
   readConfigText,
 } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
+import { type Endpoint, isWildcard } from "../../agent/config/endpoint.ts";
 import { createPeers } from "../../agent/rpc/peers.ts";
 import { loadTls } from "../../agent/tls/files.ts";
 import { readSecretRing } from "../../agent/credentials/secrets.ts";
@@ -24,7 +25,13 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
     throw new CommandError(error.message, { next: "correct the file, and run this as its owner" });
   });
   const secrets = { secret: ring?.current ?? null, otherSecrets: () => ring?.others ?? [] };
-  const peers = createPeers({ self: null, user: invokingUser(), ...secrets, tls: () => tls });
+  const peers = createPeers({
+    self: null,
+    user: invokingUser(),
+    ...secrets,
+    tls: () => tls,
+    via: localRoute(config),
+  });
   const { metaFolder } = config.raft;
   return {
     ...createCluster(peers, config.server.id),
@@ -37,6 +44,18 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
 function invokingUser(): string {
   const account = Deno.env.get("SUDO_USER") || Deno.env.get("USER") || `uid ${Deno.uid()}`;
   return `${account}@${Deno.hostname()}`;
+}
+
+/** Many port forwards do not work from the inside, so the local agent is called where it listens. */
+function localRoute(
+  { server, rpc: { bindHost, bindPort } }: Config,
+): ReadonlyMap<string, Endpoint> {
+  if (bindPort === null) return new Map();
+  const loopback = bindHost.includes(":") ? "::1" : "127.0.0.1";
+  return new Map([[server.id, {
+    host: isWildcard(bindHost) ? loopback : bindHost,
+    port: bindPort,
+  }]]);
 }
 
 /** For a machine without an agent, which has no state file with the member list. */

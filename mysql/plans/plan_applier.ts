@@ -50,7 +50,7 @@ export function applierChanges(
   { values, explicit }: ApplierSettings,
   workers: number,
 ): readonly VariableChange[] {
-  if (!has(version, "parallel appliers that accept events of any size")) return [];
+  if (!has(version, "parallel apply of large events")) return [];
   const changes = Object.entries(wantedValues(version, workers))
     .map(([name, to]) => ({ name, from: values[name] ?? "", to }))
     .filter(({ from, to }) => from !== to);
@@ -95,7 +95,7 @@ export function restoreApplier(
 /** The number of workers comes last, so that an interrupted change never leaves them unordered. */
 function wantedValues(version: Version, workers: number): Readonly<Record<string, string>> {
   const role = has(version, "variables with replica and source") ? "replica" : "slave";
-  const ordered = has(version, "appliers that keep the order of commits by themselves");
+  const ordered = has(version, "ordered parallel apply by default");
   return {
     ...ordered ? {} : { slave_parallel_type: "LOGICAL_CLOCK" },
     [`${role}_preserve_commit_order`]: "1",

@@ -369,3 +369,23 @@ tests:
             exp_annotations:
               summary: "The last restore drill failed"
               description: "Run xenon backup list"
+
+  - name: an address that is not published
+    interval: 15s
+    input_series:
+      - series: 'xenon_published{instance="a:8801"}'
+        values: "0+0x20 1+0x20"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: XenonNotPublished
+      - eval_time: 4m
+        alertname: XenonNotPublished
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              instance: a:8801
+            exp_annotations:
+              summary: "Clients may not find the primary a:8801: its publish command has not succeeded"
+              description: "See the error: xenon why a:8801"
+      - eval_time: 6m
+        alertname: XenonNotPublished

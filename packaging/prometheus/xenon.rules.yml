@@ -32,6 +32,15 @@ groups:
           summary: "Commits are blocked on {{ $labels.instance }}: too few replicas acknowledge them"
           description: "Run on any member: xenon why"
 
+      - alert: XenonNotPublished
+        expr: xenon_published == 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Clients may not find the primary {{ $labels.instance }}: its publish command has not succeeded"
+          description: "See the error: xenon why {{ $labels.instance }}"
+
       - alert: XenonWritesUnsafe
         expr: xenon_margin_reason{reason="semi_sync_loose"} == 1
         for: 1m
@@ -136,7 +145,7 @@ groups:
           description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonTrouble
-        expr: xenon_trouble{trouble!~"older_than_leader|newer_than_others"} == 1
+        expr: xenon_trouble{trouble!~"older_than_leader|newer_than_others|publish_failed"} == 1
         for: 5m
         labels:
           severity: warning
