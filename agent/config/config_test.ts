@@ -22,8 +22,19 @@ Deno.test("parseConfig() of a file of comments returns the defaults without warn
     requestMs: 500,
     secretFile: null,
     bindHost: "127.0.0.1",
+    bindPort: null,
     agents: [],
   });
+});
+
+Deno.test("mysql.advertise replaces the host, and optionally the port", () => {
+  const advertised = (line: string) => configOf(`[mysql]\nport = 3307\n${line}`).mysql.advertised;
+  assert.deepEqual(advertised(""), { host: "127.0.0.1", port: 3307 });
+  assert.deepEqual(advertised('advertise = "db.example"'), { host: "db.example", port: 3307 });
+  assert.deepEqual(advertised('advertise = "[fd00::1]:13306"'), { host: "fd00::1", port: 13306 });
+  for (const wrong of ["0.0.0.0", "a:0", "a b", "mysql://a"]) {
+    assert.notEqual(parseConfig(`[mysql]\nadvertise = "${wrong}"`).kind, "config", wrong);
+  }
 });
 
 Deno.test("parseConfig() accepts the timing of radondb/xenon", () => {

@@ -5,8 +5,7 @@
  */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isOperatorDelay, throttleMicros, throttleSteps } from "../../mysql/plans/plan_throttle.ts";
-import { acceptsWrites } from "../../raft/stage.ts";
-import type { Leader, State } from "../../raft/state.ts";
+import { acceptsWrites, type Leader, type State } from "../../raft/state.ts";
 import type { Clock, Database, Log } from "../ports.ts";
 import { openingMs } from "../status/downtime.ts";
 
