@@ -51,7 +51,7 @@ async function checkSizing(test: Deno.TestContext, lab: Lab): Promise<void> {
     // MySQL 5.7 queues at most 16 MB for its workers by default.
     await query(leader, "CREATE TABLE xenon_demo.large (id INT PRIMARY KEY, body LONGBLOB)");
     await query(leader, "INSERT INTO xenon_demo.large VALUES (1, REPEAT('x', 20000000))");
-    await assertSameData(lab.nodes.map(({ sandbox }) => sandbox));
+    await assertSameData([leader, ...lab.nodes].map(({ sandbox }) => sandbox));
   });
 
   await test.step("SET GLOBAL is respected until MySQL restarts", async () => {
@@ -110,7 +110,7 @@ async function checkBudget(test: Deno.TestContext, lab: Lab): Promise<void> {
     await released;
     assert.deepEqual(await Promise.all(lab.nodes.map(delay)), [0, 0, 0]);
     assert.ok(!(await Promise.all(lab.nodes.map(workers))).includes(16));
-    await assertSameData(lab.nodes.map(({ sandbox }) => sandbox));
+    await assertSameData([leader, ...lab.nodes].map(({ sandbox }) => sandbox));
   });
 }
 

@@ -64,8 +64,8 @@ Deno.test({
       switchOverWithoutDns(lab, dns));
 
     await test.step("local commands do not need the forward", async () => {
-      await assertSameData(lab.nodes.map(({ sandbox }) => sandbox));
-      const leader = await lab.leader();
+      const leader = await lab.leader() as LabNode;
+      await assertSameData([leader, ...lab.nodes].map(({ sandbox }) => sandbox));
       const index = lab.nodes.findIndex((node) => node !== leader);
       await agentForwards[index]?.[Symbol.asyncDispose]();
       const node = lab.nodes[index] as LabNode;
