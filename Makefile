@@ -14,8 +14,8 @@ DENO := node_modules/.bin/deno
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json agent/dashboard/assets.json \
 	$(wildcard packaging/*.*)
-PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redhat/* prometheus/* grafana/*) docs/*.md docs/*/*) \
-	config.example.toml README.md CHANGELOG.md
+PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redhat/* prometheus/* grafana/*)) \
+	$(wildcard docs/*.md docs/*/*) config.example.toml README.md CHANGELOG.md
 # The packages that this machine can build.
 PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
 WRITERS ?= 4

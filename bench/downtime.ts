@@ -129,7 +129,8 @@ async function measure(lab: Lab, ledger: Ledger, plan: Plan): Promise<Result> {
   const { writers, seconds } = plan;
   await using locator = new Locator(lab.nodes.map(({ id }) => id));
   locator.start();
-  const everyMs = writers === 1 ? 5 : 0;
+  // With 0, a writer that knows no primary would never yield to the locator.
+  const everyMs = writers === 1 ? 5 : 1;
   await using workload = new Workload({ locator, ledger, account: lab.account, writers, everyMs });
   workload.start();
   await pause(500 * seconds);

@@ -60,7 +60,10 @@ Deno.test("the client refuses a foreign, expired, misnamed or plain server", asy
 Deno.test("a call that bypasses a port forward verifies the advertised name", async () => {
   for (const [name, accepted] of [["127.0.0.2", true], ["127.0.0.1", false]] as const) {
     await using node = await serve(await issue(ca, name));
-    const via = new Map([["127.0.0.2:1", { host: "127.0.0.1", port: node.listener.endpoint.port }]]);
+    const via = new Map([["127.0.0.2:1", {
+      host: "127.0.0.1",
+      port: node.listener.endpoint.port,
+    }]]);
     const peers = createPeers({ self: null, secret, tls: () => client, via });
     const question = { method: "name", params: {} };
     const result = await peers.call("127.0.0.2:1", question, { deadlineMs: 20_000 });
