@@ -18,7 +18,7 @@ import { Lab } from "../lab/lab.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { Locator } from "../lab/locator.ts";
 import { withDefaultApplier } from "../lab/sandbox_options.ts";
-import { phasesOf, readLogs } from "../lab/timeline.ts";
+import { readLogs } from "../lab/timeline.ts";
 import { tableName, Workload } from "../lab/workload.ts";
 import { describeResult, succeeded } from "../lib/process.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -141,18 +141,19 @@ async function measure(lab: Lab, ledger: Ledger, plan: Plan): Promise<Result> {
   const { former, leader, outageMs } = await failOver({
     lab,
     ledger,
-    say: plan.timeline ? print : () => {},
+    say: () => {},
     what: "kill -9 of mysqld",
     fault: (node) => node.signalServer("SIGKILL"),
   });
   await workload.stop();
   if (leader === null) throw new Error("No new primary was elected");
-  const phases = phasesOf(readLogs(lab.nodes, faultAt), faultAt);
-  const waits = phases.flatMap(({ sentence, afterMs }, index) =>
-    /received transactions? /.test(sentence) ? (phases[index + 1]?.afterMs ?? 0) - afterMs : []
-  );
+  const lines = readLogs([leader], faultAt);
+  const timeOf = (step: RegExp) => lines.find(({ sentence }) => step.test(sentence))?.at ?? NaN;
+  const applyMs = timeOf(/^stop the applier/) - timeOf(/received transactions? .*applied/) || 0;
+  for (const { at, node, sentence } of plan.timeline ? readLogs(lab.nodes, faultAt) : []) {
+    if (at - faultAt <= outageMs) print(`${at - faultAt} ms, ${node}: ${sentence}`);
+  }
   if (await watchReturn(lab, former, () => {}) !== "following") await former.replaceCopy();
-  const applyMs = waits.reduce((sum, ms) => sum + ms, 0);
   return { downtimeMs: Math.round(outageMs), applyMs, rate: Math.round(rate) };
 }
 
