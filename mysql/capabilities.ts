@@ -55,8 +55,8 @@ const spans = {
     source: `${notes("8.0.27")}, default of replica_parallel_type`,
   },
   "parallel apply of large events": {
-    from: "5.7.22",
-    source: "early 5.7 releases stop with error 1864; the exact release of the fix is not verified",
+    from: "5.7.20",
+    source: "the oldest release tested; earlier ones may stop with error 1864",
   },
   "the variable innodb_redo_log_capacity": { from: "8.0.30", source: notes("8.0.30") },
   "the variable innodb_log_file_size": {

@@ -7,12 +7,13 @@
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { has } from "../capabilities.ts";
-import { helpUntil } from "../../lib/real_clock.ts";
+import { helpUntil, pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { Version } from "../version.ts";
 
 const unknownThread = 1094;
 /** The interval between kills while STOP REPLICA is pending. */
 const killEveryMs = 200;
+const pollMs = 2;
 
 /** Appliers and coordinators that are in the middle of a transaction. */
 export const partialTransactionQuery =
@@ -23,6 +24,14 @@ export const partialTransactionQuery =
   "WHERE CHANNEL_NAME = '' AND APPLYING_TRANSACTION <> '') a ON a.THREAD_ID = t.THREAD_ID";
 
 /**
+ * MySQL 5.7 does not show what an applier is doing, so a parallel one is always killed. It must have
+ * exited before STOP SLAVE is sent, because from then on it ignores KILL. A single-threaded applier
+ * stops at once without this.
+ */
+const coordinatorQuery = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads " +
+  "WHERE NAME = 'thread/sql/slave_sql' AND @@GLOBAL.slave_parallel_workers > 0";
+
+/**
  * Kills appliers that wait for the rest of a transaction, and returns their number. Call it only
  * after every complete transaction is applied.
  */
@@ -31,9 +40,9 @@ export async function killPartialAppliers(
   how: { readonly version: Version; readonly deadlineMs: number },
 ): Promise<number> {
   const { version, deadlineMs } = how;
-  // Older versions do not show what an applier is doing, so STOP REPLICA has to wait.
-  if (!has(version, "the applier's current transaction")) return 0;
-  const rows = await connection.query(partialTransactionQuery, { deadlineMs });
+  const canTell = has(version, "the applier's current transaction");
+  const sql = canTell ? partialTransactionQuery : coordinatorQuery;
+  const rows = await connection.query(sql, { deadlineMs });
   for (const { id } of rows) {
     try {
       await connection.query(`KILL CONNECTION ${BigInt(String(id))}`, { deadlineMs });
@@ -42,6 +51,8 @@ export async function killPartialAppliers(
       if (!(error instanceof DatabaseError) || error.errno !== unknownThread) throw error;
     }
   }
+  const time = new TimeLeft(canTell || rows.length === 0 ? 0 : deadlineMs);
+  while (!time.over && (await connection.query(sql, { deadlineMs })).length > 0) await pause(pollMs);
   return rows.length;
 }
 

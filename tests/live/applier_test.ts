@@ -88,7 +88,8 @@ async function checkBudget(test: Deno.TestContext, lab: Lab): Promise<void> {
     await lagging.unlock();
     assert.ok(await lab.waitForLeader(deadlineMs, [leader]));
     await leader.startAgent();
-    await until("the end of the throttle", async () => await delay(leader) === 0);
+    // The new agent may kill this session while it fences the server.
+    await until("the end of the throttle", async () => await delay(leader).catch(() => null) === 0);
   });
 
   await test.step("the throttle ends when the replicas have caught up", async () => {

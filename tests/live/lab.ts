@@ -48,10 +48,14 @@ export class LabServer implements AsyncDisposable {
   }
 
   /** `extraLines` go to its option file, after all others. */
-  static async start(serverId = 1, extraLines: readonly string[] = []): Promise<LabServer> {
+  static async start(
+    serverId = 1,
+    extraLines: readonly string[] = [],
+    program?: string,
+  ): Promise<LabServer> {
     const folder = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
     const [port = 0] = findFreePorts(1);
-    const mysqld = await findMysqld();
+    const mysqld = program ?? await findMysqld();
     const wish = { mysqld, folder, cacheFolder, serverId, port, extraLines };
     const sandbox = await createSandbox(wish);
     const server = new LabServer(sandbox);
