@@ -33,7 +33,7 @@ MIXED ?=
 
 .PHONY: help build ui compile deb rpm try-deb demo test test-all ok sim check tidy clean proof soak \
 	packages servers bench-settings bench-faults bench-beside bench-rate bench-rest \
-	bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
+	bench-clients bench-rest-address bench-rebuild bench-rebuild-ssh bench-recovery bench-start
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
@@ -116,6 +116,10 @@ bench-rest: dist/xenon ## Measure idle agents' CPU and memory; BENCH='--commit 4
 bench-rest-address: $(DENO) ## Measure idle agents that manage a virtual IP; needs root.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
 	$(DENO) run -A tests/live/idle_bench.ts
+
+bench-clients: $(DENO) ## Count what connection pools see in switchovers and crashes; needs root.
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)
+	$(DENO) run -A tests/live/clients_bench.ts $(BENCH)
 
 bench-rebuild: $(DENO) ## Compare a rebuild with a manual CLONE; BENCH='--gigabytes 4 --runs 3'.
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh)

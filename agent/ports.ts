@@ -6,7 +6,7 @@ import type { Acknowledger } from "../mysql/replication/acknowledgers.ts";
 import type { AccountRequest } from "../mysql/accounts/users.ts";
 import type { ConnectedReader } from "../mysql/accounts/administration.ts";
 import type { WaitCountChange } from "../mysql/operations/wait_count.ts";
-import type { FenceResult, PromoteRequest } from "../mysql/database_types.ts";
+import type { Drain, FenceResult, PromoteRequest } from "../mysql/database_types.ts";
 import type { ErrantServer } from "../mysql/errant/errant_server.ts";
 import type { ServerFacts } from "../mysql/facts/facts.ts";
 import type { ReplicaLogin } from "../mysql/client/logins.ts";
@@ -133,7 +133,9 @@ export interface Database {
    * Demotes gracefully and returns the executed GTID set. On failure it makes the server writable
    * again, or reports that it could not.
    */
-  close(deadlineMs: number, scope: Scope): Promise<string>;
+  close(deadlineMs: number, scope: Scope, drain: Drain): Promise<string>;
+  /** Closes the sessions that have tried to write on the read-only server, and returns them. */
+  closeRejectedWriters(): Promise<readonly { readonly user: string; readonly host: string }[]>;
   /** Starts or stops throttling commits, so that a lagging successor can catch up. */
   brake(wanted: boolean, facts: ServerFacts): Promise<void>;
   /** After a demotion, disables semi-sync while the candidate is still connected. Never rejects. */

@@ -14,6 +14,7 @@ import { demote, DemoteRequest } from "./operations/demote.ts";
 import { explainPollFailure, isLoggingIn } from "./client/poll_failure.ts";
 import type {
   DatabaseSettings,
+  Drain,
   FenceResult,
   Following,
   Leadership,
@@ -23,6 +24,8 @@ import type {
   Round,
 } from "./database_types.ts";
 import type { ServerFacts } from "./facts/facts.ts";
+import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
+import type { Session } from "./plans/plan_fence.ts";
 import { runFence } from "./operations/fence.ts";
 import { freezeOnce, type FreezeResult } from "./operations/freeze.ts";
 import { semiSync } from "./plans/primary_settings.ts";
@@ -50,6 +53,8 @@ export type { DatabaseSettings } from "./database_types.ts";
 /** Enough for a demoted primary to turn semi-sync off and start replicating. */
 const finishMs = 3_000;
 
+const noDrain: Drain = { timeoutMs: 0, holdConnections: async () => {}, onReadOnly: () => {} };
+
 /** The agent's `Database` port over real connections. */
 export function createDatabase(settings: DatabaseSettings): MysqlDatabase {
   return new MysqlDatabase(settings);
@@ -74,6 +79,8 @@ export class MysqlDatabase implements AsyncDisposable {
   /** The last facts that `look` returned to the agent. */
   #lastPoll: ServerFacts | null = null;
   #throttled = false;
+  /** Applications may have connected to this server as the primary. */
+  #isPrimary = false;
   #fencing: Promise<FenceResult> | null = null;
   /** Aborted by the next fence; for work that bypasses the queue. */
   #unfenced = new AbortController();
@@ -201,11 +208,19 @@ export class MysqlDatabase implements AsyncDisposable {
    * Demotes the primary for a switchover and returns `gtid_executed`. On failure it is writable
    * again.
    */
-  async close(deadlineMs: number, scope: Leadership): Promise<string> {
-    const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
+  async close(deadlineMs: number, scope: Leadership, drain = noDrain): Promise<string> {
+    const parts = { ...this.#drainParts(), sessions: this.#sessions, request: this.#request };
     const work = (_: StatementRunner, signal: AbortSignal) =>
-      demote({ ...scope, ...parts, signal });
-    return await this.#executor.change("demote", { scope }, work);
+      demote({ ...scope, ...parts, deadlineMs, drain, signal });
+    const executed = await this.#executor.change("demote", { scope }, work);
+    this.#isPrimary = false;
+    return executed;
+  }
+
+  /** Closes the sessions that have tried to write on this read-only server, and returns them. */
+  async closeRejectedWriters(): Promise<readonly Session[]> {
+    const connection = await this.#sessions.get("look");
+    return await closeRejectedWriters({ ...this.#drainParts(), connection, check: () => {} });
   }
 
   /**
@@ -227,6 +242,7 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Reconciles a replica once. Sends no statement if it is already configured correctly. */
   follow(request: Following, facts: ServerFacts): Promise<Round> {
+    this.#isPrimary = false;
     return this.#replica.follow(request, facts);
   }
 
@@ -235,6 +251,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * term markers. Fences a server that keeps committing without acknowledgements.
    */
   async settle(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+    this.#isPrimary = goal.staysClosed !== true;
     const fresh = this.#executor.isFresh(facts);
     const known = this.#accounts.knows(goal.replicas);
     if (known && fresh && isReconciled(facts, goal, this.#events)) return this.#events.round;
@@ -344,10 +361,19 @@ export class MysqlDatabase implements AsyncDisposable {
     try {
       const { waiting = "released" } = this.#settings;
       const parts = { sessions: this.#sessions, request: this.#request, deadlineMs };
-      return await runFence({ ...parts, waiting });
+      const result = await runFence({ ...parts, waiting, wasPrimary: this.#isPrimary });
+      this.#isPrimary = false;
+      return result;
     } finally {
       this.#executor.queue.resume();
     }
+  }
+
+  #drainParts(): Omit<DrainParts, "connection" | "check"> {
+    const { endpoint, replication, keepUsers: users = [], statementMs, warn } = this.#settings;
+    const accounts = { agentUser: endpoint.user, replicationUser: replication.user, users };
+    const kept = () => ({ ...accounts, agentConnectionIds: this.#sessions.ids });
+    return { kept, statementMs, warn: warn ?? (() => {}) };
   }
 
   #freezeOnce(request: { readonly until: string; readonly endsAt: number }): Promise<FreezeResult> {

@@ -32,6 +32,8 @@ export interface DatabaseSettings {
   readonly fenceMs: number;
   /** What a fence does with commits that wait for an acknowledgement; "released" by default. */
   readonly waiting?: Waiting;
+  /** The users whose sessions stay open on a demoted server. */
+  readonly keepUsers?: readonly string[];
   /** Monotonic milliseconds. */
   readonly now: () => number;
   /** Called when the server closes a persistent connection. */
@@ -42,6 +44,16 @@ export interface DatabaseSettings {
   readonly warn?: (sentence: string) => void;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
+}
+
+/** How a demotion treats the clients before it makes the server read-only. */
+export interface Drain {
+  /** The time for `holdConnections` and for open transactions together. */
+  readonly timeoutMs: number;
+  /** Resolves when no new connections arrive. */
+  readonly holdConnections: () => Promise<void>;
+  /** Called when writes stop. */
+  readonly onReadOnly: () => void;
 }
 
 /** The result of one poll; see `Database` in agent/ports.ts. */

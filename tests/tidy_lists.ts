@@ -131,6 +131,7 @@ export const impureFiles: readonly string[] = [
   "mysql/operations/blocking_sessions.ts",
   "mysql/operations/clone_donor.ts",
   "mysql/operations/demote.ts",
+  "mysql/operations/drain.ts",
   "mysql/operations/executor.ts",
   "mysql/operations/fence.ts",
   "mysql/operations/follow.ts",

@@ -7,6 +7,7 @@ import * as v from "valibot";
 import { sslModes } from "../../mysql/client/transport.ts";
 import { parseSysvars, type Sysvars } from "../../mysql/sql/sysvars.ts";
 import { repository } from "../backup/repository_keys.ts";
+import { clients } from "../clients/config.ts";
 import type { Key, KeySpec } from "./config_key.ts";
 import { tls } from "../tls/config_keys.ts";
 import { choice, count, flag, hook, key, ms, password, path, port, text } from "./config_key.ts";
@@ -234,6 +235,7 @@ export const sections = {
   mysql,
   replication,
   vip,
+  clients,
   backup,
   repository,
   rpc,

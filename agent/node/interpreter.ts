@@ -10,6 +10,8 @@ import type { Reason } from "../../raft/reason.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
 import { sameRun } from "../../raft/restart.ts";
 import { type Config, type Millis, type Position, type Replica } from "../../raft/types.ts";
+import { drainAndDemote } from "../clients/demotion.ts";
+import type { Traffic } from "../clients/traffic.ts";
 import { type LeaderChecks, Vetoed } from "./leader_checks.ts";
 import { hookFacts, LeaderHooks } from "./leader_hooks.ts";
 import type {
@@ -29,7 +31,7 @@ import { RaftSender } from "../rpc/raft_sender.ts";
 import { Fencer } from "./fencer.ts";
 import type { Store } from "../state/store.ts";
 import { kernelLateMs, untilFree, type VipRelease, type VirtualIp } from "../vip/vip.ts";
-import { acceptsWrites, incarnationOf } from "../watch/view.ts";
+import { incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { atMost, wait } from "../../lib/clock.ts";
@@ -47,6 +49,8 @@ export interface InterpreterOptions {
   readonly hooks: Hooks;
   readonly checks: Pick<LeaderChecks, "beforeOpening">;
   readonly vip: VirtualIp;
+  readonly traffic: Traffic;
+  readonly drainMs: () => Millis;
   readonly log: Log;
   readonly replies: Requests<Message>;
   readonly answers: Requests<OperatorAnswer>;
@@ -75,8 +79,6 @@ export class Interpreter {
   /** The requested replication source; undefined until the Raft core has chosen one. */
   #following: Following | null | undefined = undefined;
   #operations = 0;
-  /** This is an interim leadership, so leader-start-command has not run. */
-  #staysClosed = false;
   /** The term of the last promotion. */
   #term = 0;
 
@@ -87,7 +89,6 @@ export class Interpreter {
     this.#hooks = new LeaderHooks({
       ...options,
       environment: (role) => hookFacts(options, { role, term: this.#term }),
-      isOpen: () => this.#isOpen(),
     });
   }
 
@@ -228,7 +229,7 @@ export class Interpreter {
 
   #beginLeadership(term: number, staysClosed = false): void {
     this.#leadership = new AbortController();
-    this.#staysClosed = staysClosed;
+    this.#options.traffic.enter("serving");
     if (!staysClosed) this.#hooks.begin();
     this.#elected = this.#options.watch.identity;
     this.#fencer.hasLed = true;
@@ -298,14 +299,9 @@ export class Interpreter {
 
   async #close(op: number): Promise<OperationDone> {
     const { database, clock, config, watch, store, vip } = this.#options;
-    const scope = this.#scope();
+    const closed = await drainAndDemote(this.#options, config.electionMs, this.#scope());
+    // Not earlier: the command may remove an address that replies still have to leave from.
     this.#hooks.stop();
-    vip.part();
-    const closed = await database.close(config.electionMs, scope).catch((error) => {
-      vip.stay();
-      if (!scope.signal.aborted && !this.#staysClosed) this.#hooks.resume(scope.signal);
-      throw error;
-    });
     // Remove the virtual IP last, so that clients receive the disconnect. The "closed" event
     // promises that the address is free, so a failure here must lead to a fence.
     await vip.drop();
@@ -341,11 +337,6 @@ export class Interpreter {
   #replicas(): readonly Replica[] {
     const { membership } = this.#options.store.current.durable;
     return membership === null ? [] : replicas(membership);
-  }
-
-  async #isOpen(): Promise<boolean> {
-    const look = await this.#options.database.look(this.#options.requestMs());
-    return look.kind === "seen" && acceptsWrites(look.facts);
   }
 
   /** The scope of this leadership, which also ends when the elected mysqld process exits. */

@@ -1,5 +1,7 @@
 /** Fences, promotions and demotions, with the virtual IP and the hook commands. */
 import assert from "node:assert/strict";
+import type { Drain } from "../../mysql/database_types.ts";
+import { Traffic } from "../clients/traffic.ts";
 import type { Promotion } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
 import { EMPTY_POSITION } from "../../raft/types.ts";
@@ -71,7 +73,8 @@ class Stage {
         return Promise.resolve(this.closable ? { kind: "closed" } : failed);
       },
       promote: () => Promise.resolve(),
-      close: () => this.closing(),
+      close: (_ms: number, _scope: unknown, drain: Drain) =>
+        drain.holdConnections().then(() => this.closing()),
       release: () => {
         this.done.push("release");
         return Promise.resolve();
@@ -101,6 +104,8 @@ class Stage {
       leaseMs,
       holds: () => true,
       part: () => void this.clients.push("refused"),
+      hold: () => Promise.resolve(void this.clients.push("held")),
+      flush: () => Promise.resolve(void this.clients.push("flushed")),
       stay: () => void this.clients.push("admitted"),
       take: async ({ opened }: Claim) => {
         this.taken++;
@@ -114,6 +119,8 @@ class Stage {
     },
     log: { write: (_level: string, sentence: string) => void this.said.push(sentence) },
     fenceMs: 250,
+    drainMs: () => 1_000,
+    traffic: new Traffic(this.clock),
     apart: () => null,
     post: (event: Event) => void this.posted.push(event),
   } as unknown as InterpreterOptions);
@@ -276,49 +283,21 @@ Deno.test("after a demotion, semi-sync is disabled in the background once the vi
   await settle();
   assert.deepEqual(stage.kinds, ["closed"]);
   assert.deepEqual(stage.done, ["drop", "release", "look"]);
-  assert.deepEqual(stage.clients, ["refused"]);
+  assert.deepEqual(stage.clients, ["held", "flushed"]);
 });
 
-Deno.test("after an aborted demotion, the start command runs again after the stop command", async () => {
+Deno.test("the stop command runs after the sessions are closed, and not if a demotion fails", async () => {
   const stage = new Stage();
   await stage.lead();
   const ran = stage.slowStop(500);
-  stage.closing = () => Promise.reject(new Error("a statement runs; it is open again"));
+  stage.closing = () => Promise.reject(new Error("it is writable again"));
   stage.interpreter.interpret({ kind: "close", op: 2 });
   await settle();
-  assert.deepEqual(stage.kinds, ["opFailed"], "the hand-over does not wait for commands");
-  assert.deepEqual(ran, ["stop begins"]);
-  assert.deepEqual(stage.clients, ["refused", "admitted"]);
-  await stage.clock.advance(500);
-  assert.deepEqual(ran, ["stop begins", "stop ends", "start begins", "start ends"]);
-});
-
-Deno.test("after an aborted demotion, a failing start command is retried", async () => {
-  const stage = new Stage();
-  await stage.lead();
-  const ran: string[] = [];
-  stage.command = (name) => {
-    ran.push(name);
-    return ran.length === 2 ? Promise.reject(new Error("no route table")) : Promise.resolve();
-  };
-  stage.closing = () => Promise.reject(new Error("it is open again"));
-  stage.interpreter.interpret({ kind: "close", op: 2 });
-  await stage.clock.advance(5_000);
-  assert.deepEqual(ran, ["stop", "start", "start"]);
-  assert.ok(stage.said.some((sentence) => sentence.includes("no route table")));
-});
-
-Deno.test("the start command does not run if an aborted demotion left the server read-only", async () => {
-  const stage = new Stage();
-  await stage.lead();
-  const ran = stage.slowStop(0);
-  stage.open = false;
-  stage.closing = () => Promise.reject(new Error("could not open it again: fence it"));
-  stage.interpreter.interpret({ kind: "close", op: 2 });
-  await stage.clock.advance(2_000);
-  stage.interpreter.interpret({ kind: "fence", op: 3, why: { name: "server_closed" } });
-  await stage.clock.advance(5_000);
-  assert.ok(!ran.includes("start begins"), ran.join(", "));
+  assert.deepEqual([stage.kinds, ran, stage.clients], [["opFailed"], [], ["held", "admitted"]]);
+  stage.closing = () => Promise.resolve("");
+  stage.interpreter.interpret({ kind: "close", op: 3 });
+  await settle();
+  assert.deepEqual([stage.kinds, ran], [["opFailed", "closed"], ["stop begins"]]);
 });
 
 Deno.test("the next leadership's start command waits for a slow stop command", async () => {

@@ -4,9 +4,8 @@
  */
 import { formatEndpoint } from "../config/endpoint.ts";
 import type { Config } from "../../raft/types.ts";
-import type { Clock, Hooks, Log } from "../ports.ts";
+import type { Hooks, Log } from "../ports.ts";
 import { messageOf } from "../../lib/message_of.ts";
-import { wait } from "../../lib/clock.ts";
 
 /** The environment variables of every hook command. */
 export function hookFacts(
@@ -26,16 +25,10 @@ export function hookFacts(
 
 export interface LeaderHooksOptions {
   readonly hooks: Pick<Hooks, "leaderStart" | "leaderStop">;
-  readonly clock: Clock;
   readonly log: Log;
   /** The environment of a command. */
   readonly environment: (role: "leader" | "follower") => Readonly<Record<string, string>>;
-  /** Whether the server is writable. */
-  readonly isOpen: () => Promise<boolean>;
 }
-
-/** The retry interval for a start command that fails after an aborted demotion. */
-const startRetryMs = 1_000;
 
 export class LeaderHooks {
   readonly #options: LeaderHooksOptions;
@@ -45,7 +38,6 @@ export class LeaderHooks {
   #leadership = 0;
   /** The leadership whose stop command is running or has succeeded. */
   #stopped = -1;
-  #resuming = new AbortController();
 
   constructor(options: LeaderHooksOptions) {
     this.#options = options;
@@ -81,7 +73,6 @@ export class LeaderHooks {
    */
   stop(): void {
     const { hooks, log, environment } = this.#options;
-    this.#resuming.abort(new Error("the server is being fenced"));
     if (this.#stopped === this.#leadership) return;
     const leadership = this.#leadership;
     this.#stopped = leadership;
@@ -91,40 +82,6 @@ export class LeaderHooks {
       if (this.#stopped === leadership) this.#stopped = leadership - 1;
       log.write("warning", `The leader-stop-command failed: ${messageOf(error)}`, {});
     });
-  }
-
-  /**
-   * After an aborted demotion, runs the start command again as soon as the server is writable.
-   * Retries until it succeeds or the next demotion or fence begins.
-   */
-  resume(leadership: AbortSignal): void {
-    this.begin();
-    this.#resuming = new AbortController();
-    void this.#resume(AbortSignal.any([leadership, this.#resuming.signal]));
-  }
-
-  async #resume(signal: AbortSignal): Promise<void> {
-    const { log, clock, isOpen } = this.#options;
-    while (!signal.aborted) {
-      try {
-        if (await isOpen()) {
-          log.write(
-            "info",
-            "Running the leader-start-command again because the switchover was aborted",
-            {},
-          );
-          return await this.start(signal);
-        }
-      } catch (error) {
-        if (signal.aborted) return;
-        log.write(
-          "warning",
-          `This node is still the primary, but clients may not reach it: ${messageOf(error)}`,
-          {},
-        );
-      }
-      await wait(clock, startRetryMs);
-    }
   }
 
   #enqueue(work: () => Promise<void>): Promise<void> {

@@ -8,6 +8,7 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { acceptsWrites, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
 import type { Durable, NodeId, ServerView } from "../../raft/types.ts";
+import type { Traffic } from "../clients/traffic.ts";
 import { formatEndpoint } from "../config/endpoint.ts";
 import { RepeatFilter } from "../log/repeats.ts";
 import { serve } from "../rpc/serve.ts";
@@ -38,7 +39,7 @@ export class Node {
       onPoll: (view, facts) => this.#onPoll(view, facts),
       onState: (state) => this.#onState(state),
       leaderEnd: () => this.#leaderEnd,
-      open: () => this.open(),
+      open: () => acceptsWrites(this.state) && this.state.handover === null,
       leave: () => this.leave(),
     });
   }
@@ -156,10 +157,13 @@ export class Node {
       : { leader: id, mysql: formatEndpoint(source), term: store.current.durable.term };
   }
 
-  /** Whether this node is the writable primary, with no switchover in progress. */
+  /** Whether this node is the writable primary. During a switchover it is, until writes stop. */
   open(): boolean {
-    const { state } = this;
-    return acceptsWrites(state) && state.handover === null;
+    return acceptsWrites(this.state) && this.traffic.phase !== "readOnly";
+  }
+
+  get traffic(): Traffic {
+    return this.#parts.traffic;
   }
 
   /** The RPC methods for other agents and the command line. */
@@ -191,7 +195,7 @@ export class Node {
   /** Passes a poll result to the Raft core, then to the parts that act on it. */
   #onPoll(view: ServerView, facts: ServerFacts | null): void {
     const { clock, settings } = this.#options;
-    const { health, reconciler, errants, adoption, post } = this.#parts;
+    const { health, reconciler, errants, adoption, strayWriters, post } = this.#parts;
     health.seen(facts);
     const at = clock.now();
     const unappliedMs = this.#downtime.seen(this.state, view, at);
@@ -204,6 +208,8 @@ export class Node {
     if (facts === null) return;
     reconciler.seen(view, facts);
     adoption.seen();
+    if (acceptsWrites(this.state)) strayWriters.wasPrimary();
+    else if (this.state.role === "follower" && facts.readOnly) void strayWriters.seen();
   }
 
   /** Runs after every Raft event: notifies the parts, and logs the status message if it has changed. */
@@ -211,6 +217,7 @@ export class Node {
     const { clock, config, log, vip, history } = this.#options;
     const { counters, leaderProbe, rewind } = this.#parts;
     if (state.role === "leader") vip.renew();
+    this.traffic.notify();
     history.chronicle.changed(state, clock.now());
     if (counters.enter(roleOf(config, state))) this.#roleSince = clock.now();
     if (state.role === "follower" && state.leader !== null) {

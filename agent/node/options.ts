@@ -71,6 +71,7 @@ export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly mysqlEndpoint: string;
   readonly fenceMs: number;
   readonly requestMs: () => number;
+  readonly drainMs: () => number;
   readonly cooldownMs: () => number;
   /** Whether a crashed server is restarted, unless an operator has overridden that. */
   readonly monitored: () => boolean;

@@ -6,6 +6,8 @@ import { isManaged, type State } from "../../raft/state.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { ServerView } from "../../raft/types.ts";
 import { AdoptionSteps } from "../adoption/steps.ts";
+import { StrayWriters } from "../clients/stray_writers.ts";
+import { Traffic } from "../clients/traffic.ts";
 import { ErrantReconciler } from "../errant/reconciler.ts";
 import { FailoverCalls } from "../members/failover_calls.ts";
 import { MembershipCalls } from "../members/membership_calls.ts";
@@ -45,6 +47,8 @@ export interface NodeCallbacks {
 
 export class NodeParts {
   readonly counters = new Counters();
+  readonly traffic: Traffic;
+  readonly strayWriters: StrayWriters;
   readonly rewind: Rewind;
   readonly errants: ErrantReconciler;
   readonly watch: Watch;
@@ -67,6 +71,10 @@ export class NodeParts {
     const { config, clock, log, store, peers, mysql } = options;
     this.#options = options;
     this.#node = node;
+    this.traffic = new Traffic(clock);
+    this.strayWriters = new StrayWriters({ clock, log, database: mysql.database });
+    // The previous agent process may have ended as the leader.
+    if (store.current.durable.votedFor === config.id) this.strayWriters.wasPrimary();
     this.rewind = this.#createRewind();
     this.errants = this.#createErrants();
     this.watch = this.#createWatch();
@@ -234,6 +242,8 @@ export class NodeParts {
       server: mysql.server,
       fenceMs: settings.fenceMs,
       requestMs: settings.requestMs,
+      drainMs: settings.drainMs,
+      traffic: this.traffic,
       chronicle: this.#options.history.chronicle,
       watch: this.watch,
       errants: this.errants.tracker,

@@ -155,6 +155,7 @@ function nodeSettings({ config, version, traits }: Parts, backups: BackupService
     purge: () => ({ ...purgeSettings(config), archiveHold: backups.purgeHold() }),
     hungMs: () => config.mysql.hungMs,
     stillMs: () => config.mysql.stillMs,
+    drainMs: () => config.clients.drainMs,
     cooldownMs: () => config.raft.cooldownMs,
     followerForgets: () => settingsForget(config.mysql.followerSysvars.settings),
     requestMs: () => config.rpc.requestMs,

@@ -63,6 +63,9 @@ export async function databaseSettings(
     get statementMs() {
       return config.mysql.statementMs;
     },
+    get keepUsers() {
+      return config.clients.keepUsers;
+    },
     fenceMs: raft.fenceMs,
     get waiting() {
       return config.raft.rejoin === "manual" ? "released" : "killed";

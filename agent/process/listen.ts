@@ -1,10 +1,12 @@
 /** Serves RPC calls and HTTP endpoints on the agent's port. */
+import { HealthChecks } from "../clients/health_checks.ts";
 import { Node } from "../node/node.ts";
 import { limitReporter } from "../http/limits.ts";
 import { type Listener, serveHttp } from "../http/server.ts";
 import type { Logger } from "../log/logger.ts";
 import { createHandler } from "../rpc/handler.ts";
-import type { Endpoints } from "../status/endpoints.ts";
+import type { Peers } from "../ports.ts";
+import type { Endpoints, ShownNode } from "../status/endpoints.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 
@@ -18,6 +20,9 @@ interface Listening extends Omit<Parts, "version" | "traits" | "node" | "renewPa
   readonly node: Node;
   readonly api: OpenApi;
   readonly pages: Endpoints;
+  /** The node as load balancers see it. */
+  readonly shown: ShownNode;
+  readonly peers: Peers;
 }
 
 export async function listen(
@@ -45,6 +50,12 @@ export async function listen(
     routes: api.routes,
     ...api.hooks,
     pages,
+    checks: new HealthChecks({
+      node: parts.shown,
+      traffic: node.traffic,
+      peers: parts.peers,
+      clock,
+    }),
     onFault,
     onLimit,
   });

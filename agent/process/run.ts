@@ -75,7 +75,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const built = await build(parts, resources);
     const release = await Release.open({ ...built, config, secrets });
     node = new Node(release.options);
-    const { jobs, backups, history, options: { vip, mysql } } = built;
+    const { jobs, backups, history, options: { vip, mysql, peers } } = built;
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path: found.path, config, secrets, security, logger });
@@ -94,9 +94,10 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const metrics = resources.use(
       openMetrics({ node, clock, jobs, backups, history, vip, certificates }),
     );
-    const pages = endpointsOf(release.shown(node), metrics.text);
+    const shown = release.shown(node);
+    const pages = endpointsOf(shown, metrics.text);
     const api = resources.use(await openApi({ ...common, built, node, methods }));
-    const listener = await listen({ ...common, node, api, pages });
+    const listener = await listen({ ...common, node, api, pages, shown, peers });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();

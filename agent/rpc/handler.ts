@@ -6,12 +6,14 @@ import {
   jsonReply,
   type Route,
 } from "../http/route.ts";
+import type { HealthChecks } from "../clients/health_checks.ts";
 import type { Endpoints } from "../status/endpoints.ts";
 import { createCallHandler, type RpcOptions } from "./call_handler.ts";
 import { OpenEndpoints } from "./open_endpoints.ts";
 
 export interface HandlerOptions extends RpcOptions {
   readonly pages: Endpoints;
+  readonly checks?: HealthChecks;
   readonly routes?: readonly Route[];
 }
 
@@ -26,13 +28,9 @@ export function createHandler(
     const { method, url: { pathname: path } } = request;
     if (path === "/rpc") return method === "POST" ? serveCall(request) : allow(method, "POST");
     const page = options.pages.get(path);
-    if (page !== undefined) {
-      if (method === "GET" || method === "HEAD") return open.serve(request, page);
-      const reply = allow(method, "GET, HEAD");
-      // HAProxy checks with OPTIONS by default, so a replica must not answer /primary with 204.
-      const { status } = method === "OPTIONS" ? open.serve(request, page) : reply;
-      return status === 200 ? reply : { ...reply, status };
-    }
+    const checks = options.checks?.serves(request.url) === true ? options.checks : undefined;
+    const serve = checks ? () => checks.serve(request) : page && (() => open.serve(request, page));
+    if (serve !== undefined) return answerRead(method, serve);
     const found = routes.find(({ prefix }) =>
       prefix === "/" || `${path}/`.startsWith(`${prefix}/`)
     );
@@ -51,6 +49,17 @@ export function createHandler(
       return text(500, "Internal error, see the log of this node");
     }
   };
+}
+
+async function answerRead(
+  method: string,
+  serve: () => HttpReply | Promise<HttpReply>,
+): Promise<HttpReply> {
+  if (method === "GET" || method === "HEAD") return await serve();
+  const reply = allow(method, "GET, HEAD");
+  // HAProxy checks with OPTIONS by default, so a replica must not answer /primary with 204.
+  const { status } = method === "OPTIONS" ? await serve() : reply;
+  return status === 200 ? reply : { ...reply, status };
 }
 
 function allow(method: string, methods: string): HttpReply {

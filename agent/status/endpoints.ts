@@ -28,7 +28,7 @@ export function endpointsOf(node: ShownNode, metrics: () => string): Endpoints {
   return new Map([
     ["/status", () => json(200, redactStatus(node.status()))],
     ["/leader", () => leaderReply(node)],
-    ["/primary", () => healthCheck(node.open() ? null : "this node is not a writable primary")],
+    ["/primary", () => healthCheck(whyNoPrimary(node))],
     ["/replica", () => healthCheck(whyNoReplica(node.status()))],
     // Checks only the agent, not MySQL.
     ["/health", () => healthCheck(null)],
@@ -41,14 +41,25 @@ function leaderReply(node: ShownNode): EndpointReply {
   return leader === null ? json(503, { because: "no leader is known" }) : json(200, leader);
 }
 
-/** Null for a replica whose threads are both running. */
-function whyNoReplica({ role, mysql, unfit }: NodeStatus): string | null {
+export function whyNoPrimary(node: Pick<ShownNode, "open">): string | null {
+  return node.open() ? null : "this node is not a writable primary";
+}
+
+/** Null for a replica whose threads are both running, and that is within the lag. */
+export function whyNoReplica(
+  { role, mysql, unfit }: NodeStatus,
+  lagSecondsMax = Infinity,
+): string | null {
   const stale = unfit?.reasons.some(({ name }) =>
     name === "replica_delayed" || name === "replication_held"
   );
   if (stale === true) return "this replica is delayed or held, so its data is stale";
-  const healthy = role === "FOLLOWER" && mysql.receiverRunning && mysql.applierRunning;
-  return healthy ? null : `this node is ${role} and not a healthy replica`;
+  const healthy = role === "FOLLOWER" && mysql.state === "ALIVE" && mysql.receiverRunning &&
+    mysql.applierRunning;
+  if (!healthy) return `this node is ${role} and not a healthy replica`;
+  const lag = mysql.secondsBehind === "" ? Infinity : Number(mysql.secondsBehind);
+  if (lag <= lagSecondsMax) return null;
+  return lag === Infinity ? "the lag is unknown" : `the lag of ${lag} s exceeds ${lagSecondsMax} s`;
 }
 
 /** Load balancers read only the status code; the reason is for people. */

@@ -7,8 +7,11 @@ import type { VipConfig } from "../config/config_shape.ts";
 import type { Clock, Log } from "../ports.ts";
 import {
   admitCommand,
+  closingCommand,
   connectedCommand,
+  hasUnsentData,
   type Place,
+  type Refusal,
   refusalMs,
   refuseCommand,
   resetCommand,
@@ -32,6 +35,8 @@ const commandMs = 500;
 const freshMs = 1_000;
 /** The poll interval while waiting for connections to close. */
 const connectedEveryMs = 20;
+/** Enough for two TCP retransmissions. */
+const flushMs = 700;
 
 export class ClientReset {
   readonly #options: ClientResetOptions;
@@ -39,6 +44,7 @@ export class ClientReset {
   /** The reject rule may be active until this time. */
   #until = -Infinity;
   #refused: Promise<void> = Promise.resolve();
+  #how: Refusal = "reject";
   #warned = false;
 
   constructor(options: ClientResetOptions) {
@@ -68,13 +74,23 @@ export class ClientReset {
   }
 
   /** Resolves when the reject rule is active or has failed. */
-  refuse(): Promise<void> {
+  refuse(how = this.#how): Promise<void> {
     const now = this.#options.clock.now();
-    if (now + refusalMs - freshMs > this.#until) {
+    if (how !== this.#how || now + refusalMs - freshMs > this.#until) {
+      this.#how = how;
       this.#until = now + refusalMs;
       this.#refused = this.#refuse();
     }
     return this.#refused;
+  }
+
+  /** Waits until the clients have acknowledged all data on the connections that MySQL has closed. */
+  async flush(): Promise<void> {
+    const { clock } = this.#options;
+    const endsAt = clock.now() + flushMs;
+    while (hasUnsentData(await this.#list(closingCommand(this.#place))) && clock.now() < endsAt) {
+      await wait(clock, connectedEveryMs);
+    }
   }
 
   /**
@@ -106,12 +122,17 @@ export class ClientReset {
   }
 
   async #listsAny(command: Command): Promise<boolean> {
+    return await this.#list(command) !== "";
+  }
+
+  async #list(command: Command): Promise<string> {
     const result = await this.#options.runCommand(command, { deadlineMs: commandMs, termMs: 0 });
-    return result.stdoutTail.trim() !== "";
+    return result.stdoutTail.trim();
   }
 
   async #admit(): Promise<ProcessResult> {
     this.#until = -Infinity;
+    this.#how = "reject";
     await this.#refused;
     return await this.#options.runCommand(admitCommand(this.#place), {
       deadlineMs: commandMs,
@@ -121,7 +142,7 @@ export class ClientReset {
 
   async #refuse(): Promise<void> {
     const { runCommand } = this.#options;
-    const { command, stdin = "" } = refuseCommand(this.#place);
+    const { command, stdin = "" } = refuseCommand(this.#place, this.#how);
     const result = await runCommand(command, { stdin, deadlineMs: commandMs, termMs: 0 });
     if (!succeeded(result)) this.#warnOnce(result);
   }

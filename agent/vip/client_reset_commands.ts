@@ -23,11 +23,20 @@ export interface Place extends Pick<VipConfig, "address" | "interface"> {
 }
 
 /**
+ * "hold" drops the first packet of a new connection. The client's kernel repeats it after a second,
+ * and then reaches the new primary without the application seeing an error.
+ */
+export type Refusal = "reject" | "hold";
+
+/**
  * Rejects new connections, and all TCP packets once the address is removed. Forwarded traffic is
  * not affected: container traffic arrives on other interfaces, and bridged guests have other MAC
  * addresses.
  */
-export function refuseCommand({ address, interface: name, hardware }: Place): Instruction {
+export function refuseCommand(
+  { address, interface: name, hardware }: Place,
+  how: Refusal = "reject",
+): Instruction {
   const [type, family] = address.includes(":") ? ["ipv6_addr", "ip6"] : ["ipv4_addr", "ip"];
   // A label such as eth0:1 is not part of the packet's interface name.
   const device = `iifname "${name.replace(/:.*$/, "")}"`;
@@ -41,7 +50,7 @@ table ${table} {
   set gone { type ${type}; flags timeout; elements = { ${address} timeout ${refusalMs / 1000}s }; }
   chain refuse {
     type filter hook prerouting priority ${hookPriority}; policy accept;
-    ${ours} tcp flags & (fin | syn | rst | ack) == syn ${refuse}
+    ${ours} tcp flags & (fin | syn | rst | ack) == syn ${how === "hold" ? "drop" : refuse}
     ${ours} fib daddr type != local meta l4proto tcp ${refuse}
   }
 }
@@ -60,6 +69,16 @@ export function resetCommand(place: Place): Command {
 /** Lists the established connections. */
 export function connectedCommand(place: Place): Command {
   return socketsCommand(place, ["state", "established"]);
+}
+
+/** Lists the connections that this host has closed, and whose client has not acknowledged that. */
+export function closingCommand(place: Place): Command {
+  return socketsCommand(place, ["state", "fin-wait-1", "state", "closing"]);
+}
+
+/** Reads the output of `closingCommand`: state, Recv-Q, Send-Q. The FIN counts as one byte. */
+export function hasUnsentData(listing: string): boolean {
+  return listing.split("\n").some((line) => Number(line.trim().split(/\s+/)[2]) > 1);
 }
 
 function socketsCommand({ address }: Place, args: Command): Command {

@@ -176,7 +176,15 @@ export class VipLease implements VirtualIp {
   }
 
   part(): void {
-    if (this.holds()) void this.#clients.refuse();
+    if (this.holds()) void this.#clients.refuse("reject");
+  }
+
+  async hold(): Promise<void> {
+    if (this.holds()) await this.#clients.refuse("hold");
+  }
+
+  async flush(): Promise<void> {
+    if (this.holds()) await this.#clients.flush();
   }
 
   stay(): void {

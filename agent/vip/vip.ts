@@ -30,7 +30,11 @@ export interface VirtualIp {
   renew(): void;
   /** Starts rejecting new connections, because the address is about to move. Returns at once. */
   part(): void;
-  /** Undoes `part`: the server is writable again. */
+  /** Like `part`, but ignores new connections, so that clients retry them. Never rejects. */
+  hold(): Promise<void>;
+  /** Waits briefly until clients have received the last replies on closed connections. Never rejects. */
+  flush(): Promise<void>;
+  /** Undoes `part` or `hold`: the server is writable again. */
   stay(): void;
   /** Removes the address and verifies that it is gone. Idempotent, and safe at any time. */
   drop(parting?: VipRelease): Promise<void>;
@@ -75,6 +79,8 @@ export const noVirtualIp: VirtualIp = {
   take: async ({ opened }) => void await opened,
   renew: () => {},
   part: () => {},
+  hold: () => Promise.resolve(),
+  flush: () => Promise.resolve(),
   stay: () => {},
   drop: () => Promise.resolve(),
   leave: () => Promise.resolve(),

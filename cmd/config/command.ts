@@ -1,4 +1,7 @@
 /** Defines the arguments of `xenon config ...`. */
+import { InvalidArgumentError } from "commander";
+import { parseEndpoint } from "../../agent/config/endpoint.ts";
+import type { HaproxyOptions } from "./haproxy.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import {
   commonOf,
@@ -7,6 +10,7 @@ import {
   outputOption,
   parseNodes,
   type Tree,
+  wholeNumber,
 } from "../arguments.ts";
 
 export type ConfigCommand =
@@ -35,6 +39,7 @@ export type ConfigCommand =
       readonly yes: boolean;
       readonly dryRun: boolean;
     }
+    | { readonly kind: "haproxy"; readonly options: HaproxyOptions }
     | {
       readonly kind: "convert";
       /** The radondb/xenon file. */
@@ -63,6 +68,7 @@ export function addConfig(tree: Tree, found: Found<ConfigCommand>): void {
   });
   addReload(group, found);
   addSet(group, found);
+  addHaproxy(group, found);
   group.command("convert")
     .description("Convert a radondb/xenon JSON configuration to TOML")
     .argument("<file>", "The radondb/xenon configuration, usually xenon.json")
@@ -121,6 +127,34 @@ function addSet(group: Tree, found: Found<ConfigCommand>): void {
       const [key, value, { cluster: all, yes, dryRun }, self] = typed;
       found({ group: "config", kind: "set", key, value, all, yes, dryRun, common: commonOf(self) });
     });
+}
+
+function addHaproxy(group: Tree, found: Found<ConfigCommand>): void {
+  group.command("haproxy")
+    .description("Print an HAProxy configuration for the current members")
+    .option("--write <address>", "Where HAProxy listens for writers", parseBind, "*:3306")
+    .option("--read <address>", "Where HAProxy listens for readers", parseBind, "*:3307")
+    .option("--max-lag <seconds>", "Use no replica that lags more", wholeNumber(0, 86_400), 5)
+    .option("--user <name>", "The system account of HAProxy; empty for none", parseUser, "haproxy")
+    .addHelpText(
+      "after",
+      examples("xenon config haproxy", "xenon config haproxy --write 127.0.0.1:6446 --read 6447"),
+    )
+    .action(({ write, read, maxLag: lagSecondsMax, user }, self) => {
+      const options = { write, read, lagSecondsMax, user };
+      found({ group: "config", kind: "haproxy", options, common: commonOf(self) });
+    });
+}
+
+function parseBind(text: string): string {
+  const address = /^:?\d+$/.test(text) ? `*:${text.replace(":", "")}` : text;
+  if (parseEndpoint(address) !== null) return address;
+  throw new InvalidArgumentError("Expected a port, or an address such as 127.0.0.1:3306.");
+}
+
+function parseUser(text: string): string {
+  if (/^[\w.-]*$/.test(text)) return text;
+  throw new InvalidArgumentError("Expected the name of a system account.");
 }
 
 function addFacts(

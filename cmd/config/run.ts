@@ -6,6 +6,8 @@ import { effectiveSettings } from "../../agent/config/config_effective.ts";
 import { hasReplacementCharacters } from "../../agent/config/file_text.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { convertConfig } from "./convert.ts";
+import { gather } from "../calls/gather.ts";
+import { printHaproxy } from "./haproxy.ts";
 import { differences } from "./differences.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
@@ -22,6 +24,10 @@ export async function runConfig(command: ConfigCommand, around: Surroundings): P
   if (command.kind === "convert") return await convert(command, around);
   if (command.kind === "reload") return await reloadConfigs(command, around);
   if (command.kind === "set") return await setSetting(command, around);
+  if (command.kind === "haproxy") {
+    const cluster = await openCluster(command.common, around);
+    return printHaproxy(await gather(cluster, factsDeadlineMs(command.common)), command.options);
+  }
   const style = { form: command.form, world };
   if (command.all) {
     const cluster = await openCluster(command.common, around);

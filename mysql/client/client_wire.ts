@@ -36,6 +36,8 @@ export interface ConnectOptions extends Endpoint {
   readonly connectMs: number;
   /** Shown by the server as the attribute program_name of this session. */
   readonly programName?: string;
+  /** Allows several statements in one query. Only for connections that send no user-supplied text. */
+  readonly batches?: boolean;
   /** Called after the TCP connect and after the server's greeting, both before the login. */
   readonly connected?: () => void;
   readonly greeted?: () => void;
@@ -195,6 +197,7 @@ class ConnectAttempt {
     const wire = createConnection({
       user,
       password,
+      multipleStatements: this.#options.batches === true,
       // This code owns the socket, because destroying it is the only reliable way to abort.
       stream: socket,
       // The driver uses these only to judge transport security and to verify the certificate's

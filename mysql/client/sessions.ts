@@ -18,7 +18,8 @@ import { within } from "../../lib/real_clock.ts";
 /**
  * "look" polls the status. "log" reads the binary log position, which can block. "work" runs the
  * change queue. "request" sets super_read_only and "release" turns semi-sync off; both can block,
- * while "fence" polls and kills. "spare" is the next connection that `fresh` returns.
+ * while "fence" polls and kills. "spare" is the next connection that `fresh` returns. Only
+ * "request" accepts several statements in one query.
  */
 export type SessionName = "look" | "log" | "work" | "request" | "release" | "fence" | "spare";
 
@@ -245,7 +246,7 @@ export class Sessions implements AsyncDisposable {
   async #open(name: SessionName): Promise<Connection> {
     this.#silentSince ??= performance.now();
     try {
-      const connection = await this.#connect();
+      const connection = await this.#connect(name === "request");
       this.#silentSince = null;
       // Read now: SHOW GRANTS blocks behind an account change that waits for an acknowledgement.
       if (name === "fence") this.#grants = await grantsOf(connection, this.#settings.connectMs);
@@ -267,18 +268,18 @@ export class Sessions implements AsyncDisposable {
     return new DatabaseError(text, { kind: "timeout", code: "ETIMEDOUT", errno: 0 });
   }
 
-  async #connect(): Promise<Connection> {
+  async #connect(batches = false): Promise<Connection> {
     const closed = "Cannot connect: the agent has closed its connections";
     if (this.#disposed) throw new Error(closed);
-    const connection = await this.#logIn();
+    const connection = await this.#logIn(batches);
     await plainMode(connection, loginMsMax);
     if (!this.#disposed) return connection;
     await connection.close();
     throw new Error(closed);
   }
 
-  async #logIn(): Promise<Connection> {
-    const how = { connectMs: loginMsMax, programName, signal: this.#ending.signal };
+  async #logIn(batches: boolean): Promise<Connection> {
+    const how = { connectMs: loginMsMax, programName, batches, signal: this.#ending.signal };
     try {
       return await this.#login.connect(how);
     } catch (error) {

@@ -5,12 +5,15 @@
  */
 
 import { type Connection, killAndVerify } from "../client/client.ts";
+import type { Drain } from "../database_types.ts";
+import { awaitTransactions, closeSessions, type DrainParts } from "./drain.ts";
 import type { SemiSyncNames } from "../sql/dialect.ts";
 import { largeTransaction } from "../facts/large_transaction.ts";
 import { killOrphanedSessions, sessionOf } from "../client/orphaned_sessions.ts";
 import { type FenceFacts, fenceSql, ownedByClients } from "../plans/plan_fence.ts";
 import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { endOf, TimeLeft } from "../../lib/real_clock.ts";
 import { type DemoteFacts, planDemote, planUndoDemote } from "../plans/plan_demote.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";
@@ -22,6 +25,7 @@ export class DemoteRequest {
   #state: FenceFacts["request"] = "none";
   #ended: Promise<void> = Promise.resolve();
   #sessionId = 0;
+  #sessions: unknown;
 
   get state(): FenceFacts["request"] {
     return this.#state;
@@ -42,13 +46,22 @@ export class DemoteRequest {
     if (this.#state === "completed") this.#state = "none";
   }
 
+  /** The process list right after a completed request that was sent with `list`. */
+  get sessions(): unknown {
+    return this.#sessions;
+  }
+
   /** Sends the request unless one is pending. Does not wait. */
-  send(connection: Connection, deadlineMs: number): void {
+  send(connection: Connection, deadlineMs: number, list = false): void {
     if (this.#state === "pending") return;
     this.#state = "pending";
     this.#sessionId = connection.id;
-    this.#ended = connection.query(fenceSql.requestSuperReadOnly, { deadlineMs }).then(
-      () => void (this.#state = "completed"),
+    const sql = fenceSql.requestSuperReadOnly + (list ? `; ${fenceSql.sessions}` : "");
+    this.#ended = connection.query(sql, { deadlineMs }).then(
+      (results) => {
+        this.#state = "completed";
+        this.#sessions = results[1];
+      },
       // The plan sees that no request is pending, and sends another.
       () => void (this.#state = "none"),
     );
@@ -124,7 +137,8 @@ export function isAlreadyReadOnly(seen: FenceFacts): boolean {
     seen.request !== "pending";
 }
 
-export interface DemoteParts {
+export interface DemoteParts extends Omit<DrainParts, "connection" | "check"> {
+  readonly drain: Drain;
   readonly sessions: Sessions;
   readonly request: DemoteRequest;
   readonly signal: AbortSignal;
@@ -138,37 +152,60 @@ const undoMs = 2_000;
 const pollMs = 50;
 
 /**
- * Makes the primary read-only for a switchover. Returns `gtid_executed`, which is final because no
- * commit is waiting.
+ * Drains the primary for a switchover, makes it read-only and closes its application sessions. Returns
+ * `gtid_executed`, which is final because no commit is waiting.
  *
  * @throws {Error} on timeout; the message says whether the server is writable again.
  */
 export async function demote(parts: DemoteParts): Promise<string> {
   const { sessions, request, deadlineMs } = parts;
-  const time = new TimeLeft(deadlineMs);
   request.renew();
   const connection = await sessions.get("fence");
-  const poll = () => readDemoteFacts(connection, request, time.leftMs + undoMs);
-  const first = await poll();
-  const large = first.readOnly ? null : await largeTransaction(connection, time.leftMs + undoMs);
-  if (large !== null) throw new Error(`Cannot demote the primary: ${large}`);
-  while (true) {
-    throwIfSuperseded(parts);
-    const seen = await poll();
-    const action = planDemote(seen, time.over);
-    if (action.kind === "done") return seen.executed;
-    if (action.kind === "giveUp") {
-      if (first.readOnly) throw new Error(`Cannot demote the primary: ${action.because}`);
-      await undoDemote(parts, connection);
-      throw new Error(`Cannot demote the primary: ${action.because}; it is writable again`);
-    }
+  const draining = { ...parts, connection, check: () => throwIfSuperseded(parts) };
+  let seen = await readDemoteFacts(connection, request, deadlineMs + undoMs);
+  // An interim leader was never writable, and its readers stay.
+  const wasWritable = !seen.readOnly;
+  if (wasWritable && seen.xaPending === 0) await drain(draining, parts);
+  const time = new TimeLeft(deadlineMs);
+  let sessionsOpen = wasWritable;
+  let action = planDemote(seen, false);
+  while (action.kind !== "done" && action.kind !== "giveUp") {
     if (action.kind === "requestSuperReadOnly") {
+      const requester = await sessions.get("request");
       throwIfSuperseded(parts);
-      request.send(await sessions.get("request"), deadlineMs + undoMs);
+      request.send(requester, deadlineMs + undoMs, sessionsOpen);
+      parts.drain.onReadOnly();
     }
     // Polling while the request is pending would only delay the poll that follows it.
     await endOf(request.ended, pollMs);
+    throwIfSuperseded(parts);
+    // Each millisecond before this lets a pool send another write to the read-only server.
+    if (sessionsOpen && request.state === "completed") {
+      sessionsOpen = false;
+      const closing = { ...draining, connection: await sessions.get("request") };
+      const because = await closeSessions(closing, request.sessions, time).catch(messageOf);
+      if (because !== null) {
+        action = { kind: "giveUp", because };
+        break;
+      }
+    }
+    seen = await readDemoteFacts(connection, request, time.leftMs + undoMs);
+    action = planDemote(seen, time.over);
   }
+  if (action.kind === "done") return seen.executed;
+  if (!wasWritable) throw new Error(`Cannot demote the primary: ${action.because}`);
+  await undoDemote(parts, connection);
+  throw new Error(`Cannot demote the primary: ${action.because}; it is writable again`);
+}
+
+/** The server stays writable throughout. */
+async function drain(draining: DrainParts, { drain, deadlineMs }: DemoteParts): Promise<void> {
+  const large = await largeTransaction(draining.connection, deadlineMs + undoMs);
+  if (large !== null) throw new Error(`Cannot demote the primary: ${large}`);
+  draining.check();
+  const time = new TimeLeft(drain.timeoutMs);
+  await drain.holdConnections();
+  await awaitTransactions(draining, time);
 }
 
 /**

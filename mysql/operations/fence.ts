@@ -25,6 +25,8 @@ export interface FenceParts {
   readonly request: DemoteRequest;
   readonly deadlineMs: number;
   readonly waiting: Waiting;
+  /** Its sessions are closed even if an operator has made it read-only already. */
+  readonly wasPrimary?: boolean;
 }
 
 /** Turning semi-sync off waits for a server thread that wakes up once a second. */
@@ -68,7 +70,8 @@ class FenceRun {
       if (!connection.usable) connection = await this.#connection("fence");
       const found = await this.#poll(connection);
       if (found === null) continue;
-      if (first && this.#noOrphans && isAlreadyReadOnly(found.seen)) return { kind: "closed" };
+      const idle = this.#noOrphans && this.#parts.wasPrimary !== true;
+      if (first && idle && isAlreadyReadOnly(found.seen)) return { kind: "closed" };
       if (first && !seesSessions(this.#parts.sessions.grants)) {
         return { kind: "mustKill", because: noProcessPrivilege };
       }

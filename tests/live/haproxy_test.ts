@@ -1,135 +1,144 @@
-/** A real HAProxy with the lines of docs/clients.md in front of a cluster: writers know its address only. */
+/** Debian's HAProxy with the output of `xenon config haproxy`, in front of a real cluster. */
 import assert from "node:assert/strict";
+import { mysql2Load, type Target } from "../../bench/clients/loads.ts";
 import { poll } from "../../lab/lab.ts";
-import type { LabNode } from "../../lab/lab_node.ts";
-import { Ledger } from "../../lab/ledger.ts";
-import { FixedLocator } from "../../lab/locator.ts";
-import { Workload } from "../../lab/workload.ts";
-import { Connection } from "../../mysql/client/client.ts";
-import { findFreePorts } from "../../lab/sandbox.ts";
-import { skippable, whyMissing } from "../programs.ts";
-import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { tableName } from "../../lab/workload.ts";
+import { whyMissing } from "../programs.ts";
+import {
+  ambiguousCommits,
+  connect,
+  haproxyOnClient,
+  limit,
+  outputOf,
+  patienceMs,
+  primaryOf,
+  reaches,
+  serverBehind,
+  serverIdOf,
+  switchesUnderLoad,
+  switchOver,
+  written,
+} from "./clients_lab.ts";
+import { testWithHosts } from "./hosts.ts";
+import { HostsLab } from "./hosts_lab.ts";
+import type { HostNode } from "./hosts_lab_node.ts";
 
-const manual = new URL("../../docs/clients.md", import.meta.url).pathname;
-const patienceMs = 60_000;
-const statementMs = 5_000;
-
-Deno.test({
-  ...skippable(
-    "HAProxy with the lines of the manual leads writers to the next leader, and readers elsewhere",
-    whyMissing("haproxy"),
-  ),
-  async fn() {
-    await using lab = await openAgents(patienceMs);
-    await lab.warm();
-    const [writePort = 0, readPort = 0] = findFreePorts(2);
-    await using _proxy = startProxy(lab.nodes, { writePort, readPort });
-    const ledger = new Ledger();
-    await using locator = new FixedLocator(`127.0.0.1:${writePort}`);
-    await using workload = new Workload({
-      locator,
-      ledger,
-      account: lab.account,
-      writers: 4,
-      everyMs: 50,
-    });
-    workload.start();
-    await written(ledger);
-
-    const first = await lab.waitForLeader(patienceMs);
-    assert.ok(first !== null);
-    await first.signalServer("SIGKILL");
-    const second = await lab.waitForLeader(patienceMs, [first]);
-    assert.ok(second !== null, await sentencesOf(lab));
-    await written(ledger);
-
-    assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
-    const readers = await poll(patienceMs, async () => {
-      const uuid = await serverAt(readPort, lab.account);
-      return uuid !== null && uuid !== (await second.status())?.mysql.serverUuid ? uuid : null;
-    });
-    assert.ok(readers !== undefined, "readers get a follower");
-
-    // A switchover to a replica that lags is refused.
-    assert.ok(await lab.waitApplied(patienceMs), await sentencesOf(lab));
-    const third = lab.nodes.find((node) => node !== second);
-    const handed = await lab.xenon(second, [
-      "cluster",
-      "switchover",
-      "--yes",
-      "--to",
-      third?.id ?? "",
-    ]);
-    assert.equal(handed.stderrTail, "");
-    await written(ledger);
-    await workload.stop();
-    await assertNothingLost(lab, ledger);
-  },
-});
-
-/** The section of the manual, with the ports of this laboratory; for readers it is changed as the manual says. */
-function startProxy(
-  nodes: readonly LabNode[],
-  { writePort, readPort }: { readonly writePort: number; readonly readPort: number },
-): AsyncDisposable {
-  const [, lines = ""] =
-    /```\n(listen mysql-write\n[^`]*)```/.exec(Deno.readTextFileSync(manual)) ?? [];
-  assert.equal(lines.match(/^ {4}server /gm)?.length, nodes.length);
-  const servers = nodes.reduce((text, { id, mysql }, index) => {
-    const named = `10.0.0.${index + 1}:3306 check port 8801`;
-    return text.replace(named, `${mysql} check port ${id.split(":")[1]}`);
-  }, lines);
-  const writers = servers.replace("*:3306", `127.0.0.1:${writePort}`);
-  const readers = servers.replace("mysql-write", "mysql-read")
-    .replace("*:3306", `127.0.0.1:${readPort}`)
-    .replace("GET /primary", "GET /replica")
-    .replace("mode tcp", "mode tcp\n    balance leastconn")
-    .replace("inter 500ms fall 1", "inter 1s fall 2");
-  const timeouts =
-    "defaults\n    timeout connect 1s\n    timeout client 1m\n    timeout server 1m\n";
-  const folder = new TemporaryFolder();
-  const path = `${folder.path}/haproxy.cfg`;
-  Deno.writeTextFileSync(path, `${timeouts}\n${writers}\n${readers}`);
-  // -db: it stays in the foreground, so that its process is the one that is ended.
-  const process = new Deno.Command("haproxy", {
-    args: ["-db", "-f", path],
-    stdin: "null",
-    stdout: "null",
-    stderr: "null",
-  }).spawn();
-  return {
-    async [Symbol.asyncDispose]() {
-      process.kill("SIGKILL");
-      await process.status;
-      folder[Symbol.dispose]();
-    },
-  };
+interface Stage {
+  readonly lab: HostsLab;
+  readonly write: Target;
+  readonly read: Target;
 }
 
-/** Waits for a write that was sent from now on. */
-async function written(ledger: Ledger): Promise<void> {
-  const fromAt = performance.now();
-  const found = await poll(patienceMs, () => {
-    const last = ledger.acknowledged.at(-1);
-    return Promise.resolve(last !== undefined && last.sentAt > fromAt ? true : null);
-  });
-  assert.ok(found, "somebody takes writes");
-}
+await testWithHosts("applications connect through HAProxy", async (test) => {
+  const moreConfig = () => '[clients]\nkeep-users = "exporter"\ndrain-timeout = 2000\n';
+  await using lab = await HostsLab.open(3, { ownDisks: false, vip: false, moreConfig });
+  await using proxy = await haproxyOnClient(lab);
+  const write = proxy.target;
+  const stage = { lab, write, read: { ...write, port: 3307 } };
+  await test.step("reads go to replicas, or else to the primary", () => routesReads(stage));
+  await test.step("a switchover drains the primary", () => drains(stage));
+  await test.step("no committed write gets an error", () => switchesUnderLoad(lab, write, 1));
+  await test.step("restarting an agent ends no session", () => restartsAgents(stage));
+  await test.step("a pool writes again after a crash", () => survivesCrash(stage));
+}, whyMissing("haproxy"));
 
-/** Who answers behind this port; null where nobody does. */
-async function serverAt(
-  port: number,
-  account: { readonly user: string; readonly password: string },
-): Promise<string | null> {
-  try {
-    const place = { host: "127.0.0.1", port, connectMs: statementMs };
-    await using connection = await Connection.connect({ ...account, ...place });
-    const sql = "SELECT @@GLOBAL.server_uuid AS uuid";
-    const [row] = await connection.query(sql, { deadlineMs: statementMs });
-    return String(row?.["uuid"]);
-  } catch {
-    // No follower counts as one yet.
-    return null;
+async function routesReads({ lab, write, read }: Stage): Promise<void> {
+  const primary = await primaryOf(lab);
+  const replicas = lab.nodes.filter((node) => node !== primary);
+  await reaches(write, [await serverIdOf(primary)]);
+  await reaches(read, await Promise.all(replicas.map(serverIdOf)));
+  await answers(primary, "/reader", 503);
+  // The lock blocks the appliers, so the replicas lag while their threads run.
+  const locks = await Promise.all(replicas.map((node) => node.root(limit.deadlineMs)));
+  for (const lock of locks) await lock.query(`LOCK TABLES ${tableName} READ`, limit);
+  await using writer = await connect(write);
+  await writer.query(`INSERT INTO ${tableName} VALUES (1)`, limit);
+  await reaches(read, [await serverIdOf(primary)]);
+  await answers(primary, "/reader?max-lag=2", 200);
+  for (const node of replicas) {
+    await answers(node, "/reader?max-lag=2", 503);
+    await answers(node, "/replica?max-lag=600", 200);
   }
+  await Promise.all(locks.map((lock) => lock.close()));
+  await reaches(read, await Promise.all(replicas.map(serverIdOf)));
+}
+
+async function drains({ lab, write }: Stage): Promise<void> {
+  const old = await primaryOf(lab);
+  const oldId = await serverIdOf(old);
+  await using admin = await old.root(limit.deadlineMs);
+  await admin.query(`CREATE USER exporter IDENTIFIED BY '${write.password}'`, limit);
+  await using exporter = await connect({ ...write, user: "exporter" });
+  await using locker = await connect(write);
+  await locker.query("DO GET_LOCK('job', 0)", limit);
+  await using running = await connect(write);
+  await running.query("BEGIN", limit);
+  await running.query(`INSERT INTO ${tableName} VALUES (2)`, limit);
+
+  const switched = switchOver(old);
+  await answers(old, "/primary?drain", 503);
+  assert.equal(await statusOf(old, "/primary"), 200, "the server is still writable");
+  // HAProxy has been told once the agent looks for open transactions.
+  await poll(patienceMs, async () => {
+    const sql = "SELECT 1 FROM performance_schema.events_statements_history " +
+      "WHERE SQL_TEXT LIKE 'SELECT t.PROCESSLIST_ID AS Id%events_transactions_current%'";
+    return (await admin.query(sql, limit)).length > 0 || null;
+  });
+  const connecting = connect(write);
+  await running.query("COMMIT", limit);
+  await using waited = await connecting;
+  await waited.query(`INSERT INTO ${tableName} VALUES (3)`, limit);
+  assert.notEqual(await serverBehind(waited), oldId);
+  await switched;
+
+  assert.equal(await statusOf(old, "/primary"), 503);
+  assert.equal(await serverBehind(exporter), oldId);
+  await assert.rejects(serverBehind(locker));
+  await assert.rejects(serverBehind(running));
+  const [lock] = await admin.query("SELECT IS_FREE_LOCK('job') AS free", limit);
+  assert.equal(Number(lock?.["free"]), 1);
+}
+
+async function restartsAgents({ lab, write, read }: Stage): Promise<void> {
+  const primary = await primaryOf(lab);
+  const replicas = lab.nodes.filter((node) => node !== primary);
+  await reaches(read, await Promise.all(replicas.map(serverIdOf)));
+  await using writer = await connect(write);
+  await using reader = await connect(read);
+  const readerId = await serverBehind(reader);
+  const ids = await Promise.all(replicas.map(serverIdOf));
+  outputOf(await primary.xenon(["cluster", "pause", "--for", "10m"], patienceMs));
+  for (const node of [replicas[ids.indexOf(readerId)] as HostNode, primary]) {
+    node.signalAgent("SIGTERM");
+    assert.ok(await node.agentGone());
+    await node.startAgent();
+    assert.equal(await primaryOf(lab), primary);
+  }
+  await writer.query(`INSERT INTO ${tableName} VALUES (4)`, limit);
+  assert.equal(await serverBehind(reader), readerId);
+  outputOf(await primary.xenon(["cluster", "resume"], patienceMs));
+}
+
+async function survivesCrash({ lab, write }: Stage): Promise<void> {
+  const old = await primaryOf(lab);
+  const load = mysql2Load(write);
+  try {
+    await written(load);
+    await old.signalServer("SIGKILL");
+    await lab.leader(patienceMs, old);
+    await written(load);
+  } finally {
+    await load[Symbol.asyncDispose]();
+  }
+  await ambiguousCommits(await lab.leader(patienceMs, old), load.results);
+}
+
+async function statusOf(node: HostNode, path: string): Promise<number> {
+  const signal = AbortSignal.timeout(limit.deadlineMs);
+  return (await fetch(`http://${node.id}${path}`, { method: "HEAD", signal })).status;
+}
+
+async function answers(node: HostNode, path: string, status: number): Promise<void> {
+  const found = await poll(patienceMs, async () => await statusOf(node, path) === status || null);
+  assert.ok(found, `${node.id}${path} does not answer ${status}`);
 }

@@ -20,6 +20,10 @@ export interface HostsLabOptions {
   readonly ownDisks?: boolean;
   /** False: only the servers are started. */
   readonly formed?: boolean;
+  /** False: the agents manage no virtual IP. */
+  readonly vip?: boolean;
+  /** The main module of the agents, to run another version. */
+  readonly agentModule?: string;
 }
 
 export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
@@ -45,7 +49,8 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       const shared = { folder: folder.path, mysqld, serverLines, rootPassword: secrets.root };
       const own = { host, number: index + 1, disk: disks[index] ?? null };
       const more = moreConfig?.(host, folder.path) ?? "";
-      return new HostNode({ ...shared, ...own, address: this.address, moreConfig: more });
+      const address = parts.vip === false ? "" : this.address;
+      return new HostNode({ ...shared, ...own, address, moreConfig: more });
     });
   }
 
@@ -66,6 +71,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
     }
     const folder = new TemporaryFolder();
     const lab = new HostsLab(network, { ...options, folder, mysqld, disks });
+    for (const node of lab.nodes) node.agentModule = options.agentModule ?? node.agentModule;
     try {
       await network.join();
       await lab.#startServers();

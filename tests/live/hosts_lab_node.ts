@@ -18,7 +18,7 @@ export interface HostNodeOptions {
   readonly folder: string;
   readonly mysqld: string;
   readonly rootPassword: string;
-  /** The virtual address. */
+  /** The virtual IP; empty for none. */
   readonly address: string;
   /** Where the server and the agent keep what must survive; the laboratory's folder without one. */
   readonly disk: HostDisk | null;
@@ -342,7 +342,7 @@ export class HostNode extends Member {
     });
     const timing = "[raft]\nheartbeat-timeout = 200\nelection-timeout = 1200\n";
     const vip = `[vip]\naddress = "${address}"\ninterface = "${hostInterface}"\nlease = 1000\n`;
-    const changed = text.replace("[raft]\n", timing) + vip + moreConfig;
+    const changed = text.replace("[raft]\n", timing) + (address === "" ? "" : vip) + moreConfig;
     Deno.writeTextFileSync(`${this.#base}.toml`, changed, { mode: 0o600 });
   }
 }

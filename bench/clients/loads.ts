@@ -1,0 +1,128 @@
+/**
+ * Applications that never retry: a mysql2 pool, HikariCP and sysbench. Each request inserts a unique
+ * number, alternately with autocommit and in a transaction of five statements.
+ */
+import { createPool, type Pool } from "mysql2/promise";
+import { type Account, tableName } from "../../lab/workload.ts";
+import { messageOf } from "../../lib/message_of.ts";
+
+export interface Target extends Account {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** What the application saw. */
+export class Results {
+  readonly succeeded: { readonly number: number; readonly at: number }[] = [];
+  readonly failed: { readonly number: number; readonly error: string }[] = [];
+
+  add(number: number, error: string | null): void {
+    if (error === null) this.succeeded.push({ number, at: performance.now() });
+    else this.failed.push({ number, error });
+  }
+
+  /** The longest time without a success, from `since` until the last success. */
+  longestStallMs(since: number): number {
+    const times = [since, ...this.succeeded.map(({ at }) => at).filter((at) => at > since)];
+    return times.reduce(
+      (longest, at, index) => Math.max(longest, at - (times[index - 1] ?? at)),
+      0,
+    );
+  }
+}
+
+export interface Load extends AsyncDisposable {
+  readonly results: Results;
+}
+
+/** Each load has its own range of numbers. */
+const numbersPerLoad = 10_000_000;
+let loadCount = 0;
+const directory = new URL(".", import.meta.url).pathname;
+const jars = ["HikariCP", "mariadb-java-client", "slf4j-api", "slf4j-nop"]
+  .map((name) => `/usr/share/java/${name}.jar`);
+
+/** A pool of 16 connections. By default it gets 50 requests a second. */
+export function mysql2Load(target: Target, everyMs = 20): Load {
+  const results = new Results();
+  const pool = createPool({ ...target, connectionLimit: 16, connectTimeout: 10_000 });
+  const running = new Set<Promise<unknown>>();
+  let next = ++loadCount * numbersPerLoad;
+  const timer = setInterval(() => {
+    const number = next++;
+    const done: Promise<unknown> = request(pool, number).then(() => null, messageOf)
+      .then((error) => results.add(number, error)).finally(() => running.delete(done));
+    running.add(done);
+  }, everyMs);
+  return {
+    results,
+    async [Symbol.asyncDispose]() {
+      clearInterval(timer);
+      await Promise.all(running);
+      await pool.end();
+    },
+  };
+}
+
+async function request(pool: Pool, number: number): Promise<void> {
+  const insert = `INSERT INTO ${tableName} VALUES (${number})`;
+  const read = `SELECT number FROM ${tableName} WHERE number = ${number}`;
+  const statements = number % 2 === 0 ? [insert] : ["BEGIN", read, insert, read, "COMMIT"];
+  const connection = await pool.getConnection();
+  try {
+    for (const sql of statements) await connection.query({ sql, timeout: 30_000 });
+    connection.release();
+  } catch (error) {
+    connection.destroy();
+    throw error;
+  }
+}
+
+/** A pool of 16 connections at 50 requests a second. */
+export function hikariLoad({ host, port, user, password }: Target): Load {
+  const first = String(++loadCount * numbersPerLoad);
+  const program = ["-XX:TieredStopAtLevel=1", "-cp", jars.join(":"), `${directory}PoolLoad.java`];
+  const args = [...program, `${host}:${port}`, tableName, first];
+  return spawnLoad("java", args, { LOAD_USER: user, LOAD_PASSWORD: password });
+}
+
+/** Eight connections at 200 requests a second. */
+export function sysbenchLoad({ host, port, user, password }: Target): Load {
+  const options = {
+    "mysql-host": host,
+    "mysql-port": port,
+    "mysql-user": user,
+    "mysql-db": tableName.replace(/\..*/, ""),
+    table: tableName,
+    first: ++loadCount * numbersPerLoad,
+    threads: 8,
+    rate: 200,
+    time: 0,
+    verbosity: 0,
+  };
+  const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
+  return spawnLoad("sysbench", [`${directory}load.lua`, ...flags, "run"], { MYSQL_PWD: password });
+}
+
+function spawnLoad(program: string, args: string[], env: Record<string, string>): Load {
+  const results = new Results();
+  const child = new Deno.Command(program, { args, env, stdin: "null", stdout: "piped" }).spawn();
+  const reading = (async () => {
+    let rest = "";
+    for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
+      const lines = (rest + text).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) {
+        const [, word, number, error = ""] = /^(ok|failed) (\d+) ?(.*)/.exec(line) ?? [];
+        if (word !== undefined) results.add(Number(number), word === "ok" ? null : error);
+      }
+    }
+  })();
+  return {
+    results,
+    async [Symbol.asyncDispose]() {
+      child.kill("SIGKILL");
+      await Promise.all([child.status, reading]);
+    },
+  };
+}

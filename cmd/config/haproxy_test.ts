@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import type { NodeAnswer } from "../../agent/cluster/gather.ts";
+import { decodeNodeStatus, type NodeStatus } from "../../agent/status/wire_status.ts";
+import { fakeStatus } from "../../tests/fakes/status.ts";
+import { printHaproxy } from "./haproxy.ts";
+
+const options = { write: "*:3306", read: "*:3307", lagSecondsMax: 5, user: "haproxy" };
+
+function answered(id: string, endpoint: string): NodeAnswer & { readonly status: NodeStatus } {
+  const decoded = decodeNodeStatus(fakeStatus(id, { endpoint }));
+  assert.ok(decoded.kind === "decoded");
+  return { kind: "answered", id, status: { ...decoded.status, cluster: "c", witness: "w:8801" } };
+}
+
+Deno.test("every member with a server is listed, also one that does not respond", () => {
+  const first = answered("[fd00::1]:8801", "[fd00::1]:3310");
+  const nodes = [
+    first,
+    answered("db2:8802", "db2:3306"),
+    { kind: "missing", id: "10.0.0.3:8801", because: "timeout" } as const,
+    answered("w:8801", "w:3306"),
+  ];
+  const { stdout, stderr } = printHaproxy({ nodes, view: first.status }, options);
+  assert.deepEqual(stdout.match(/server \S+ \S+ check port \d+/g)?.slice(0, 3), [
+    "server fd00_1_8801 [fd00::1]:3310 check port 8801",
+    "server db2_8802 db2:3306 check port 8802",
+    "server 10.0.0.3_8801 10.0.0.3:3310 check port 8801",
+  ]);
+  assert.doesNotMatch(stdout, /w:3306/);
+  assert.match(stderr, /10.0.0.3:8801 did not respond/);
+});
+
+Deno.test("no configuration is printed from bad input", () => {
+  const good = answered("db1:8801", "db1:3306");
+  const print = (nodes: NodeAnswer[], view = good.status, read = options.read) => () =>
+    printHaproxy({ nodes, view }, { ...options, read });
+  assert.throws(print([good], { ...good.status, cluster: null }), /not in a cluster/);
+  assert.throws(print([good], good.status, "127.0.0.1:3306"), /cannot share port 3306/);
+  assert.throws(print([answered("db2:8801", "db2:3306\nglobal")]), /as an address/);
+});

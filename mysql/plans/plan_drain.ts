@@ -1,0 +1,99 @@
+/**
+ * Decides which sessions a switchover waits for, and when each of them can be closed.
+ *
+ * MySQL cannot kill a session only if it is idle: a KILL may arrive during a commit, and the client
+ * then gets an error for a write that succeeded. Sessions are therefore closed only after
+ * super_read_only is confirmed, and only once they have sent the reply to their last write.
+ */
+import { isReplicationAccount } from "../accounts/replication_account.ts";
+import { isSystem, type Session } from "./plan_fence.ts";
+
+/** The accounts whose sessions stay open on a demoted server. */
+export interface KeptAccounts {
+  readonly agentUser: string;
+  readonly replicationUser: string;
+  /** The user names in `[clients] keep-users`. */
+  readonly users: readonly string[];
+  readonly agentConnectionIds: ReadonlySet<number>;
+}
+
+/** The temporary accounts of clones and login checks. */
+const temporaryAccount = /^xenon_(?:clone$|trial_)/;
+const localHost = /^(?:localhost|127\.0\.0\.1|::1)(?::\d+)?$/;
+
+/** Backups use the agent's account on its own host. From another host, that name is an application. */
+export function isApplication(session: Session, kept: KeptAccounts): boolean {
+  const { id, user, host, command } = session;
+  if (isSystem(session) || command.startsWith("Binlog Dump")) return false;
+  if (kept.agentConnectionIds.has(id) || kept.users.includes(user)) return false;
+  if (user === kept.agentUser && localHost.test(host)) return false;
+  return !temporaryAccount.test(user) && !isReplicationAccount(kept.replicationUser, user);
+}
+
+/**
+ * A busy server is never without a transaction, so a moment without one is awaited only this long
+ * after the transactions that were open at the start have ended.
+ */
+export const quietWaitMs = 250;
+
+export interface RunningSession extends Session {
+  /** The statement text; empty if there is none. */
+  readonly info: string;
+}
+
+/** A row of `drainSql.statements`. */
+export interface Statement {
+  readonly id: number;
+  readonly info: string;
+  /** The kind of stored program that it is part of, or empty. */
+  readonly program: string;
+}
+
+const leadingComments = /^(?:[\s(]|\/\*(?!!)[^]*?\*\/|(?:--\s|#)[^\n]*\n)*/;
+const readStatement = /^(?:SELECT|WITH|TABLE|SHOW|DO|EXPLAIN|CHECKSUM|HANDLER)\b/i;
+
+/**
+ * Whether a session that is still busy on the read-only server may owe its client the reply to a
+ * commit. A stored procedure can commit and then continue with a read, which is all that `info` shows.
+ */
+export function mayOweReply(session: RunningSession, statements: readonly Statement[]): boolean {
+  if (session.command !== "Query" && session.command !== "Execute") return false;
+  const own = statements.filter(({ id }) => id === session.id);
+  return !isRead(session.info) ||
+    own.some(({ info, program }) => program === "PROCEDURE" || (info !== "" && !isRead(info)));
+}
+
+function isRead(sql: string): boolean {
+  return readStatement.test(sql.replace(leadingComments, ""));
+}
+
+const sessionColumns = "t.PROCESSLIST_ID AS Id, t.PROCESSLIST_USER AS User, " +
+  "t.PROCESSLIST_HOST AS Host, t.PROCESSLIST_COMMAND AS Command";
+
+export const drainSql = {
+  /** Returns a row if performance_schema records transactions, which 5.7 does not by default. */
+  recordsTransactions: "SELECT 1 FROM performance_schema.setup_consumers c " +
+    "JOIN performance_schema.setup_instruments i ON i.NAME = 'transaction' AND i.ENABLED = 'YES' " +
+    "WHERE c.NAME = 'events_transactions_current' AND c.ENABLED = 'YES'",
+  /** The sessions in a statement or a transaction. */
+  busy: `SELECT ${sessionColumns}, x.EVENT_ID AS trx FROM performance_schema.threads t ` +
+    "LEFT JOIN performance_schema.events_transactions_current x " +
+    "ON x.THREAD_ID = t.THREAD_ID AND x.STATE = 'ACTIVE' " +
+    "WHERE t.PROCESSLIST_ID IS NOT NULL AND t.TYPE = 'FOREGROUND' " +
+    "AND t.NAME NOT LIKE 'thread/sql/slave%' AND t.NAME NOT LIKE 'thread/sql/replica%' " +
+    "AND (t.PROCESSLIST_COMMAND <> 'Sleep' OR x.EVENT_ID IS NOT NULL)",
+  /** The same from InnoDB, which refreshes its list only after 100 ms without a reader. */
+  busyInInnodb: "SELECT p.ID AS Id, p.USER AS User, p.HOST AS Host, p.COMMAND AS Command, " +
+    "x.trx_id AS trx FROM information_schema.PROCESSLIST p " +
+    "LEFT JOIN information_schema.INNODB_TRX x ON x.trx_mysql_thread_id = p.ID " +
+    "WHERE p.COMMAND <> 'Sleep' OR x.trx_id IS NOT NULL",
+  /** Unlike the process list, this has the statement that the client sent, such as a CALL. */
+  statements: "SELECT t.PROCESSLIST_ID AS Id, s.SQL_TEXT AS Info, s.OBJECT_TYPE AS program " +
+    "FROM performance_schema.threads t JOIN performance_schema.events_statements_current s " +
+    "ON s.THREAD_ID = t.THREAD_ID WHERE s.END_EVENT_ID IS NULL AND t.PROCESSLIST_ID IS NOT NULL",
+  /** The sessions that got a read-only error for one of their last statements. */
+  rejectedWriters: `SELECT DISTINCT ${sessionColumns} FROM performance_schema.threads t ` +
+    "JOIN performance_schema.events_statements_history s ON s.THREAD_ID = t.THREAD_ID " +
+    "WHERE s.MYSQL_ERRNO = 1290 AND s.MESSAGE_TEXT LIKE '%read-only%' " +
+    "AND t.PROCESSLIST_ID IS NOT NULL",
+} as const;

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { isApplication, mayOweReply } from "./plan_drain.ts";
+
+const session = { id: 7, user: "app", host: "10.0.0.9:4711", command: "Query", info: "" };
+
+Deno.test("only xenon's own sessions, binary log readers and listed users are kept", () => {
+  const kept = {
+    agentUser: "root",
+    replicationUser: "repl",
+    users: ["exporter"],
+    agentConnectionIds: new Set([1]),
+  };
+  const closed = [{}, { user: "root" }, { host: "localhost" }, { user: "replay" }];
+  for (const one of closed) assert.ok(isApplication({ ...session, ...one }, kept));
+  const spared = [
+    { id: 1 },
+    { user: "root", host: "localhost" },
+    { user: "root", host: "127.0.0.1:4711" },
+    { user: "exporter" },
+    { user: "repl_0123456789" },
+    { user: "xenon_clone" },
+    { command: "Binlog Dump GTID" },
+    { user: "system user", host: "" },
+  ];
+  for (const one of spared) {
+    assert.ok(!isApplication({ ...session, ...one }, kept), JSON.stringify(one));
+  }
+});
+
+Deno.test("a busy session is killed only if it is certain to be reading", () => {
+  const owes = (info: string, sent = info, program = "") =>
+    mayOweReply({ ...session, info }, [{ id: 7, info: sent, program }]);
+  for (const info of ["select 1", "/* a */ -- b\n(SELECT 1) UNION (SELECT 2)", "SHOW TABLES"]) {
+    assert.ok(!owes(info), info);
+  }
+  for (const info of ["", "COMMIT", "/* SELECT */ INSERT INTO t VALUES (1)", "CALL p()"]) {
+    assert.ok(owes(info), info);
+  }
+  assert.ok(owes("SELECT SLEEP(9)", "CALL p()"));
+  assert.ok(owes("SELECT SLEEP(9)", "", "PROCEDURE"));
+  assert.ok(!mayOweReply({ ...session, command: "Connect" }, []));
+});
