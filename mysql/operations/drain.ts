@@ -59,9 +59,14 @@ export async function awaitTransactions(parts: DrainParts, time: TimeLeft): Prom
  * process list read after that, if there is one, and the connection must accept batches. Returns null,
  * or the reason why a session was left open.
  */
-export async function closeSessions(parts: DrainParts, list: unknown, time: TimeLeft): Promise<string | null> {
+export async function closeSessions(
+  parts: DrainParts,
+  list: unknown,
+  time: TimeLeft,
+): Promise<string | null> {
   const grace = new TimeLeft(graceMs);
-  const read = () => parts.connection.query("SHOW FULL PROCESSLIST", { deadlineMs: parts.statementMs });
+  const read = () =>
+    parts.connection.query("SHOW FULL PROCESSLIST", { deadlineMs: parts.statementMs });
   let left = applications(parts, list ?? await read());
   while (true) {
     parts.check();
@@ -98,7 +103,11 @@ async function killReads(
   busy: readonly RunningSession[],
 ): Promise<readonly RunningSession[]> {
   const statements = (await optionalRows(parts, drainSql.statements)).map((row) => {
-    return { id: integer(row, "Id"), info: text(row, "Info", ""), program: text(row, "program", "") };
+    return {
+      id: integer(row, "Id"),
+      info: text(row, "Info", ""),
+      program: text(row, "program", ""),
+    };
   });
   await kill(parts, busy.filter((session) => !mayOweReply(session, statements)));
   return busy.filter((session) => mayOweReply(session, statements));

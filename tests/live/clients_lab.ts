@@ -71,7 +71,11 @@ export async function switchOver(primary: HostNode): Promise<void> {
 }
 
 /** Switches over under four times the benchmark's load, so that commits are in progress. */
-export async function switchesUnderLoad(lab: HostsLab, target: Target, count: number): Promise<void> {
+export async function switchesUnderLoad(
+  lab: HostsLab,
+  target: Target,
+  count: number,
+): Promise<void> {
   const load = mysql2Load(target, 5);
   try {
     for (let done = 0; done < count; done++) {

@@ -31,7 +31,8 @@ await testWithHosts("applications connect through the virtual IP", async (test) 
   await test.step("a transaction finishes and a new connection waits", () => drains(lab));
   await test.step("idle transactions and long reads are closed", () => closesTheRest(lab));
   await test.step("a procedure that has committed gets its reply", () => sparesProcedure(lab));
-  await test.step("no committed write gets an error", () => switchesUnderLoad(lab, targetOf(lab), 3));
+  await test.step("no committed write gets an error", () =>
+    switchesUnderLoad(lab, targetOf(lab), 3));
   await test.step("a failover closes the sessions of a running mysqld", () => failsOver(lab));
   await test.step("HAProxy closes the sessions of a dead host", () => losesHost(lab));
 }, whyMissing("haproxy"));
