@@ -84,7 +84,7 @@ async function holdUp(test: Deno.TestContext, [a, b]: Pair, held: Holding): Prom
     await assert.rejects(client.query("SELECT 1", quick), "its session is gone");
     await write(b, `REPLACE INTO lab.t (a, b) VALUES (9, ${term})`);
     // Switch back to the first node, without any locks.
-    assert.doesNotMatch((await lead([a, b])).join(), /ended/);
+    assert.doesNotMatch((await lead([a, b])).join(), /killed/);
   });
 }
 
@@ -95,7 +95,7 @@ async function workLong(test: Deno.TestContext, [a, b]: Pair): Promise<void> {
     await write(a, "INSERT INTO lab.slow SELECT SLEEP(4)");
     const said = await lead([b, a]);
     assert.ok(said.filter((one) => one.startsWith("wait until")).length > 1, said.join("; "));
-    assert.doesNotMatch(said.join(), /ended/);
+    assert.doesNotMatch(said.join(), /killed/);
     assert.equal((await client.query("SELECT 1 AS one", quick)).length, 1);
   });
 }

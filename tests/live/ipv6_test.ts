@@ -79,7 +79,10 @@ await testWithHosts("everything works on hosts without IPv4", async (test) => {
     assert.equal((await primary.status())?.mysql.endpoint, mysql);
     for (const words of [["doctor"], ["cluster", "status"]]) {
       const { stdoutTail } = await primary.xenon(words, patienceMs);
-      assert.doesNotMatch(stdoutTail, /::1\d:\d{4}\b|does not answer|cannot reach/);
+      assert.doesNotMatch(
+        stdoutTail,
+        /::1\d:\d{4}\b|no status|not respond|cannot (reach|call|log in)/,
+      );
     }
   });
   for (const method of ["clone", "xtrabackup"]) {

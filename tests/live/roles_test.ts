@@ -60,7 +60,7 @@ Deno.test("a disabled node neither votes nor acknowledges, and a leader hands ov
 
   const said = await done(first.xenon("raft", "disable"));
   assert.match(said, /^Disabled until "xenon raft enable"/);
-  assert.match(said, /n=3 stays/);
+  assert.match(said, /The cluster still has 3 voters/);
   const second = await leading(nodes.filter((node) => node !== first));
   await first.until((status) => status?.role === "IDLE" && !status.mysql.semiSync.replica);
   await second.until((status) => status?.margin.losses === 0 && status.quorum.n === 3);

@@ -152,7 +152,7 @@ function mysqlOf({ host }: HostNode): string {
   return `${host.address}:${mysqlPort}`;
 }
 
-/** The whole command, from its first word to "completed OK!", and its step S9. */
+/** The whole command, until "completed OK!", and its copy step. */
 async function rebuild({ joiner, donor }: Hands): Promise<Timed> {
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, "--method=xtrabackup"];
   const result = await command(joiner, words);
