@@ -8,6 +8,7 @@ import { sslModes } from "../../mysql/client/transport.ts";
 import { parseSysvars, type Sysvars } from "../../mysql/sql/sysvars.ts";
 import { repository } from "../backup/repository_keys.ts";
 import { publish } from "../publish/publish_config.ts";
+import { clients } from "../clients/config.ts";
 import type { Key, KeySpec } from "./config_key.ts";
 import { tls } from "../tls/config_keys.ts";
 import { choice, count, flag, hook, key, ms, password, path, port, text } from "./config_key.ts";
@@ -257,6 +258,7 @@ export const sections = {
   replication,
   vip,
   publish,
+  clients,
   backup,
   repository,
   rpc,

@@ -75,6 +75,7 @@ export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stillMs"> {
   readonly mysqlEndpoint: string;
   readonly fenceMs: number;
   readonly requestMs: () => number;
+  readonly drainMs: () => number;
   readonly cooldownMs: () => number;
   readonly downtimeBudgetMs: () => number;
   readonly applierWorkers: number;

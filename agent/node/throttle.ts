@@ -7,7 +7,7 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isOperatorDelay, throttleMicros, throttleSteps } from "../../mysql/plans/plan_throttle.ts";
 import { acceptsWrites, type Leader, type State } from "../../raft/state.ts";
 import type { Clock, Database, Log } from "../ports.ts";
-import { openingMs } from "../status/downtime.ts";
+import { type Backlog, openingMs } from "../status/downtime.ts";
 
 export interface ThrottleOptions {
   readonly clock: Pick<Clock, "now">;
@@ -16,11 +16,14 @@ export interface ThrottleOptions {
   readonly state: () => State;
   /** 0 for no budget. */
   readonly budgetMs: () => number;
-  /** How long a failover would wait for replicas to catch up; null if there could be none. */
-  readonly catchUpMs: () => number | null;
+  /** What a failover would wait for; null if there could be none. */
+  readonly backlog: () => Pick<Backlog, "ms" | "left"> | null;
 }
 
-/** A switchover target's backlog up to this size does not throttle commits. */
+/**
+ * A backlog up to this size does not throttle commits. So many can be in transit on a replica that
+ * keeps up, and fewer commits would not shorten one large transaction.
+ */
 const unthrottledMax = 16;
 /** The effect of a step shows in the replicas' heartbeat replies only after about this time. */
 const raiseEveryMs = 350;
@@ -69,14 +72,15 @@ export class Throttle {
 
   /** Aims at half of the allowed catch-up time, because the feedback is late. */
   #updateStep(state: State): void {
-    const { clock, budgetMs, catchUpMs } = this.#options;
+    const { clock, budgetMs } = this.#options;
     const now = clock.now();
-    const catchUp = budgetMs() > 0 && acceptsWrites(state) && !state.paused ? catchUpMs() : null;
-    if (catchUp === null) {
+    const applies = budgetMs() > 0 && acceptsWrites(state) && !state.paused;
+    const backlog = applies ? this.#options.backlog() : null;
+    if (backlog === null) {
       this.#step = 0;
       return;
     }
-    const share = catchUp / (budgetMs() - openingMs);
+    const share = backlog.left <= unthrottledMax ? 0 : backlog.ms / (budgetMs() - openingMs);
     if (share > 0.25) this.#calmSince = now;
     if (share > 0.5 && now - this.#raisedAt >= raiseEveryMs) {
       this.#step = Math.min(this.#step + (share > 1 ? 2 : 1), throttleSteps.length - 1);

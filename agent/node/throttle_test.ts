@@ -11,6 +11,7 @@ class Primary {
   micros = 0;
   budgetMs = 0;
   catchUpMs: number | null = 0;
+  left = 100;
   role = "leader";
   paused = false;
   handover: { readonly candidate: string } | null = null;
@@ -26,7 +27,7 @@ class Primary {
       return state as unknown as State;
     },
     budgetMs: () => this.budgetMs,
-    catchUpMs: () => this.catchUpMs,
+    backlog: () => this.catchUpMs === null ? null : { ms: this.catchUpMs, left: this.left },
   });
 
   get facts() {
@@ -59,7 +60,8 @@ Deno.test("commits are throttled from when the successor lags until the switchov
 Deno.test("the delay for the budget is bounded, and ends after the backlog", async () => {
   const primary = new Primary();
   assert.equal(await primary.poll({ budgetMs: 500, catchUpMs: 100 }, 50), 0);
-  assert.equal(await primary.poll({ catchUpMs: 3_600_000 }, 50), throttleMicros);
+  assert.equal(await primary.poll({ catchUpMs: 3_600_000, left: 16 }, 50), 0);
+  assert.equal(await primary.poll({ left: 17 }, 50), throttleMicros);
   assert.match(primary.throttle.note(primary.facts) ?? "", /delayed by 50.0 ms .* 500 ms/);
   assert.equal(await primary.poll({ catchUpMs: 0 }, 60), 0);
   assert.equal(primary.throttle.note(primary.facts), null);

@@ -159,6 +159,7 @@ function nodeSettings({ config, version, traits }: Parts, backups: BackupService
     purge: () => ({ ...purgeSettings(config), archiveHold: backups.purgeHold() }),
     hungMs: () => config.mysql.hungMs,
     stillMs: () => config.mysql.stillMs,
+    drainMs: () => config.clients.drainMs,
     cooldownMs: () => config.raft.cooldownMs,
     downtimeBudgetMs: () => config.raft.downtimeBudgetMs,
     applierWorkers: config.mysql.applierWorkers,

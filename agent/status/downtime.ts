@@ -82,12 +82,12 @@ export class DowntimeEstimator {
   #applying(id: NodeId, state: Leader): Backlog {
     const left = state.replies[id]?.unapplied ?? 0;
     const ms = this.#paces.get(id)?.applyingMs() ?? 0;
-    return { ms, what: `${id} has ${left} received transactions to apply` };
+    return { ms, left, what: `${id} has ${left} received transactions to apply` };
   }
 
   #handing(id: NodeId, state: Leader): Backlog {
-    const { ms, what } = this.#applying(id, state);
-    return { ms, what: `${what} before it can pass on transactions that only it may have` };
+    const { ms, left, what } = this.#applying(id, state);
+    return { ms, left, what: `${what} before it can pass on transactions that only it may have` };
   }
 
   #receiving(id: NodeId): Backlog {
@@ -99,18 +99,21 @@ export class DowntimeEstimator {
     );
     return {
       ms: rate?.receivingMs(left) ?? 0,
+      left,
       what: `${id} has ${left} transactions to receive`,
     };
   }
 }
 
 /** The backlog of one server. */
-interface Backlog {
+export interface Backlog {
   readonly ms: number;
+  /** The number of transactions. */
+  readonly left: number;
   readonly what: string;
 }
 
-const idle: Backlog = { ms: 0, what: "" };
+const idle: Backlog = { ms: 0, left: 0, what: "" };
 
 function byMs(left: Backlog, right: Backlog): number {
   return left.ms - right.ms;

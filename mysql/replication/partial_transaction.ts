@@ -52,7 +52,9 @@ export async function killPartialAppliers(
     }
   }
   const time = new TimeLeft(canTell || rows.length === 0 ? 0 : deadlineMs);
-  while (!time.over && (await connection.query(sql, { deadlineMs })).length > 0) await pause(pollMs);
+  while (!time.over && (await connection.query(sql, { deadlineMs })).length > 0) {
+    await pause(pollMs);
+  }
   return rows.length;
 }
 

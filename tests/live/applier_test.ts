@@ -120,7 +120,9 @@ async function throttle(lab: Lab) {
   const { leader, replicas } = await cast(lab);
   const locks = await Promise.all(replicas.map((node) => node.root(deadlineMs)));
   for (const lock of locks) await lock.query(`LOCK TABLES ${tableName} READ`, { deadlineMs });
-  await query(leader, `INSERT INTO ${tableName} VALUES (${nextRow++})`);
+  for (let row = 0; row < 20; row++) {
+    await query(leader, `INSERT INTO ${tableName} VALUES (${nextRow++})`);
+  }
   await until("the throttle", async () => await delay(leader) > 0);
   const unlock = async () => void await Promise.all(locks.splice(0).map((lock) => lock.close()));
   return { leader, unlock, [Symbol.asyncDispose]: unlock };

@@ -45,7 +45,11 @@ await testWithSeries(name, { series: ["5.7"] }, async (_test, [mysqld]) => {
 
   const { version } = replica.sandbox;
   assert.equal(await killPartialAppliers(atReplica, { version, deadlineMs }), 1);
-  await run(atReplica, ["STOP SLAVE", "SET GLOBAL slave_max_allowed_packet = DEFAULT", "START SLAVE"]);
+  await run(atReplica, [
+    "STOP SLAVE",
+    "SET GLOBAL slave_max_allowed_packet = DEFAULT",
+    "START SLAVE",
+  ]);
   await assertSameData([source.sandbox, replica.sandbox]);
 });
 
