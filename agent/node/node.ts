@@ -194,7 +194,11 @@ export class Node {
     if (polled?.kind !== "seen") return;
     await database.brake(0, polled.facts);
     await this.#parts.applier.restore(polled.facts).catch((error) => {
-      log.write("warning", `The applier keeps its size until MySQL restarts: ${messageOf(error)}`, {});
+      log.write(
+        "warning",
+        `The applier keeps its size until MySQL restarts: ${messageOf(error)}`,
+        {},
+      );
     });
   }
 
