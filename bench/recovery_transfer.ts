@@ -97,7 +97,7 @@ async function transfer(root: string, direction: Direction): Promise<void> {
       path: `${root}/backup`,
       name,
       history: 1,
-      progress: () => {},
+      onPart: () => {},
     });
   } else await downloadBackup(repository, { name, into: `${root}/out`, onPart: () => {} });
   const kilobytes = Number(/VmHWM:\s*(\d+)/.exec(Deno.readTextFileSync("/proc/self/status"))?.[1]);

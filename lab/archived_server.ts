@@ -126,7 +126,7 @@ export class ArchivedServer implements AsyncDisposable {
     await Deno.writeTextFile(`${path}/manifest.json`, encodeManifest(manifest));
     ArchivedServer.#lastBackupAt = Math.max(Date.now(), ArchivedServer.#lastBackupAt + 1_000);
     const name = backupName(new Date(ArchivedServer.#lastBackupAt));
-    await uploadBackup(repository, { path, name, history, progress: () => {} });
+    await uploadBackup(repository, { path, name, history, onPart: () => {} });
     await Deno.remove(path, { recursive: true });
     await this.#start();
     return name;

@@ -28,6 +28,8 @@ export interface LeaderArchiveOptions {
   readonly inherited: { readonly overview: Overview | null; readonly lagSeconds: number };
 }
 
+const restartHint =
+  ". To start an empty repository there, delete repository-location in meta-datadir";
 const refreshEveryMs = 60_000;
 const maintainEveryMs = 3_600_000;
 /** One round may upload a transaction of several gigabytes. */
@@ -104,7 +106,8 @@ export class LeaderArchive implements AsyncDisposable {
       this.#maintainIfDue(overview);
       return behind;
     } catch (error) {
-      this.error = messageOf(error);
+      const vanished = error instanceof Error && error.name === "NoRepository";
+      this.error = messageOf(error) + (vanished ? restartHint : "");
       return false;
     }
   }
@@ -112,6 +115,10 @@ export class LeaderArchive implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#abort.abort(new Error("This node no longer leads"));
     await Promise.all([this.#worker?.[Symbol.asyncDispose](), this.#maintaining]);
+  }
+
+  #maintainSoon(): void {
+    this.#maintainAt = Math.min(this.#maintainAt, performance.now() + refreshEveryMs);
   }
 
   #usableWorker(): WorkerProcess {
@@ -133,13 +140,15 @@ export class LeaderArchive implements AsyncDisposable {
       silenceMs: maintainSilenceMs,
     })
       .then(({ damage, expired }) => {
+        // The archiver may replace lost binary logs, and the next run then removes the damaged segments.
+        if (damage.names.some((name) => !this.#damage.names.includes(name))) this.#maintainSoon();
         this.#damage = damage;
         this.#changes.made++;
         if (expired.length > 0) {
           log.write("info", `Deleted expired backups: ${expired.join(", ")}`, {});
         }
       }, (error) => {
-        this.#maintainAt = Math.min(this.#maintainAt, performance.now() + refreshEveryMs);
+        this.#maintainSoon();
         if (!signal.aborted) {
           log.write("warning", `Cannot apply the backup retention: ${messageOf(error)}`, {});
         }

@@ -78,6 +78,7 @@ export class BackupService implements AsyncDisposable {
   /** What the leader reported last, and when. */
   #copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
   #access = { key: "", nextAt: 0, error: null as string | null };
+  #unconfigured = { nextAt: 0, error: null as string | null };
   #filled: GtidSet = emptySet;
   #seenLocation: string | null = null;
 
@@ -128,7 +129,7 @@ export class BackupService implements AsyncDisposable {
       error: archive.error,
       ...scheduler.status(archive.overview),
     };
-    return { repository, committed: position.committed, accessError: null };
+    return { repository, committed: position.committed, accessError: this.#unconfigured.error };
   }
 
   /** For the node's status; null without a repository. */
@@ -230,7 +231,7 @@ export class BackupService implements AsyncDisposable {
       if (this.#options.position() === null) return this.#resign();
       this.#report();
       if (archive.current !== null) await scheduler.round(archive.current);
-      return;
+      return await this.#findUnconfigured();
     }
     const overview = this.#copied?.status.overview ?? null;
     if (overview === null) return;
@@ -331,6 +332,33 @@ export class BackupService implements AsyncDisposable {
       error,
       nextAt: clock.now() + (error === null ? probeEveryMs : probeAgainMs),
     };
+  }
+
+  /** A member without [repository] cannot report that itself. */
+  async #findUnconfigured(): Promise<void> {
+    const { clock, members, peers } = this.#options;
+    if (clock.now() < this.#unconfigured.nextAt) return;
+    this.#unconfigured.nextAt = clock.now() + probeAgainMs;
+    const servers = (await members()).filter(({ seen }) =>
+      seen !== null && seen.role !== "WITNESS"
+    );
+    const lacking = await Promise.all(servers.map(async ({ id }) => {
+      const answer = await callPeer(peers, id, {
+        method: "backup.status",
+        params: {},
+        deadlineMs: callMs,
+      });
+      return ("ok" in answer
+          ? answer.ok.repository === null
+          : answer.failed.name === "methodNotFound")
+        ? [id]
+        : [];
+    }));
+    const nodes = lacking.flat().join(", ");
+    this.#unconfigured.error = nodes === ""
+      ? null
+      : `archiving would stop after a failover to ${nodes}: ` +
+        "add the [repository] section there and run xenon config reload";
   }
 
   async #fill(settings: RepositorySettings, overview: Overview): Promise<void> {

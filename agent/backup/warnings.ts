@@ -38,7 +38,10 @@ export function backupWarnings(
   const { error, lagSeconds, overview, location } = repository;
   const limitSeconds = Math.round((archiveIntervalMs + lagToleranceMs) / 1_000);
   const found: readonly (readonly [BackupWarningName, string | false | null])[] = [
-    ["repository_unusable", error !== null && `binary logs are not being archived: ${error}`],
+    [
+      "repository_unusable",
+      error === null ? accessError : `binary logs are not being archived: ${error}`,
+    ],
     [
       "archive_lagging",
       (lagSeconds ?? 0) > limitSeconds &&

@@ -65,7 +65,7 @@ export const backupStatusSchema = v.object({
   repository: v.nullable(repositoryStatusSchema),
   /** The leader's committed GTID set; null on other nodes. */
   committed: v.nullable(v.string()),
-  /** Why this node cannot use the repository. */
+  /** Why this node cannot use the repository. The leader names the members that have none configured. */
   accessError: v.nullable(v.string()),
 });
 

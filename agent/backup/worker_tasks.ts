@@ -18,7 +18,7 @@ import type { JobParams } from "./wire_backup.ts";
 
 export type WorkerEvent =
   | { readonly say: string }
-  | { readonly step: string; readonly bytesDone: number; readonly bytesTotal: number };
+  | { readonly step: string; readonly bytesDone: number; readonly bytesTotal: number | null };
 
 interface DrillTask extends JobParams {
   readonly node: string;
@@ -90,9 +90,11 @@ export class WorkerTasks {
 
   /** Returns the stored bytes, or null if another member has stored this backup. */
   async upload(task: JobParams & { readonly path: string }): Promise<number | null> {
+    let bytesDone = 0;
     const record = await uploadBackup(await this.#open(task.repository, true), {
       ...task,
-      progress: (bytesDone, bytesTotal) => this.#emit({ step: "upload", bytesDone, bytesTotal }),
+      onPart: (bytes) =>
+        this.#emit({ step: "upload", bytesDone: bytesDone += bytes, bytesTotal: null }),
     });
     return record?.parts.reduce((sum, { bytes }) => sum + bytes, 0) ?? null;
   }

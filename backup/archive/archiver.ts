@@ -116,6 +116,7 @@ export class Archiver {
   }
 
   async #refresh(): Promise<Catalog> {
+    await this.#repository.assertPresent();
     const catalog = this.#catalog = await this.#reader.read();
     if (!catalog.segments.some(({ name }) => name === this.#open?.name)) this.#open = null;
     return catalog;

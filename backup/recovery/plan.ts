@@ -16,6 +16,7 @@ import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
 import { statementsOf, summarize } from "../archive/statements.ts";
 import {
   type Backup,
+  beginningOf,
   type Catalog,
   chainFrom,
   type Lineage,
@@ -27,7 +28,7 @@ import {
   withDamage,
 } from "../repository/catalog.ts";
 import { directoryOf, findDamage, readCatalog } from "../repository/catalog_reader.ts";
-import { DamagedObject, type History } from "../repository/records.ts";
+import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { formatTime, type Target } from "./target.ts";
 
@@ -72,7 +73,7 @@ export async function planRestore(
   const explain = (problem: string) => refusal(problem, lineage, damage.objects);
   if (lineage.backups.length === 0) throw explain(`history ${history.number} has no usable backup`);
   const { target } = request;
-  if (target.kind === "latest" && fixed === null && catalog.unreadable.some(isDataRecord)) {
+  if (target.kind === "latest" && fixed === null && mayBeIncomplete(catalog, history)) {
     throw explain("the newest transaction is unknown because a catalog record is damaged");
   }
   const gtids = fixed ?? await resolve(repository, lineage, target);
@@ -93,8 +94,11 @@ export async function planRestore(
   };
 }
 
-function isDataRecord(key: string): boolean {
-  return !key.startsWith("catalog/drills/");
+/** True if the history's last segment may be one whose record is unreadable. Keys sort by position. */
+function mayBeIncomplete({ unreadable, segments }: Catalog, { number }: History): boolean {
+  const prefix = keys.segment({ history: number, name: "" }).replace(/\.json$/, "");
+  const readable = segments.filter(({ history }) => history === number).map(keys.segment);
+  return unreadable.some((key) => key.startsWith(prefix) && readable.every((other) => other < key));
 }
 
 function refusal(problem: string, lineage: Lineage, missing: readonly string[]): Error {
@@ -135,7 +139,7 @@ function historyFor(catalog: Catalog, { target, history: number }: PlanRequest):
     );
   }
   let history = newest;
-  while (target.kind === "time" && target.at < history.createdAt) {
+  while (target.kind === "time" && target.at < beginningOf(history, catalog.segments)) {
     const parent = parentOf(catalog, history);
     if (parent === undefined) break;
     history = parent;

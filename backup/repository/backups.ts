@@ -3,33 +3,34 @@ import { dataName, decodeManifest, manifestName } from "../local/manifest.ts";
 import { removeDirectory } from "./expire.ts";
 import { type BackupRecord, backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
-import { type Chunks, throughProgram } from "./streams.ts";
 
 export interface Upload {
   /** A backup that `takeBackup` has verified. */
   readonly path: string;
   readonly name: string;
   readonly history: number;
-  readonly progress: (bytesDone: number, bytesTotal: number) => void;
+  readonly onPart: (storedBytes: number) => void;
 }
 
 /** Null if the repository already has a backup of this name, which makes a scheduled backup unique. */
 export async function uploadBackup(
   repository: Repository,
-  { path, name, history, progress }: Upload,
+  { path, name, history, onPart }: Upload,
 ): Promise<BackupRecord | null> {
   const manifest = decodeManifest(await Deno.readTextFile(`${path}/${manifestName}`));
   const directory = `${name}.${crypto.randomUUID().slice(0, 8)}`;
   const discard = () => removeDirectory(repository, keys.backupDirectory({ directory }));
-  async function* tar(): Chunks {
-    let bytesDone = 0;
-    const command = ["tar", "--create", "--blocking-factor=128", "--file=-", "--directory", path];
-    for await (const chunk of throughProgram([...command, manifestName, dataName])) {
-      progress(Math.min(manifest.bytes, bytesDone += chunk.length), manifest.bytes);
-      yield chunk;
-    }
-  }
-  const parts = await repository.upload(keys.backupData({ directory }), tar()).catch(
+  const tar = [
+    "tar",
+    "--create",
+    "--blocking-factor=128",
+    "--file=-",
+    "--directory",
+    path,
+    manifestName,
+    dataName,
+  ];
+  const parts = await repository.uploadOutput(keys.backupData({ directory }), tar, onPart).catch(
     async (error) => {
       // This frees a full repository at once. If it fails too, retention removes the parts later.
       await discard().catch(() => {});
@@ -55,7 +56,6 @@ export async function downloadBackup(
   },
 ): Promise<void> {
   const backup = await repository.require(backupSchema, keys.backup(name));
-  const tar = repository.download(keys.backupData(backup), backup.parts, onPart);
   const command = [
     "tar",
     "--extract",
@@ -63,5 +63,6 @@ export async function downloadBackup(
     "--blocking-factor=128",
     "--read-full-records",
   ];
-  await Array.fromAsync(throughProgram([...command, "--file=-", "--directory", into], tar));
+  const data = { name: keys.backupData(backup), parts: backup.parts };
+  await repository.downloadInto([...command, "--file=-", "--directory", into], data, onPart);
 }

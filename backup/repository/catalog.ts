@@ -171,7 +171,7 @@ export function rangesOf({ history, backups, segments }: Lineage): readonly Rang
   const ranges: Range[] = [];
   for (const backup of backups) {
     const inherited = backup.history !== history.number;
-    const from = inherited ? history.createdAt : backup.takenAt;
+    const from = inherited ? beginningOf(history, segments) : backup.takenAt;
     const previous = ranges.at(-1);
     if (previous !== undefined && contains(previous.gtids, backup.gtids)) {
       ranges[ranges.length - 1] = { ...previous, to: Math.max(previous.to, from) };
@@ -184,6 +184,12 @@ export function rangesOf({ history, backups, segments }: Lineage): readonly Rang
     ranges.push({ history: history.number, from, to, gtids: chain.gtids });
   }
   return ranges;
+}
+
+/** The record of a history is written late if the repository was unreachable when the history began. */
+export function beginningOf(history: History, segments: readonly Segment[]): number {
+  return segments.filter((segment) => segment.history === history.number)
+    .reduce((first, { firstAt }) => Math.min(first, firstAt), history.createdAt);
 }
 
 export function intactOf(segments: readonly Segment[]): readonly Segment[] {

@@ -43,6 +43,7 @@ Deno.test("a new history builds on its parent only up to the fork", () => {
     name: "own",
     history: 2,
     gtids: parse(`${otherUuid}:1-4`),
+    firstAt: 19 * day,
     lastAt: 25 * day,
   });
   const all = catalog({
@@ -56,5 +57,5 @@ Deno.test("a new history builds on its parent only up to the fork", () => {
     formatLine(chainFrom(backups[0]!.gtids, segments).gtids),
     `${upTo(6)},${otherUuid}:1-4`,
   );
-  assert.deepEqual([ranges(all, 1), ranges(all, 2)], [["3-9"], ["20-25"]]);
+  assert.deepEqual([ranges(all, 1), ranges(all, 2)], [["3-9"], ["19-25"]]);
 });

@@ -3,12 +3,14 @@ import { type Catalog, type Damage, withDamage } from "./catalog.ts";
 import { directoryOf, findDamage, readCatalog, recordKeyOf } from "./catalog_reader.ts";
 import { keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
-import { expiredIn, type RetentionPolicy } from "./retention.ts";
+import { expiredIn, replacedIn, type RetentionPolicy } from "./retention.ts";
+import { markerKey } from "./store.ts";
 import { mapAhead } from "./streams.ts";
 
 const drillsKept = 50;
 /** An upload that has written nothing for this long was interrupted. */
 const abandonedMs = 86_400_000;
+const renewMs = 6 * 3_600_000;
 const requestsInFlight = 8;
 
 export interface Maintained {
@@ -25,7 +27,12 @@ export async function maintain(
   const damage = await findDamage(repository, listed);
   const catalog = withDamage(listed, damage);
   const history = catalog.histories.find(({ number }) => number === options.history);
-  const expired = history === undefined ? [] : expiredIn(catalog, { ...options, history });
+  const expired = [
+    ...new Set([
+      ...history === undefined ? [] : expiredIn(catalog, { ...options, history }),
+      ...replacedIn(catalog),
+    ]),
+  ];
   for (const item of expired) {
     // The record goes first, so that a half-deleted backup is not listed.
     await repository.store.remove(recordKeyOf(item));
@@ -36,11 +43,22 @@ export async function maintain(
   }
   // The data of an unreadable record would look abandoned.
   if (catalog.unreadable.length === 0) await removeAbandoned(repository, catalog, options.now);
+  await renew(repository, options.now);
   const gone = expired.some(({ damaged }) => damaged);
   return {
     damage: gone ? await findDamage(repository, await readCatalog(repository)) : damage,
     expired: expired.filter((item) => "directory" in item).map(({ name }) => name),
   };
+}
+
+/** Writes the oldest records again. A lifecycle rule would delete them first, and every restore needs them. */
+async function renew({ store }: Repository, now: number): Promise<void> {
+  const histories = await Array.fromAsync(store.list("catalog/histories/"));
+  if (histories.every(({ modifiedAt }) => now - modifiedAt < renewMs)) return;
+  for (const key of [markerKey, ...histories.map(({ key }) => key)]) {
+    const content = await store.get(key);
+    if (content !== null) await store.put(key, content);
+  }
 }
 
 export async function removeDirectory({ store }: Repository, directory: string): Promise<void> {

@@ -17,7 +17,16 @@ import {
 import { S3Store } from "./s3_store.ts";
 import { describeLocation, type RepositorySettings } from "./settings.ts";
 import { type Bytes, markerKey, type Store } from "./store.ts";
-import { type Chunks, compress, decompress, inParts, mapAhead, throughProgram } from "./streams.ts";
+import {
+  type Chunks,
+  type Command,
+  compress,
+  decompress,
+  inParts,
+  isInstalled,
+  mapAhead,
+  throughPrograms,
+} from "./streams.ts";
 
 export interface OpenOptions {
   /** Initialises a location that has no repository yet. */
@@ -67,11 +76,7 @@ export class Repository {
     const recipient = keyFile === null || options.catalogOnly ? null : await recipientOf(keyFile);
     let content = await store.get(markerKey);
     if (content === null && options.create) content = await create(store, recipient);
-    if (content === null) {
-      throw new NoRepository(
-        `${name} has no ${markerKey}: check the address, and that a shared directory is mounted`,
-      );
-    }
+    if (content === null) throw noRepository(name);
     const marker = decodeMarker(content, name);
     if (!options.catalogOnly && marker.recipient !== recipient) {
       throw new Error(
@@ -118,17 +123,60 @@ export class Repository {
   }
 
   /** Stores a stream. Concatenating the parts gives an ordinary zstd or age file. */
-  async upload(name: string, input: Chunks): Promise<Part[]> {
-    const { keyFile, bytesPerSecond } = this.#settings;
-    const compressed = compress(input);
-    const stored = keyFile === null
-      ? compressed
-      : throughProgram(["age", "--encrypt", "--identity", keyFile], compressed);
+  upload(name: string, input: Chunks): Promise<Part[]> {
+    return this.#putParts(name, throughPrograms(this.#age("--encrypt"), compress(input)));
+  }
+
+  /** Stores the output of a program. With the zstd program installed, only compressed data passes through xenon. */
+  async uploadOutput(
+    name: string,
+    command: Command,
+    onPart: (bytes: number) => void,
+  ): Promise<Part[]> {
+    const encrypt = this.#age("--encrypt");
+    const stored = await isInstalled("zstd")
+      ? throughPrograms([command, ["zstd", "--quiet"], ...encrypt])
+      : throughPrograms(encrypt, compress(throughPrograms([command])));
+    return await this.#putParts(name, stored, onPart);
+  }
+
+  /** The stream that `upload` stored. */
+  download(name: string, parts: readonly Part[]): Chunks {
+    return decompress(throughPrograms(this.#age("--decrypt"), this.#getParts(name, parts)));
+  }
+
+  /** Feeds stored data to a program. `onPart` receives the size of each part that was read. */
+  async downloadInto(
+    command: Command,
+    { name, parts }: { readonly name: string; readonly parts: readonly Part[] },
+    onPart: (bytes: number) => void,
+  ): Promise<void> {
+    const [stored, decrypt] = [this.#getParts(name, parts, onPart), this.#age("--decrypt")];
+    await Array.fromAsync(
+      await isInstalled("zstd")
+        ? throughPrograms([...decrypt, ["zstd", "--decompress"], command], stored)
+        : throughPrograms([command], decompress(throughPrograms(decrypt, stored))),
+    );
+  }
+
+  /** Throws if the repository was emptied or unmounted since it was opened. */
+  async assertPresent(): Promise<void> {
+    if (await this.store.get(markerKey) === null) throw noRepository(this.location);
+  }
+
+  #age(mode: "--encrypt" | "--decrypt"): readonly Command[] {
+    const { keyFile } = this.#settings;
+    return keyFile === null ? [] : [["age", mode, "--identity", keyFile]];
+  }
+
+  async #putParts(name: string, stored: Chunks, onPart?: (bytes: number) => void): Promise<Part[]> {
+    const { bytesPerSecond } = this.#settings;
     // With a bandwidth limit, a burst is at most one second of traffic.
     const size = Math.ceil(Math.min(partBytesMax, bytesPerSecond || Infinity));
     const put = async (content: Bytes, index: number, sha256: string) => {
       await this.#throttle(content.length);
       await this.store.put(this.partKey(name, index), content, { sha256 });
+      onPart?.(content.length);
     };
     let putFirst = () => Promise.resolve();
     const parts = await Array.fromAsync(
@@ -144,19 +192,12 @@ export class Repository {
     return parts;
   }
 
-  /** The stream that `upload` stored. `onPart` receives the size of each part that was read. */
-  download(name: string, parts: readonly Part[], onPart?: (bytes: number) => void): Chunks {
-    const stored = mapAhead(parts, partsInFlight, async (part, index) => {
+  #getParts(name: string, parts: readonly Part[], onPart?: (bytes: number) => void): Chunks {
+    return mapAhead(parts, partsInFlight, async (part, index) => {
       const content = await this.readPart(this.partKey(name, index), part);
       onPart?.(part.bytes);
       return content;
     });
-    const { keyFile } = this.#settings;
-    return decompress(
-      keyFile === null
-        ? stored
-        : throughProgram(["age", "--decrypt", "--identity", keyFile], stored),
-    );
   }
 
   async readPart(key: string, part: Part): Promise<Bytes> {
@@ -176,6 +217,12 @@ export class Repository {
     this.#nextTransferAt = startAt + 1_000 * bytes / bytesPerSecond;
     await pause(startAt - now);
   }
+}
+
+function noRepository(location: string): NoRepository {
+  return new NoRepository(
+    `${location} has no ${markerKey}: check the address, and that a shared directory is mounted`,
+  );
 }
 
 async function create(store: Store, recipient: string | null): Promise<Bytes | null> {
@@ -199,7 +246,7 @@ function decodeMarker(content: Bytes, location: string): Marker {
 }
 
 async function recipientOf(keyFile: string): Promise<string> {
-  const output = await Array.fromAsync(throughProgram(["age-keygen", "-y", keyFile])).catch(
+  const output = await Array.fromAsync(throughPrograms([["age-keygen", "-y", keyFile]])).catch(
     (error: Error) => {
       throw new Error(`Cannot use the key file ${keyFile}: ${error.message}`);
     },

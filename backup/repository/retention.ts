@@ -1,6 +1,13 @@
 /** Decides which backups and archived binary logs have expired. */
-import { contains } from "../../mysql/gtid.ts";
-import { type Backup, type Catalog, lineageOf, runsBeside, type Segment } from "./catalog.ts";
+import { contains, emptySet, union } from "../../mysql/gtid.ts";
+import {
+  type Backup,
+  type Catalog,
+  intactOf,
+  lineageOf,
+  runsBeside,
+  type Segment,
+} from "./catalog.ts";
 import type { History } from "./records.ts";
 
 /** A backup stays if either rule keeps it. 0 disables a rule, and with both disabled everything stays. */
@@ -64,4 +71,12 @@ export function expiredIn(
       own.has(history) && !needed.has(name) && name !== open
     ),
   ];
+}
+
+/** Damaged segments whose transactions have all been archived again. */
+export function replacedIn({ segments }: Catalog): readonly Segment[] {
+  return segments.filter(({ damaged, history, gtids }) => {
+    const others = damaged ? intactOf(segments).filter((one) => one.history === history) : [];
+    return damaged && contains(others.reduce((all, one) => union(all, one.gtids), emptySet), gtids);
+  });
 }

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { parse } from "../../mysql/gtid.ts";
 import { type Catalog, lineageOf, rangesOf } from "./catalog.ts";
 import { backup, catalog, day, history, otherUuid, segment, upTo } from "./fake_catalog.ts";
-import { expiredIn } from "./retention.ts";
+import { expiredIn, replacedIn } from "./retention.ts";
 
 function expired(
   all: Catalog,
@@ -76,4 +76,10 @@ Deno.test("every point of the last keep-days stays recoverable", () => {
       },
     ),
   );
+});
+
+Deno.test("a damaged segment is removed only once it is completely replaced", () => {
+  const damaged = [segment(2, 5, { damaged: true }), segment(6, 9, { damaged: true })];
+  const replaced = replacedIn(catalog({ segments: [...damaged, segment(2, 8)] }));
+  assert.deepEqual(replaced.map(({ name }) => name), ["s2-5"]);
 });

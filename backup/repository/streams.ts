@@ -26,8 +26,22 @@ async function* transform(stream: Transform, input: Chunks): Chunks {
   await fed;
 }
 
-/** The output of a program. Throws if the program or its input fails, and ends the program when abandoned. */
-export async function* throughProgram(command: readonly string[], input?: Chunks): Chunks {
+export type Command = readonly string[];
+
+export async function isInstalled(program: string): Promise<boolean> {
+  return await Array.fromAsync(throughPrograms([[program, "--version"]])).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** The output of a pipeline. Throws if a program or the input fails, and ends the programs when abandoned. */
+export async function* throughPrograms(commands: readonly Command[], input?: Chunks): Chunks {
+  const [first, second] = commands;
+  if (first === undefined) return yield* input ?? [];
+  const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`;
+  const script = commands.map((words) => words.map(quoted).join(" ")).join(" | ");
+  const command = second === undefined ? first : ["bash", "-o", "pipefail", "-c", script];
   const child = spawn(command, input !== undefined);
   const errors = new Response(child.stderr).text();
   const fed = input === undefined ? Promise.resolve() : feed(child, input);
@@ -44,7 +58,9 @@ export async function* throughProgram(command: readonly string[], input?: Chunks
   await fed;
   if ((await child.status).success) return;
   const [reason = ""] = (await errors).trim().split("\n");
-  throw new Error(`${command[0]} failed: ${reason || "it was terminated"}`);
+  throw new Error(
+    `${commands.map(([program]) => program).join(" | ")} failed: ${reason || "it was terminated"}`,
+  );
 }
 
 function spawn([program = "", ...args]: readonly string[], reads: boolean): Deno.ChildProcess {

@@ -12,6 +12,7 @@ import {
   type RestoreReporter,
   runRestore,
 } from "../../backup/recovery/run_restore.ts";
+import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
@@ -65,6 +66,8 @@ export async function runRestoreCommand(
     const state = await readState(`${directory}/${workName}`).catch(() => null);
     const next = state?.phase === "replaying"
       ? "repeat the command that started the restore to continue it"
+      : error instanceof DamagedObject
+      ? "choose an older backup with --backup NAME, or an earlier target"
       : "see xenon backup list and xenon restore --help";
     throw new CommandError(messageOf(signal.aborted ? signal.reason : error), { next });
   }

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { readCatalog } from "../../backup/repository/catalog_reader.ts";
+import { backupSchema, keys } from "../../backup/repository/records.ts";
+import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { skippable, whyMissing } from "../programs.ts";
@@ -62,14 +64,22 @@ Deno.test({
   },
 });
 
+/** The data lacks the record of its last GTID, which only the backup's manifest lists. */
+async function backUpLikeXtrabackup(server: ArchivedServer, repository: Repository): Promise<void> {
+  const key = keys.backup(await server.backUp(repository));
+  await server.sql(`SET gtid_next = '${crypto.randomUUID()}:1'`, "BEGIN", "COMMIT");
+  const record = await repository.require(backupSchema, key);
+  await repository.write(key, { ...record, method: "xtrabackup", gtids: await server.executed() });
+}
+
 async function restoreEveryKind(mysqld: string): Promise<void> {
   await using lab = new RecoveryLab(mysqld);
   const [server, repository] = await Promise.all([lab.server(), lab.repository()]);
   const { version } = server.sandbox;
   await server.sql(...createTable);
   await server.archive(repository);
-  await server.backUp(repository);
   const startedAt = Date.now();
+  await backUpLikeXtrabackup(server, repository);
   const tagged = [
     "SET gtid_next = 'AUTOMATIC:batch'",
     "UPDATE shop.orders SET note = 'tagged' LIMIT 1",

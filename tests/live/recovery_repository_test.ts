@@ -100,6 +100,10 @@ Deno.test({
     };
     const options = { ...unset, url: directory.path, bandwidthMegabytes: 0 };
     await exercise(t, options);
+    await t.step(
+      "backups work with and without the zstd program, in any combination",
+      () => withoutZstd(options),
+    );
     await t.step("a directory that is absent or was unmounted is not written to", async () => {
       const settings = settingsOf({ ...options, url: `${directory.path}/mount` });
       await assert.rejects(Repository.open(settings, { create: true }), /create or mount/);
@@ -142,3 +146,29 @@ Deno.test({
     );
   },
 });
+
+async function withoutZstd(options: RepositoryOptions): Promise<void> {
+  using directory = new TemporaryFolder();
+  const { path } = directory;
+  await shell(`cd ${path}; mkdir bin repository; ln -s $(command -v cat tee) bin`, "");
+  await Deno.writeFile(`${path}/it's in`, data);
+  const repository = await Repository.open(settingsOf({ ...options, url: `${path}/repository` }), {
+    create: true,
+  });
+  const usual = Deno.env.get("PATH") ?? "";
+  try {
+    for (const [writing, reading] of [[usual, `${path}/bin`], [`${path}/bin`, usual]] as const) {
+      Deno.env.set("PATH", writing);
+      const parts = await repository.uploadOutput("x/data", ["cat", `${path}/it's in`], () => {});
+      await assert.rejects(
+        repository.uploadOutput("x/none", ["cat", `${path}/none`], () => {}),
+        /cat.* failed/,
+      );
+      Deno.env.set("PATH", reading);
+      await repository.downloadInto(["tee", `${path}/out`], { name: "x/data", parts }, () => {});
+      assert.ok(data.equals(await Deno.readFile(`${path}/out`)));
+    }
+  } finally {
+    Deno.env.set("PATH", usual);
+  }
+}
