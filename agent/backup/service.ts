@@ -139,6 +139,7 @@ export class BackupService implements AsyncDisposable {
     const { overview, lagSeconds } = repository;
     const drill = overview?.lastDrill ?? null;
     return {
+      at: Date.now(),
       lagSeconds,
       lastBackupAt: overview?.backups.findLast(({ damaged }) => !damaged)?.takenAt ?? null,
       lastDrill: drill === null

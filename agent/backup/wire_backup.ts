@@ -73,6 +73,8 @@ export type BackupStatus = Readonly<v.InferOutput<typeof backupStatusSchema>>;
 
 /** The part that every node status carries. */
 export const repositorySummarySchema = v.object({
+  /** The time of this report, from which ages are computed. */
+  at: time,
   lagSeconds: v.nullable(v.number()),
   lastBackupAt: v.nullable(time),
   lastDrill: v.nullable(v.object({ endedAt: time, ok: v.boolean(), seconds: v.number() })),

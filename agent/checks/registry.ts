@@ -70,6 +70,7 @@ export const checks = {
   copy_way: ["warning", "A member cannot send data to another over ssh"],
   agent_older: ["note", "A member's agent is too old to check its host"],
   // Point-in-time recovery.
+  repository_state: ["note", "The last backup, the archive's lag and the last drill"],
   repository_unusable: ["warning", "A node cannot use the backup repository"],
   repository_damaged: ["warning", "Repository objects are missing"],
   archive_lagging: ["warning", "The binary log archive is behind"],

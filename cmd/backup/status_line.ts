@@ -1,14 +1,15 @@
-/** The line about point-in-time recovery below `xenon cluster status`. */
-import type { RepositorySummary } from "../../agent/backup/wire_backup.ts";
-import { formatTime } from "../../backup/recovery/target.ts";
+/** The line about point-in-time recovery in `xenon cluster status` and `xenon doctor`. */
+import type { NodeStatus } from "../../agent/status/wire_status.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
 
-export function repositoryLine({ lagSeconds, lastBackupAt, lastDrill }: RepositorySummary): string {
-  const time = (at: number) => formatTime(1_000 * Math.floor(at / 1_000));
-  const drill = lastDrill === null
-    ? "none"
-    : `${lastDrill.ok ? "passed" : "FAILED"} at ${time(lastDrill.endedAt)}`;
-  return `Last backup: ${lastBackupAt === null ? "none" : time(lastBackupAt)}; ` +
-    `archive lag: ${
-      lagSeconds === null ? "unknown" : `${lagSeconds} s`
-    }; last restore drill: ${drill}`;
+/** Empty without a repository. */
+export function repositoryLines(status: NodeStatus | null): readonly string[] {
+  if (status?.repository === undefined) return [];
+  const { at, lagSeconds, lastBackupAt, lastDrill } = status.repository;
+  const age = (time: number) => `${formatDuration(Math.max(0, at - time))} ago`;
+  const drill = lastDrill === null ? "none" : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
+  return [
+    `Last backup: ${lastBackupAt === null ? "none" : age(lastBackupAt)}; ` +
+    `archive lag: ${lagSeconds === null ? "unknown" : `${lagSeconds} s`}; last restore drill: ${drill}`,
+  ];
 }

@@ -1,6 +1,7 @@
 /** `cluster status` for narrow terminals: the verdict, then one line per node with any problem. */
 import { unhealthy } from "../../agent/cluster/conditions.ts";
 import type { Gathered, NodeAnswer, Unanswered } from "../../agent/cluster/gather.ts";
+import { repositoryLines } from "../backup/status_line.ts";
 import { readerLines } from "./node_json.ts";
 import { oneLine, sentenceOf } from "../../agent/cluster/text.ts";
 import { secondsBehind } from "./node_tables.ts";
@@ -18,8 +19,8 @@ const jobLabels: Readonly<Record<string, string>> = {
 };
 
 export function statusBrief(gathered: Gathered, columns: number): string {
-  const readers = gathered.nodes.flatMap(readerLines).flatMap((line) => wrap(line, columns));
-  return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...readers]
+  const below = [...gathered.nodes.flatMap(readerLines), ...repositoryLines(gathered.view)].flatMap((line) => wrap(line, columns));
+  return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...below]
     .map((line) => `${line}\n`).join("");
 }
 

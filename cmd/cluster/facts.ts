@@ -1,5 +1,5 @@
 /** Output of the read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
-import { repositoryLine } from "../backup/status_line.ts";
+import { repositoryLines } from "../backup/status_line.ts";
 import { statusBrief } from "./brief.ts";
 import type { Facts } from "../output/facts.ts";
 import { gather } from "../calls/gather.ts";
@@ -125,7 +125,7 @@ function summary({ nodes, view }: Gathered): string {
     ...view.cooldown ? [oneLine(view.cooldown.sentence)] : [],
     ...nodes.map((node) => `${node.id}: ${sentenceOf(node)}`),
     ...nodes.flatMap(readerLines),
-    ...view.repository ? [repositoryLine(view.repository)] : [],
+    ...repositoryLines(view),
   ]
     .map((line) => `${line}\n`).join("");
 }

@@ -4,6 +4,7 @@ import { compareCheckups, isTiming, type Member } from "../../agent/checks/membe
 import { type Finding, lastChoices, passed } from "../../agent/checks/registry.ts";
 import type { Checkup } from "../../agent/checks/wire_checkup.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
+import { repositoryLines } from "../backup/status_line.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import { factsDeadlineMs } from "../calls/open.ts";
@@ -81,6 +82,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ...nodes.flatMap((node) => on(node.id, healthWarnings(node, covered(node.id)))),
       ...remote.flatMap(({ id, findings }) => on(id, findings)),
       ...on("", [...compareCheckups(members), ...preflight, ...ssh]),
+      ...on("", repositoryLines(view).map((sentence) => ({ name: "repository_state", sentence }))),
     ],
     unreachable: nodes.flatMap((node) =>
       node.kind === "answered" ? [] : adviceFor(node).map(({ name, sentence: fix }) => {

@@ -1,7 +1,7 @@
 /** Scheduled backups, retention and the hold on purging with real agents, and a forced failover. */
 import assert from "node:assert/strict";
 import { timeOfName } from "../../agent/backup/schedule.ts";
-import { poll } from "../../lab/lab.ts";
+import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { openAgents } from "./agents_lab.ts";
 import { TemporaryFolder } from "./lab.ts";
@@ -79,20 +79,31 @@ Deno.test("a repository is added to a running cluster", async (t) => {
   await t.step("a forced failover starts a new history and a backup", async () => {
     await write();
     await primary.end();
-    await untilWarning(replica, /No leader|pre-vote/i);
-    await xenon(
-      lab,
-      replica,
-      "cluster",
-      "failover",
-      "--to",
-      replica.id,
-      "--force",
-      "--allow-data-loss",
-      "--yes",
-    );
-    await untilWarning(replica, /history 2 of the archive started .* after a forced failover/);
-    await untilRepository(lab, replica, ({ overview }) => overview?.backups.at(-1)?.history === 2);
-    assert.match(await xenon(lab, replica, "backup", "drill"), /The drill restored/);
+    await forceFailover(lab, replica);
   });
 });
+
+async function forceFailover(lab: Lab, last: LabNode): Promise<void> {
+  const cluster = await poll(patienceMs, async () => {
+    const status = await last.status();
+    return status?.leader === "" ? status.cluster : null;
+  });
+  await xenon(
+    lab,
+    last,
+    "cluster",
+    "failover",
+    "--to",
+    last.id,
+    "--allow-data-loss",
+    "--cluster",
+    cluster!,
+  );
+  await untilWarning(last, /history 2 of the archive started .* after a forced failover/);
+  await untilRepository(
+    lab,
+    last,
+    ({ overview, running }) => overview?.backups.at(-1)?.history === 2 && !running,
+  );
+  assert.match(await xenon(lab, last, "backup", "drill"), /The drill restored/);
+}

@@ -88,7 +88,8 @@ async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promi
     list,
     /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /,
   );
-  assert.match(status, /Last backup: 20\S+; archive lag: [\d.]+ s; last restore drill: passed/);
+  assert.match(status, /Last backup: .* ago; archive lag: [\d.]+ s; last restore drill: passed/);
+  assert.match((await lab.xenon(replica, ["doctor"])).stdoutTail, /Last backup: .* ago/);
   assert.match(metrics, /^xenon_drill_success 1$/m);
   assert.deepEqual((await primary.status())?.troubles, []);
 }
