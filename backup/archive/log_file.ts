@@ -77,6 +77,11 @@ export class LogFile implements Disposable {
     this.#file.close();
   }
 
+  /** The format description ends with the checksum algorithm and its own checksum of four bytes. */
+  get hasChecksums(): boolean {
+    return this.header[magic.length + littleEndian(this.header, magic.length + 9, 4) - 5] === 1;
+  }
+
   /** The complete events from `start` on. An event that is still being written is left out. */
   *events(start: number, end = this.size): Generator<LogEvent> {
     while (start + headerBytes <= end) {

@@ -32,7 +32,7 @@ const utf8 = new TextDecoder();
 
 export function statementsOf(file: LogFile, { start, end }: Transaction): readonly Statement[] {
   const collector = new Collector();
-  const trailer = hasChecksums(file.header) ? checksumBytes : 0;
+  const trailer = file.hasChecksums ? checksumBytes : 0;
   for (const event of file.events(start, end)) {
     const length = event.end - event.start - headerBytes - trailer;
     if (event.type === eventType.payload) {
@@ -42,11 +42,6 @@ export function statementsOf(file: LogFile, { start, end }: Transaction): readon
     }
   }
   return collector.statements;
-}
-
-/** The format description ends with the checksum algorithm and its own checksum. */
-function hasChecksums(header: Uint8Array): boolean {
-  return header[4 + readHeader(header.subarray(4)).bytes - checksumBytes - 1] === 1;
 }
 
 class Collector {

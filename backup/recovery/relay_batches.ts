@@ -1,12 +1,14 @@
-/** Writes the planned transactions into relay log files, a bounded batch at a time. */
+/** Writes the planned transactions into relay logs, one file of bounded size at a time. */
 import { Buffer } from "node:buffer";
+import { crc32 } from "node:zlib";
+import { eventType, headerBytes, magic } from "../../mysql/binary_log/events.ts";
 import { compare, emptySet, type GtidSet, union } from "../../mysql/gtid.ts";
 import { GtidCollector, holds, type LogFile } from "../archive/log_file.ts";
 import type { StoredPiece } from "../archive/pieces.ts";
 import { DamagedObject } from "../repository/records.ts";
 
 export interface RelayBatch {
-  readonly paths: readonly string[];
+  readonly path: string;
   readonly gtids: GtidSet;
   readonly bytes: number;
 }
@@ -19,28 +21,54 @@ export async function* relayBatches(
   pieces: AsyncIterable<{ readonly piece: StoredPiece; readonly file: LogFile }>,
   directory: string,
 ): AsyncGenerator<RelayBatch> {
-  let batch: RelayBatch = { paths: [], gtids: emptySet, bytes: 0 };
-  let header: Uint8Array = new Uint8Array();
-  let [files, limit] = [0, firstBatchBytes];
+  const empty = () => ({ path: `${directory}/${crypto.randomUUID()}`, gtids: emptySet, bytes: 0 });
+  let batch: RelayBatch = empty();
+  let header: Uint8Array | null = null;
+  let limit = firstBatchBytes;
   for await (const { piece, file } of pieces) {
-    // The applier's logical clock restarts with every source file, so each gets a relay log of its own.
-    const continues = batch.paths.length > 0 && Buffer.from(header).equals(file.header);
-    const paths = continues ? batch.paths : [...batch.paths, `${directory}/${files++}`];
+    const continues = header !== null && Buffer.from(header).equals(file.header);
+    const opening = continues
+      ? []
+      : [file.header.subarray(header === null ? 0 : magic.length), rotateEvent(file)];
     header = file.header;
-    const content = ReadableStream.from(contentOf(file, piece, continues));
-    await Deno.writeFile(paths.at(-1)!, content, { append: true, mode: 0o600 });
-    batch = { paths, gtids: union(batch.gtids, piece.gtids), bytes: batch.bytes + piece.bytes };
+    const content = ReadableStream.from(contentOf(file, piece, opening));
+    await Deno.writeFile(batch.path, content, { append: true, mode: 0o600 });
+    batch = { ...batch, gtids: union(batch.gtids, piece.gtids), bytes: batch.bytes + piece.bytes };
     if (batch.bytes < limit) continue;
     yield batch;
-    batch = { paths: [], gtids: emptySet, bytes: 0 };
-    limit = Math.min(batchBytesMax, 4 * limit);
+    [batch, header, limit] = [empty(), null, Math.min(batchBytesMax, 4 * limit)];
   }
-  if (batch.paths.length > 0) yield batch;
+  if (header !== null) yield batch;
+}
+
+const artificialFlag = 0x20;
+
+/**
+ * The sequence numbers that order the parallel applier restart in every source file. The applier only expects that
+ * after a Rotate event from the source, so each change of file gets one, as in a real relay log.
+ */
+function rotateEvent({ header, hasChecksums }: LogFile): Uint8Array {
+  const name = "archive.000001";
+  const length = headerBytes + 8 + name.length;
+  const event = Buffer.alloc(length + (hasChecksums ? 4 : 0));
+  event.writeUInt8(eventType.rotate, 4);
+  // The server_id of the file's first event.
+  event.set(header.subarray(magic.length + 5, magic.length + 9), 5);
+  event.writeUInt32LE(event.length, 9);
+  event.writeUInt16LE(artificialFlag, 17);
+  event.writeUInt32LE(magic.length, headerBytes);
+  event.write(name, headerBytes + 8);
+  if (hasChecksums) event.writeUInt32LE(crc32(event.subarray(0, length)), length);
+  return event;
 }
 
 /** Transactions outside the plan never reach the applier, so it needs no stop condition. */
-function* contentOf(file: LogFile, piece: StoredPiece, continues: boolean): Generator<Uint8Array> {
-  if (!continues) yield file.header;
+function* contentOf(
+  file: LogFile,
+  piece: StoredPiece,
+  opening: readonly Uint8Array[],
+): Generator<Uint8Array> {
+  yield* opening;
   if (piece.whole) return yield* file.copy(file.header.length, file.size);
   const found = new GtidCollector();
   let [start, end] = [0, 0];

@@ -18,7 +18,6 @@ import { quoteString } from "../../mysql/sql/quote.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { openPieces, piecesOf } from "../archive/pieces.ts";
 import { realDirectories } from "../files/real_directories.ts";
-import { padded } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Plan } from "./plan.ts";
 import { type RelayBatch, relayBatches } from "./relay_batches.ts";
@@ -105,20 +104,18 @@ class Applier {
 
   async apply(batch: RelayBatch, progress: (share: number) => void): Promise<void> {
     const { directory, owner, version } = this.#server;
-    const relay = `${directory}/relay`;
-    await realDirectories.removeTree(relay);
-    await realDirectories.make(relay, owner);
-    const paths = batch.paths.map((_, index) => `${relay}/relay.${padded(index + 1)}`);
-    for (const [index, path] of batch.paths.entries()) await Deno.rename(path, paths[index]!);
-    await Deno.writeTextFile(`${relay}/relay.index`, paths.map((path) => `${path}\n`).join(""));
-    await realDirectories.give(relay, owner);
     const word = sourceKeyword(version);
+    const change = `CHANGE ${word === "SOURCE" ? "REPLICATION SOURCE" : word} TO`;
     // The statement requires a host. The receiver is never started, so nothing connects to it.
+    await this.#connection.query(`${change} ${word}_HOST = 'restore.invalid'`, limits);
+    // MySQL 5.7 never rereads its index. So the server creates and closes a relay log, which is then replaced.
+    await this.#connection.query("FLUSH RELAY LOGS", limits);
+    const path = (await Deno.readTextFile(`${directory}/relay/relay.index`)).trimEnd().split("\n")
+      .at(-2)!;
+    if (Deno.uid() === 0) await Deno.chown(batch.path, owner.uid, owner.gid);
+    await Deno.rename(batch.path, `${directory}/relay/${path.split("/").at(-1)}`);
     await this.#connection.query(
-      `CHANGE ${
-        word === "SOURCE" ? "REPLICATION SOURCE" : word
-      } TO ${word}_HOST = 'restore.invalid', ` +
-        `RELAY_LOG_FILE = ${quoteString(paths[0]!)}, RELAY_LOG_POS = 4`,
+      `${change} RELAY_LOG_FILE = ${quoteString(path)}, RELAY_LOG_POS = 4`,
       limits,
     );
     await this.#connection.query(this.#dialect.startApplier, limits);

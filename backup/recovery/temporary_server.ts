@@ -78,6 +78,7 @@ export class TemporaryServer {
       `CREATE USER ${account} IDENTIFIED BY '${login.password}';\n` +
       `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION;\n`;
     await writePrivate(`${directory}/init.sql`, init, owner);
+    await realDirectories.removeTree(`${directory}/relay`);
     await realDirectories.make(`${directory}/relay`, owner);
     await realDirectories.make(`${directory}/tmp`, owner);
     await realDirectories.write(`${directory}/error.log`, "", owner);

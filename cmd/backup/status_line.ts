@@ -7,9 +7,13 @@ export function repositoryLines(status: NodeStatus | null): readonly string[] {
   if (status?.repository === undefined) return [];
   const { at, lagSeconds, lastBackupAt, lastDrill } = status.repository;
   const age = (time: number) => `${formatDuration(Math.max(0, at - time))} ago`;
-  const drill = lastDrill === null ? "none" : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
+  const drill = lastDrill === null
+    ? "none"
+    : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
   return [
     `Last backup: ${lastBackupAt === null ? "none" : age(lastBackupAt)}; ` +
-    `archive lag: ${lagSeconds === null ? "unknown" : `${lagSeconds} s`}; last restore drill: ${drill}`,
+    `archive lag: ${
+      lagSeconds === null ? "unknown" : `${lagSeconds} s`
+    }; last restore drill: ${drill}`,
   ];
 }

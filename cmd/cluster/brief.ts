@@ -19,7 +19,9 @@ const jobLabels: Readonly<Record<string, string>> = {
 };
 
 export function statusBrief(gathered: Gathered, columns: number): string {
-  const below = [...gathered.nodes.flatMap(readerLines), ...repositoryLines(gathered.view)].flatMap((line) => wrap(line, columns));
+  const below = [...gathered.nodes.flatMap(readerLines), ...repositoryLines(gathered.view)].flatMap(
+    (line) => wrap(line, columns),
+  );
   return [...wrap(verdictOf(gathered), columns), "", ...nodeLines(gathered, columns), ...below]
     .map((line) => `${line}\n`).join("");
 }

@@ -103,6 +103,17 @@ async function restoreEveryKind(mysqld: string): Promise<void> {
     "CREATE TABLE `größe` (a INT)",
     ...inserts(2),
   );
+  // Updates of one row across files of different lengths, which must be applied in order.
+  await server.sql(
+    "CREATE TABLE shop.counter (id INT PRIMARY KEY, n INT)",
+    "INSERT INTO shop.counter VALUES (1, 0)",
+  );
+  for (const count of [200, 3, 50, 1]) {
+    await server.sql(
+      ...Array(count).fill("UPDATE shop.counter SET n = n + 1"),
+      "FLUSH BINARY LOGS",
+    );
+  }
   const beforeDrop = await tableChecksums(server.sandbox);
   await server.sql("DROP DATABASE shop", ...createTable, ...inserts(1));
   const { catalog } = await server.archive(repository);
