@@ -72,14 +72,8 @@ async function backUpLikeXtrabackup(server: ArchivedServer, repository: Reposito
   await repository.write(key, { ...record, method: "xtrabackup", gtids: await server.executed() });
 }
 
-async function restoreEveryKind(mysqld: string): Promise<void> {
-  await using lab = new RecoveryLab(mysqld);
-  const [server, repository] = await Promise.all([lab.server(), lab.repository()]);
+async function writeEveryKind(server: ArchivedServer): Promise<void> {
   const { version } = server.sandbox;
-  await server.sql(...createTable);
-  await server.archive(repository);
-  const startedAt = Date.now();
-  await backUpLikeXtrabackup(server, repository);
   const tagged = [
     "SET gtid_next = 'AUTOMATIC:batch'",
     "UPDATE shop.orders SET note = 'tagged' LIMIT 1",
@@ -114,6 +108,17 @@ async function restoreEveryKind(mysqld: string): Promise<void> {
       "FLUSH BINARY LOGS",
     );
   }
+}
+
+async function restoreEveryKind(mysqld: string): Promise<void> {
+  await using lab = new RecoveryLab(mysqld);
+  const [server, repository] = await Promise.all([lab.server(), lab.repository()]);
+  const { version } = server.sandbox;
+  await server.sql(...createTable);
+  await server.archive(repository);
+  const startedAt = Date.now();
+  await backUpLikeXtrabackup(server, repository);
+  await writeEveryKind(server);
   const beforeDrop = await tableChecksums(server.sandbox);
   await server.sql("DROP DATABASE shop", ...createTable, ...inserts(1));
   const { catalog } = await server.archive(repository);
