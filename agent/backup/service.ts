@@ -79,6 +79,7 @@ export class BackupService implements AsyncDisposable {
   #copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
   #access = { key: "", nextAt: 0, error: null as string | null };
   #unconfigured = { nextAt: 0, error: null as string | null };
+  #summary = { at: -Infinity, value: null as RepositorySummary | null };
   #filled: GtidSet = emptySet;
   #seenLocation: string | null = null;
 
@@ -132,8 +133,14 @@ export class BackupService implements AsyncDisposable {
     return { repository, committed: position.committed, accessError: this.#unconfigured.error };
   }
 
-  /** For the node's status; null without a repository. */
+  /** For the node's status; null without a repository. It is cached, because every health check asks for it. */
   summary(): RepositorySummary | null {
+    const now = this.#options.clock.now();
+    if (now - this.#summary.at >= soonMs) this.#summary = { at: now, value: this.#summarize() };
+    return this.#summary.value;
+  }
+
+  #summarize(): RepositorySummary | null {
     const { repository } = this.status();
     if (repository === null) return null;
     const { overview, lagSeconds } = repository;
@@ -199,7 +206,7 @@ export class BackupService implements AsyncDisposable {
     const { config, position, clock } = this.#options;
     const settings = repositorySettings(config);
     const own = settings === null ? null : position();
-    const key = own === null ? "" : JSON.stringify([own.cluster, own.term, settings]);
+    const key = leadershipKey(own, settings);
     if (this.#leadership !== null && this.#leadership.key !== key) this.#resign();
     if (settings === null) {
       this.#copied = null;
@@ -229,7 +236,9 @@ export class BackupService implements AsyncDisposable {
     if (this.#leadership !== null) {
       const { archive, scheduler } = this.#leadership;
       // The round that is running may be stuck on the repository.
-      if (this.#options.position() === null) return this.#resign();
+      if (leadershipKey(this.#options.position(), settings) !== this.#leadership.key) {
+        return this.#resign();
+      }
       this.#report();
       if (archive.current !== null) await scheduler.round(archive.current);
       return await this.#findUnconfigured();
@@ -410,8 +419,16 @@ export class BackupService implements AsyncDisposable {
 
   #report(): void {
     const { config: { repository: { archiveIntervalMs } }, report } = this.#options;
+    this.#summary.at = -Infinity;
     report(backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs }));
   }
+}
+
+function leadershipKey(
+  position: LeaderPosition | null,
+  settings: RepositorySettings | null,
+): string {
+  return position === null ? "" : JSON.stringify([position.cluster, position.term, settings]);
 }
 
 export const notConfigured =

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { ArchiveHold } from "../../backup/archive/purge_hold.ts";
 import { fakeStatus } from "../../tests/fakes/status.ts";
 import { followerWith } from "../../tests/fakes/mysql_server.ts";
 import type { BinaryLog } from "../../mysql/plans/plan_purge.ts";
@@ -17,6 +18,7 @@ class World {
   enabled = true;
   retentionMs = 0;
   leftToMysql = false;
+  hold: ArchiveHold | null = null;
   disk = { freeBytes: 500, totalBytes: 1_000 };
   files: readonly BinaryLog[] = filesFrom(1, 5);
   readonly executed: Record<string, number | null> = { b: 45, c: 45 };
@@ -27,6 +29,7 @@ class World {
     intervalMs: () => intervalMs,
     retentionMs: () => this.retentionMs,
     leftToMysql: () => this.leftToMysql,
+    archiveHold: () => this.hold,
     date: () => this.clock.now(),
     requestMs: () => 500,
     clock: this.clock,
@@ -208,4 +211,21 @@ Deno.test("the warning is cleared when the unreachable member is back or removed
     world.rounds.stop();
     assert.equal(world.clock.waiting, 0);
   }
+});
+
+Deno.test("unarchived files stay, up to the limit and while the disk has space", async () => {
+  const after = async (change: Partial<World>) => {
+    const world = Object.assign(new World(), { hold: { covered: "", bytesMax: Infinity } }, change);
+    await world.rounds.round();
+    await world.rounds.round();
+    return { files: world.names.join(""), warned: /were not archived/.test(world.logged.join()) };
+  };
+  assert.deepEqual(await after({}), { files: "12345", warned: false });
+  const partly = { covered: `${uuid}:1-25`, bytesMax: Infinity };
+  assert.deepEqual(await after({ hold: partly }), { files: "345", warned: false });
+  assert.deepEqual(await after({ hold: { covered: "", bytesMax: 0 } }), {
+    files: "45",
+    warned: true,
+  });
+  assert.equal((await after({ disk: { freeBytes: 0, totalBytes: 1_000 } })).warned, true);
 });

@@ -18,6 +18,7 @@ import {
   coveredBy,
   type Damage,
   lineageOf,
+  originOf,
   segmentOf,
   withDamage,
 } from "../repository/catalog.ts";
@@ -76,7 +77,11 @@ export class Archiver {
     const stale = round.refresh || this.#catalog === null;
     const listed = stale ? await this.#refresh() : this.#catalog!;
     const committed = parse(round.committed);
-    const history = await this.#history(listed, { ...round, committed });
+    const history = await this.#history(listed, {
+      ...round,
+      committed,
+      executed: parse(round.log.executed),
+    });
     if (history === null) return null;
     if (round.damage.names.includes(this.#open?.name ?? "")) this.#open = null;
     const catalog = () => withDamage(this.#catalog!, round.damage);
@@ -159,13 +164,17 @@ export class Archiver {
     },
   ): Promise<{ readonly done: GtidSet; readonly behind: boolean }> {
     const available = subtract(intersect(wanted, parse(log.executed)), parse(log.purged));
+    const catalog = this.#catalog!;
+    const line = catalog.histories.find(({ number }) => number === history);
+    if (line === undefined) throw new Error(`The repository has no history ${history}`);
+    const recorded = subtract(committed, originOf(catalog, line));
     const endsAt = performance.now() + roundMs;
     let left = available;
     while (performance.now() < endsAt) {
       const cut = this.#cutter.next(log.paths, left);
       if (cut === null) return { done: subtract(available, left), behind: false };
       // A rebuilt server's first file does not list the transactions of its copy as previous ones.
-      const before = intersect(union(cut.before, parse(log.purged)), committed);
+      const before = intersect(union(cut.before, parse(log.purged)), recorded);
       await this.#store(history, { ...cut, before });
       left = subtract(left, cut.gtids);
     }

@@ -16,6 +16,8 @@ export interface ClusterPosition {
   /** The term of the last forced failover; 0 if there was none. */
   readonly forcedTerm: number;
   readonly committed: GtidSet;
+  /** After a restart of the agent, the committed set may briefly be behind both this and the archive. */
+  readonly executed: GtidSet;
 }
 
 export type HistoryChoice =
@@ -25,7 +27,7 @@ export type HistoryChoice =
 
 export function chooseHistory(
   catalog: Catalog,
-  { cluster, forcedTerm, committed }: ClusterPosition,
+  { cluster, forcedTerm, committed, executed }: ClusterPosition,
   now: number,
 ): HistoryChoice {
   const start = (reason: History["reason"], parent: History | null): HistoryChoice => ({
@@ -40,11 +42,12 @@ export function chooseHistory(
       createdAt: now,
     },
   });
-  const shared = (history: History) => intersect(storedIn(catalog, history), committed);
+  const held = union(committed, executed);
+  const shared = (history: History) => intersect(storedIn(catalog, history), held);
   const own = catalog.histories.findLast((history) => history.cluster === cluster);
   if (own !== undefined) {
     if (forcedTerm > own.forcedTerm) return start("forced_failover", own);
-    if (contains(committed, storedIn(catalog, own))) return { kind: "continue", history: own };
+    if (contains(held, storedIn(catalog, own))) return { kind: "continue", history: own };
     return start("lost_transactions", own);
   }
   const closest = catalog.histories.toSorted((a, b) => Number(count(shared(a)) - count(shared(b))))

@@ -10,6 +10,7 @@ function choose(committed: string, more = {}, all = stored) {
     cluster: "c",
     forcedTerm: 0,
     committed: parse(committed),
+    executed: parse(committed),
     ...more,
   }, 0);
   if (choice.kind === "foreign") return ["foreign"];
@@ -22,6 +23,10 @@ Deno.test("the first history starts at the committed set", () => {
 
 Deno.test("an ordinary failover continues the history", () => {
   assert.deepEqual(choose(`${upTo(9)},${otherUuid}:1`).slice(0, 2), ["continue", 1]);
+});
+
+Deno.test("an outdated committed set starts no history while the server has everything", () => {
+  assert.deepEqual(choose(upTo(7), { executed: parse(upTo(9)) }).slice(0, 2), ["continue", 1]);
 });
 
 Deno.test("lost transactions, a forced failover and a restore each start a history", () => {

@@ -10,7 +10,7 @@ export interface StoredPiece extends Omit<Piece, "gtids"> {
   readonly key: string;
   /** The transactions to use. The piece may hold others too. */
   readonly gtids: GtidSet;
-  /** All transactions that precede the piece. */
+  /** The transactions that precede the piece, except those of `originOf`. */
   readonly before: GtidSet;
   /** True if `gtids` is all that the piece holds. */
   readonly whole: boolean;

@@ -21,6 +21,7 @@ import {
   chainFrom,
   type Lineage,
   lineageOf,
+  originOf,
   parentOf,
   rangesOf,
   runsBeside,
@@ -76,8 +77,9 @@ export async function planRestore(
   if (target.kind === "latest" && fixed === null && mayBeIncomplete(catalog, history)) {
     throw explain("the newest transaction is unknown because a catalog record is damaged");
   }
-  const gtids = fixed ?? await resolve(repository, lineage, target);
-  if (typeof gtids === "string") throw explain(gtids);
+  const resolved = fixed ?? await resolve(repository, lineage, target);
+  if (typeof resolved === "string") throw explain(resolved);
+  const gtids = union(resolved, originOf(catalog, history));
   const route = routeTo(gtids, lineage, request.backup);
   if (typeof route === "string") throw explain(route);
   const wanted = subtract(gtids, route.backup.gtids);

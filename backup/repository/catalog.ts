@@ -122,6 +122,16 @@ export function lineageOf(catalog: Catalog, history: History): Lineage {
   };
 }
 
+/**
+ * The transactions from before archiving began. Every backup has them, so `before` sets leave them out, which keeps
+ * the catalog small when an old cluster has accumulated hundreds of server UUIDs.
+ */
+export function originOf(catalog: Catalog, history: History): GtidSet {
+  const parent = parentOf(catalog, history);
+  const start = parse(history.start);
+  return parent === undefined ? start : intersect(start, originOf(catalog, parent));
+}
+
 export function parentOf({ histories }: Catalog, { number, parent }: History): History | undefined {
   return histories.find((one) => one.number === parent && one.number < number);
 }

@@ -56,7 +56,7 @@ const pieceSchema = v.object({
 export const segmentSchema = v.object({
   name,
   history: count,
-  /** All transactions that precede the first piece. */
+  /** The transactions that precede the first piece, except those of `originOf`. */
   before: v.string(),
   pieces: v.array(pieceSchema),
 });
