@@ -36,7 +36,7 @@ export async function compareTransfer(gigabytes: number, runs: number) {
     await shell("rm -rf repository piped; mkdir repository");
     for (const direction of ["upload", "download"] as const) {
       await shell("rm -rf out; mkdir out");
-      const flags = ["--quiet", "-A", "--v8-flags=--max-semi-space-size=2"];
+      const flags = ["--quiet", "-A", "--v8-flags=--max-old-space-size=96,--max-semi-space-size=1"];
       const child = await run([
         Deno.execPath(),
         "run",

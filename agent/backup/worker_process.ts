@@ -121,19 +121,8 @@ export async function runInWorker<Task extends keyof WorkerTasks>(
   return await worker.call(task, params, options);
 }
 
-/** The running runtime and program, even if a package upgrade has replaced the launcher since. */
+/** This process's runtime, options and script. They differ between the packages, the npm install and the sources. */
 function ownProgram(): readonly string[] {
-  const main = decodeURIComponent(new URL(Deno.mainModule).pathname);
-  const bundled = main.endsWith(".js")
-    ? ["--no-config", "--no-lock", "--no-remote", "--no-npm"]
-    : [];
-  return [
-    Deno.execPath(),
-    "run",
-    "--quiet",
-    ...bundled,
-    "--v8-flags=--max-semi-space-size=2",
-    "-A",
-    main,
-  ];
+  const words = Deno.readTextFileSync("/proc/self/cmdline").split("\0").slice(0, -1);
+  return words.slice(0, words.length - Deno.args.length);
 }

@@ -7,7 +7,7 @@ License: Apache-2.0
 # The runtime needs only the C library, so dependencies are listed explicitly.
 AutoReqProv: no
 Requires: glibc >= 2.27, libgcc, iproute, /bin/sh
-Recommends: iputils, nftables, logrotate
+Recommends: iputils, nftables, logrotate, zstd
 
 # Leave the runtime binary unmodified, and keep the build reproducible.
 %global debug_package %{nil}
