@@ -108,14 +108,15 @@ class Applier {
     const change = `CHANGE ${word === "SOURCE" ? "REPLICATION SOURCE" : word} TO`;
     // The statement requires a host. The receiver is never started, so nothing connects to it.
     await this.#connection.query(`${change} ${word}_HOST = 'restore.invalid'`, limits);
-    // MySQL 5.7 never rereads its index. So the server creates and closes a relay log, which is then replaced.
+    // The server creates and closes a relay log, which is then replaced. This leaves its index untouched.
     await this.#connection.query("FLUSH RELAY LOGS", limits);
-    const path = (await Deno.readTextFile(`${directory}/relay/relay.index`)).trimEnd().split("\n")
-      .at(-2)!;
+    const index = await Deno.readTextFile(`${directory}/relay/relay.index`);
+    // MySQL 5.7 accepts the name only without its directory.
+    const name = index.trimEnd().split("\n").at(-2)!.replace(/.*\//, "");
     if (Deno.uid() === 0) await Deno.chown(batch.path, owner.uid, owner.gid);
-    await Deno.rename(batch.path, `${directory}/relay/${path.split("/").at(-1)}`);
+    await Deno.rename(batch.path, `${directory}/relay/${name}`);
     await this.#connection.query(
-      `${change} RELAY_LOG_FILE = ${quoteString(path)}, RELAY_LOG_POS = 4`,
+      `${change} RELAY_LOG_FILE = ${quoteString(name)}, RELAY_LOG_POS = 4`,
       limits,
     );
     await this.#connection.query(this.#dialect.startApplier, limits);
