@@ -48,6 +48,7 @@ export {
 } from "./agent/api/client.ts";
 export type {
   ActionResult,
+  Backups,
   ClusterDocument,
   History,
   Job,

@@ -1,5 +1,6 @@
 /** The handlers of the API's routes that change something. */
 import { wait } from "../../lib/clock.ts";
+import type { BackupStatus, RepositoryJobKind } from "../backup/wire_backup.ts";
 import { callAgent } from "../cluster/agents.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs } from "../cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../cluster/pause.ts";
@@ -92,6 +93,29 @@ export const actions = {
       return { job, messages: [`The rebuild of ${node} has started as job ${job.number}`] };
     }),
 
+  backup: (context, { kind, dryRun }) =>
+    act(context, dryRun, async ({ view }) => {
+      const { cluster } = context;
+      const leader = view?.role === "LEADER" ? view.id : cluster.local;
+      const what = kind === "drill" ? "restore drill" : "backup";
+      const call = { params: {}, deadlineMs };
+      if (dryRun) {
+        const status = await callAgent(cluster, leader, { ...call, method: "backup.status" });
+        const location = usableRepository(resultOf(leader, status), kind);
+        return { messages: [`Dry run: a ${what} would start, with the repository ${location}`] };
+      }
+      const started = await callAgent(cluster, leader, {
+        ...call,
+        method: "backup.start",
+        params: { kind },
+      });
+      const { node, job: number } = resultOf(leader, started);
+      return {
+        job: { node, number },
+        messages: [`The ${what} has started on ${node} as job ${number}`],
+      };
+    }),
+
   cancelJob: (context, { node, number }) =>
     act(context, false, async (seen) => {
       requireMember(seen, node);
@@ -100,6 +124,29 @@ export const actions = {
       return { job: { node, number }, messages: [`Job ${number} on ${node} is being canceled`] };
     }),
 } satisfies Partial<Handlers>;
+
+/** Returns the repository's location. */
+function usableRepository({ repository }: BackupStatus, kind: RepositoryJobKind): string {
+  if (repository === null) {
+    throw new Refusal("No backup repository is configured", {
+      next: "set url in [repository] on every member",
+    });
+  }
+  const { location, overview, error, running } = repository;
+  const next = "check xenon backup status";
+  if (error !== null) throw new Refusal(error, { next });
+  if (overview === null) throw new Refusal("No primary has opened the repository yet", { next });
+  if (running !== null) {
+    throw new Refusal(
+      `A ${running.kind} is already running on ${running.node} as job ${running.job}`,
+      { next: "wait for it" },
+    );
+  }
+  if (kind === "drill" && overview.backups.length === 0) {
+    throw new Refusal("The repository has no backup to restore", { next: "take a backup first" });
+  }
+  return location;
+}
 
 /** The dry run of a rebuild is a job that only runs the checks. */
 async function dryRunResult(

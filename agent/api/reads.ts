@@ -88,6 +88,17 @@ export const reads = {
     return { ...page, job: { node, ...page.job } };
   },
 
+  async backups({ feed, cluster }) {
+    // The other members have only a copy of the leader's view.
+    const node = (await feed.current()).document.primary ?? cluster.local;
+    const answer = await callAgent(cluster, node, {
+      method: "backup.status",
+      params: {},
+      deadlineMs,
+    });
+    return { repository: resultOf(node, answer).repository };
+  },
+
   async audit({ feed, cluster }, { since, ...query }) {
     const sinceMs = Date.parse(since ?? "1970-01-01");
     if (Number.isNaN(sinceMs)) {

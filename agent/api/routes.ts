@@ -3,6 +3,7 @@ import * as v from "valibot";
 import { auditEntriesMax, type TokenRole } from "../auth/wire_auth.ts";
 import { pauseMsMax } from "../cluster/pause.ts";
 import * as schemas from "./schemas.ts";
+import { jobKindSchema } from "../backup/wire_backup.ts";
 
 export const apiPrefix = "/api/v1";
 
@@ -105,6 +106,13 @@ export const routes = {
     }),
     result: schemas.jobLogSchema,
   },
+  backups: {
+    ...read,
+    path: "/backups",
+    summary: "The backup repository: backups, recoverable range and last drill",
+    input: input({}),
+    result: schemas.backupsSchema,
+  },
   audit: {
     ...read,
     role: "operator",
@@ -144,6 +152,12 @@ export const routes = {
     path: "/rebuild",
     summary: "Start a job that replaces a replica's data with a donor's",
     input: input({ node, from: v.optional(node), force: v.optional(v.boolean(), false), dryRun }),
+  },
+  backup: {
+    ...action,
+    path: "/backup",
+    summary: "Start a backup to the repository, or a restore drill",
+    input: input({ kind: v.optional(jobKindSchema, "backup"), dryRun }),
   },
   cancelJob: {
     ...action,

@@ -5,6 +5,7 @@ import { verdictNames } from "../cluster/verdict.ts";
 import { jobSummarySchema } from "../rpc/wire_jobs.ts";
 import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
+import { repositoryStatusSchema } from "../backup/wire_backup.ts";
 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
 const about = <Schema extends v.GenericSchema>(description: string, schema: Schema) =>
@@ -152,6 +153,13 @@ export const auditSchema = v.object({
   unreachable,
 });
 
+export const backupsSchema = v.object({
+  repository: about(
+    "Null if no repository is configured. Its times are milliseconds since 1970",
+    v.nullable(repositoryStatusSchema),
+  ),
+});
+
 export const dryRun = about("Run the checks and change nothing", v.optional(v.boolean(), false));
 
 export const actionSchema = v.object({
@@ -194,4 +202,5 @@ export type History = Body<typeof historySchema>;
 export type Samples = Body<typeof samplesSchema>;
 export type Job = Body<typeof jobSchema>;
 export type NodeDetails = Body<typeof nodeDetailsSchema>;
+export type Backups = Body<typeof backupsSchema>;
 export type ActionResult = Body<typeof actionSchema>;

@@ -42,6 +42,7 @@ Deno.test("the API, tokens and the audit log work on every member", async (t) =>
     "the stream shows a failover, and a member that was down learns of a revocation",
     () => failover(scene),
   );
+  await t.step("an operator starts a backup", () => backup(scene));
   await t.step("the audit log survives a crash, and no file has a token", () => audit(scene));
   assert.deepEqual(scene.contract.untested, []);
 });
@@ -268,6 +269,27 @@ async function failover({ lab, contract, viewer }: Scene): Promise<void> {
   for (const { id: agent } of [primary, ...lab.nodes]) {
     await contract.expect(401, { agent, path: "/whoami" }, { token: viewer });
   }
+}
+
+async function backup({ lab, contract, operator: token }: Scene): Promise<void> {
+  const { replica } = await rolesOf(lab);
+  const ask = (path: string, body?: unknown) =>
+    contract.expect(200, { agent: replica.id, path }, { token, body });
+  assert.match((await ask("/backup", { dryRun: true })).messages[0], /No backup repository/);
+  await contract.expect(409, { agent: replica.id, path: "/backup" }, { token, body: {} });
+  Deno.mkdirSync(`${lab.folder}/repository`, { mode: 0o700 });
+  const section =
+    `\n[repository]\nurl = "${lab.folder}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
+  for (const node of lab.nodes) {
+    Deno.writeTextFileSync(node.configPath, section, { append: true });
+    await xenon(lab, node, ["config", "reload"]);
+  }
+  assert.ok(
+    await poll(patienceMs, async () => (await ask("/backup", { dryRun: true })).ok || null),
+  );
+  await ask("/backup", {});
+  const stored = async () => (await ask("/backups")).repository.overview.backups[0] ?? null;
+  assert.ok(await poll(3 * patienceMs, stored), JSON.stringify(await ask("/jobs")));
 }
 
 async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> {
