@@ -311,6 +311,8 @@ async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> 
       /token alice {2}127\.0\.0\.1 {2}POST \/api\/v1\/switchover .* {2}ok/,
       /token alice .* POST \/api\/v1\/switchover .* failed: Nothing was changed/,
       /token alice .* raft\.pause on /,
+      // Recorded by the agent that was killed.
+      /agent \S+ .* raft\.tryToLeader {2}ok/,
       /token grafana .* mysql\.kill {2}denied/,
       /token grafana .* login {2}denied.*revoked token/,
       /anonymous .* login {2}denied.*signature/,
