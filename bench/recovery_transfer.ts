@@ -36,7 +36,7 @@ export async function compareTransfer(gigabytes: number, runs: number) {
     await shell("rm -rf repository piped; mkdir repository");
     for (const direction of ["upload", "download"] as const) {
       await shell("rm -rf out; mkdir out");
-      const flags = ["--quiet", "-A", "--v8-flags=--max-semi-space-size=2"];
+      const flags = ["--quiet", "-A", "--v8-flags=--max-old-space-size=96,--max-semi-space-size=1"];
       const child = await run([
         Deno.execPath(),
         "run",
@@ -97,7 +97,7 @@ async function transfer(root: string, direction: Direction): Promise<void> {
       path: `${root}/backup`,
       name,
       history: 1,
-      progress: () => {},
+      onPart: () => {},
     });
   } else await downloadBackup(repository, { name, into: `${root}/out`, onPart: () => {} });
   const kilobytes = Number(/VmHWM:\s*(\d+)/.exec(Deno.readTextFileSync("/proc/self/status"))?.[1]);

@@ -78,6 +78,8 @@ export class BackupService implements AsyncDisposable {
   /** What the leader reported last, and when. */
   #copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
   #access = { key: "", nextAt: 0, error: null as string | null };
+  #unconfigured = { nextAt: 0, error: null as string | null };
+  #summary = { at: -Infinity, value: null as RepositorySummary | null };
   #filled: GtidSet = emptySet;
   #seenLocation: string | null = null;
 
@@ -128,16 +130,23 @@ export class BackupService implements AsyncDisposable {
       error: archive.error,
       ...scheduler.status(archive.overview),
     };
-    return { repository, committed: position.committed, accessError: null };
+    return { repository, committed: position.committed, accessError: this.#unconfigured.error };
   }
 
-  /** For the node's status; null without a repository. */
+  /** For the node's status; null without a repository. It is cached, because every health check asks for it. */
   summary(): RepositorySummary | null {
+    const now = this.#options.clock.now();
+    if (now - this.#summary.at >= soonMs) this.#summary = { at: now, value: this.#summarize() };
+    return this.#summary.value;
+  }
+
+  #summarize(): RepositorySummary | null {
     const { repository } = this.status();
     if (repository === null) return null;
     const { overview, lagSeconds } = repository;
     const drill = overview?.lastDrill ?? null;
     return {
+      at: Date.now(),
       lagSeconds,
       lastBackupAt: overview?.backups.findLast(({ damaged }) => !damaged)?.takenAt ?? null,
       lastDrill: drill === null
@@ -197,7 +206,7 @@ export class BackupService implements AsyncDisposable {
     const { config, position, clock } = this.#options;
     const settings = repositorySettings(config);
     const own = settings === null ? null : position();
-    const key = own === null ? "" : JSON.stringify([own.cluster, own.term, settings]);
+    const key = leadershipKey(own, settings);
     if (this.#leadership !== null && this.#leadership.key !== key) this.#resign();
     if (settings === null) {
       this.#copied = null;
@@ -227,10 +236,12 @@ export class BackupService implements AsyncDisposable {
     if (this.#leadership !== null) {
       const { archive, scheduler } = this.#leadership;
       // The round that is running may be stuck on the repository.
-      if (this.#options.position() === null) return this.#resign();
+      if (leadershipKey(this.#options.position(), settings) !== this.#leadership.key) {
+        return this.#resign();
+      }
       this.#report();
       if (archive.current !== null) await scheduler.round(archive.current);
-      return;
+      return await this.#findUnconfigured();
     }
     const overview = this.#copied?.status.overview ?? null;
     if (overview === null) return;
@@ -333,6 +344,33 @@ export class BackupService implements AsyncDisposable {
     };
   }
 
+  /** A member without [repository] cannot report that itself. */
+  async #findUnconfigured(): Promise<void> {
+    const { clock, members, peers } = this.#options;
+    if (clock.now() < this.#unconfigured.nextAt) return;
+    this.#unconfigured.nextAt = clock.now() + probeAgainMs;
+    const servers = (await members()).filter(({ seen }) =>
+      seen !== null && seen.role !== "WITNESS"
+    );
+    const lacking = await Promise.all(servers.map(async ({ id }) => {
+      const answer = await callPeer(peers, id, {
+        method: "backup.status",
+        params: {},
+        deadlineMs: callMs,
+      });
+      return ("ok" in answer
+          ? answer.ok.repository === null
+          : answer.failed.name === "methodNotFound")
+        ? [id]
+        : [];
+    }));
+    const nodes = lacking.flat().join(", ");
+    this.#unconfigured.error = nodes === ""
+      ? null
+      : `archiving would stop after a failover to ${nodes}: ` +
+        "add the [repository] section there and run xenon config reload";
+  }
+
   async #fill(settings: RepositorySettings, overview: Overview): Promise<void> {
     const log = await this.#options.localLog().catch(() => null);
     if (log === null) return;
@@ -381,8 +419,16 @@ export class BackupService implements AsyncDisposable {
 
   #report(): void {
     const { config: { repository: { archiveIntervalMs } }, report } = this.#options;
+    this.#summary.at = -Infinity;
     report(backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs }));
   }
+}
+
+function leadershipKey(
+  position: LeaderPosition | null,
+  settings: RepositorySettings | null,
+): string {
+  return position === null ? "" : JSON.stringify([position.cluster, position.term, settings]);
 }
 
 export const notConfigured =

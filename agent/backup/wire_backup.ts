@@ -65,7 +65,7 @@ export const backupStatusSchema = v.object({
   repository: v.nullable(repositoryStatusSchema),
   /** The leader's committed GTID set; null on other nodes. */
   committed: v.nullable(v.string()),
-  /** Why this node cannot use the repository. */
+  /** Why this node cannot use the repository. The leader names the members that have none configured. */
   accessError: v.nullable(v.string()),
 });
 
@@ -73,6 +73,8 @@ export type BackupStatus = Readonly<v.InferOutput<typeof backupStatusSchema>>;
 
 /** The part that every node status carries. */
 export const repositorySummarySchema = v.object({
+  /** The time of this report, from which ages are computed. */
+  at: time,
   lagSeconds: v.nullable(v.number()),
   lastBackupAt: v.nullable(time),
   lastDrill: v.nullable(v.object({ endedAt: time, ok: v.boolean(), seconds: v.number() })),

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { readCatalog } from "../../backup/repository/catalog_reader.ts";
+import { backupSchema, keys } from "../../backup/repository/records.ts";
+import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { skippable, whyMissing } from "../programs.ts";
@@ -62,14 +64,16 @@ Deno.test({
   },
 });
 
-async function restoreEveryKind(mysqld: string): Promise<void> {
-  await using lab = new RecoveryLab(mysqld);
-  const [server, repository] = await Promise.all([lab.server(), lab.repository()]);
+/** The data lacks the record of its last GTID, which only the backup's manifest lists. */
+async function backUpLikeXtrabackup(server: ArchivedServer, repository: Repository): Promise<void> {
+  const key = keys.backup(await server.backUp(repository));
+  await server.sql(`SET gtid_next = '${crypto.randomUUID()}:1'`, "BEGIN", "COMMIT");
+  const record = await repository.require(backupSchema, key);
+  await repository.write(key, { ...record, method: "xtrabackup", gtids: await server.executed() });
+}
+
+async function writeEveryKind(server: ArchivedServer): Promise<void> {
   const { version } = server.sandbox;
-  await server.sql(...createTable);
-  await server.archive(repository);
-  await server.backUp(repository);
-  const startedAt = Date.now();
   const tagged = [
     "SET gtid_next = 'AUTOMATIC:batch'",
     "UPDATE shop.orders SET note = 'tagged' LIMIT 1",
@@ -93,6 +97,28 @@ async function restoreEveryKind(mysqld: string): Promise<void> {
     "CREATE TABLE `größe` (a INT)",
     ...inserts(2),
   );
+  // Updates of one row across files of different lengths, which must be applied in order.
+  await server.sql(
+    "CREATE TABLE shop.counter (id INT PRIMARY KEY, n INT)",
+    "INSERT INTO shop.counter VALUES (1, 0)",
+  );
+  for (const count of [200, 3, 50, 1]) {
+    await server.sql(
+      ...Array(count).fill("UPDATE shop.counter SET n = n + 1"),
+      "FLUSH BINARY LOGS",
+    );
+  }
+}
+
+async function restoreEveryKind(mysqld: string): Promise<void> {
+  await using lab = new RecoveryLab(mysqld);
+  const [server, repository] = await Promise.all([lab.server(), lab.repository()]);
+  const { version } = server.sandbox;
+  await server.sql(...createTable);
+  await server.archive(repository);
+  const startedAt = Date.now();
+  await backUpLikeXtrabackup(server, repository);
+  await writeEveryKind(server);
   const beforeDrop = await tableChecksums(server.sandbox);
   await server.sql("DROP DATABASE shop", ...createTable, ...inserts(1));
   const { catalog } = await server.archive(repository);
