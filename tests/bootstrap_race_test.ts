@@ -1,4 +1,4 @@
-/** Several nodes found a cluster at the same time, over the real protocol of each. */
+/** Concurrent bootstraps by several nodes, using the real protocol. */
 import assert from "node:assert/strict";
 import { configOf } from "./node_config.ts";
 import type { Message } from "../raft/message.ts";
@@ -12,7 +12,7 @@ import { decodeEnvelope, encodeEnvelope } from "../agent/rpc/wire_raft.ts";
 const silent = { failed: { kind: "timeout", because: "no answer" } } as const;
 const ids = ["a:1", "b:1", "c:1", "d:1"];
 
-/** Fresh nodes that reach each other at once; time passes when somebody waits for it. */
+/** Fresh nodes connected without delay. Time advances only while a node waits. */
 class Nodes {
   readonly #states = new Map(ids.map((id) => [id, this.#fresh(id)]));
   #now = 100;
@@ -31,7 +31,7 @@ class Nodes {
     return addMembers(this.#options(self), others);
   }
 
-  /** What a founder had said when its agent was killed. */
+  /** Replays what a bootstrapping node had sent before its agent was killed. */
   promise(founder: string, members: readonly string[]): void {
     const founding = {
       cluster: "uuid-0",
@@ -41,7 +41,7 @@ class Nodes {
     for (const id of members) this.#tell(founder, id, { kind: "foundingPromise", founding });
   }
 
-  /** The founder alone has stored the list. */
+  /** Only the bootstrapping node has stored the list. */
   store(founder: string, ids: readonly string[]): void {
     const members = ids.map((id) => ({ id: id as NodeId, member: id, kind: "voter" }) as const);
     const membership = { cluster: "uuid-0", epoch: 1, members };
@@ -86,7 +86,7 @@ class Nodes {
     };
   }
 
-  /** A millisecond is as long as the answer of a peer. */
+  /** A peer's response takes one millisecond. */
   #later(ms: number, call: () => void): () => void {
     let wanted = true;
     const pass = async () => {
@@ -137,7 +137,7 @@ function clusters(nodes: Nodes, of: readonly string[]): readonly (string | null)
   return of.map((id) => nodes.state(id).durable.membership?.cluster ?? null);
 }
 
-Deno.test("of three nodes that found the same cluster at once one does, and the others find it done", async () => {
+Deno.test("of three nodes that bootstrap the same cluster at once, one succeeds and the others find it done", async () => {
   const nodes = new Nodes();
   const three = ids.slice(0, 3);
   const formed = await Promise.all(three.map((id) => nodes.form(id, three)));
@@ -148,7 +148,7 @@ Deno.test("of three nodes that found the same cluster at once one does, and the 
   for (const id of three) assert.equal(nodes.state(id).durable.founding, null, id);
 });
 
-Deno.test("of two founders with different lists one at most founds, and binds nobody else", async () => {
+Deno.test("of two bootstraps with different lists at most one succeeds, and no other node stays reserved", async () => {
   const nodes = new Nodes();
   const formed = await Promise.all([
     nodes.form("a:1", ["b:1", "c:1"]),
@@ -161,7 +161,7 @@ Deno.test("of two founders with different lists one at most founds, and binds no
   assert.ok(members.length === 3 || members.length === 2);
 });
 
-Deno.test("a founding that nobody goes on with is given up by its founder for another one", async () => {
+Deno.test("an abandoned bootstrap is canceled in favour of another one", async () => {
   const nodes = new Nodes();
   nodes.promise("a:1", ["a:1", "b:1"]);
   const done = await nodes.form("c:1", ["b:1"]);
@@ -169,7 +169,7 @@ Deno.test("a founding that nobody goes on with is given up by its founder for an
   assert.equal(nodes.state("a:1").durable.founding, null);
 });
 
-Deno.test("a founding whose founder does not answer stays, and says where to finish it", async () => {
+Deno.test("a bootstrap whose initiator is unreachable is kept, and the error says where to finish it", async () => {
   const nodes = new Nodes();
   nodes.promise("a:1", ["a:1", "b:1"]);
   nodes.away = "a:1";
@@ -184,7 +184,7 @@ Deno.test("a founding whose founder does not answer stays, and says where to fin
   assert.equal((await nodes.form("a:1", ids)).kind, "done");
 });
 
-Deno.test("a founding that its founder has stored is never given up", async () => {
+Deno.test("a bootstrap that its initiator has stored is never canceled", async () => {
   const nodes = new Nodes();
   nodes.promise("a:1", ["a:1", "b:1"]);
   nodes.store("a:1", ["a:1", "b:1"]);

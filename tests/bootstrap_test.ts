@@ -1,4 +1,4 @@
-/** What a node says of itself while it becomes a member. */
+/** A node's status message while it becomes a member. */
 import assert from "node:assert/strict";
 import { configOf } from "./node_config.ts";
 import { describe } from "../raft/describe.ts";
@@ -8,7 +8,7 @@ import { freshDurable, type NodeId } from "../raft/types.ts";
 const id = "a" as NodeId;
 const config = configOf(id);
 
-Deno.test("a node that got its first member list no longer says that it is in no cluster", () => {
+Deno.test("a node with its first member list no longer reports that it is not in a cluster", () => {
   let [state] = start(config, freshDurable("m"), { at: 0, date: 0, seed: 7 });
   [state] = step(config, state, { kind: "tick", at: 5_000 });
   assert.match(describe(config, state), /^Not in a cluster yet/);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { secretText, withAgents, writeSecret, xenon } from "./fakes/agents.ts";
 
-Deno.test("xenon cluster status prints the table of three agents and ends with 0", async () => {
+Deno.test("xenon cluster status prints the table of three agents and exits with 0", async () => {
   await withAgents(async ({ members, config }) => {
     const { code, stdout, stderr } = await xenon(["cluster", "status", "--config", config]);
     assert.deepEqual([code, stderr], [0, ""]);
@@ -21,11 +21,11 @@ Deno.test("xenon cluster status does not hang on a host that accepts and never a
     assert.equal(code, 3);
     assert.match(stdout, /\| UNKNOW /);
     assert.match(stdout, new RegExp(`\n${second}: no status: .*did not answer within 500 ms\n`));
-    assert.ok(performance.now() - startedAt < 20_000, "far less than any network gives up after");
+    assert.ok(performance.now() - startedAt < 20_000, "well below any network timeout");
   });
 });
 
-Deno.test("a member with another secret is named with its own sentence by every command", async () => {
+Deno.test("every command reports a member with a different secret", async () => {
   const secrets = [secretText, "the secret of another cluster", secretText];
   await withAgents(async ({ members, config }) => {
     const [, other = ""] = members;
@@ -45,7 +45,7 @@ Deno.test("a member with another secret is named with its own sentence by every 
   }, { secrets });
 });
 
-Deno.test("every command says in one line that its own secret is not the agent's", async () => {
+Deno.test("every command reports in one line that its secret differs from the agent's", async () => {
   await withAgents(async ({ config, folder }) => {
     await writeSecret(`${folder}/secret`, "quite another secret");
     const lines = ["ping", "cluster gtid", "cluster log", "cluster add 127.0.0.1:9", "raft status"];
@@ -80,7 +80,7 @@ Deno.test("xenon raft trytoleader shows the agent's own reason for a refusal", a
   });
 });
 
-Deno.test("xenon finds its config by config.path in the working folder", async () => {
+Deno.test("xenon finds its config through config.path in the working directory", async () => {
   await withAgents(async ({ members, config, folder }) => {
     await Deno.writeTextFile(`${folder}/config.path`, `${config}\n`);
     const { code, stdout } = await xenon(["raft", "status"], folder);

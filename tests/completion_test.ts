@@ -1,16 +1,16 @@
 // deno-lint-ignore-file no-control-regex
-/** Completion as people meet it: real shells at a terminal, a TAB, and agents that answer. */
+/** Tests completion with real shells on a terminal, against responding agents. */
 import assert from "node:assert/strict";
 import { completionScripts, type Shell } from "../cmd/completion/scripts.ts";
 import { type Agents, main, withAgents } from "./fakes/agents.ts";
 import { pause } from "../lib/real_clock.ts";
 import { skippable, whyMissing } from "./programs.ts";
 
-/** A start from source on a busy machine for each TAB. */
+/** Each TAB starts xenon from source, possibly on a busy machine. */
 const tabMsMax = 60_000;
 const pollMs = 20;
 
-/** How each shell is started without anybody's own settings, and loads the script. */
+/** How each shell starts without user settings, and loads the script. */
 const starts: Readonly<Record<Shell, string>> = {
   bash: "bash --norc --noprofile -i",
   zsh: "zsh -f -i",
@@ -25,7 +25,7 @@ const loads: Readonly<Record<Shell, string>> = {
 for (const shell of ["bash", "zsh"] as const) {
   testIn(
     shell,
-    `${shell} completes words, forms and live nodes at a TAB`,
+    `${shell} completes commands, formats and live nodes`,
     async (terminal, agents) => {
       await terminal.type("xenon cluster gti\t", "xenon cluster gtid ");
       await terminal.type("-o ya\t", "-o yaml ");
@@ -40,7 +40,7 @@ for (const shell of ["bash", "zsh"] as const) {
 
   testIn(
     shell,
-    `${shell} runs nothing of what was typed before a TAB`,
+    `${shell} does not execute the command line during completion`,
     async (terminal, agents) => {
       await terminal.type("xenon '$(touch PWNED1)' cluster $(touch PWNED2) rem\t", "PWNED2) rem");
       await terminal.clear();
@@ -52,10 +52,10 @@ for (const shell of ["bash", "zsh"] as const) {
   );
 }
 
-// Fish tells by itself what a TAB would offer.
+// Fish can list completions without a terminal.
 Deno.test({
   ...skippable(
-    "fish completes words, forms, files and live nodes, and runs nothing",
+    "fish completes commands, formats, files and live nodes, and executes nothing",
     whyMissing("fish"),
   ),
   fn: () =>
@@ -65,7 +65,7 @@ Deno.test({
       const offered = (line: string) => fishOffers(folder, line);
       assert.match(await offered("xenon cluster gti"), /^gtid\tShow the GTID sets/);
       assert.equal(await offered("xenon cluster status -o ya"), "yaml\n");
-      // Fish puts them into an order of its own.
+      // Fish sorts them itself.
       const nodes = (await offered("xenon --timeout 20 cluster remove ")).trim().split("\n").sort();
       assert.deepEqual(nodes, [first, second, `${leader}\tprimary`].sort());
       assert.match(await offered("xenon --config ./scr"), /^\.\/script/);
@@ -144,7 +144,7 @@ async function openTerminal(child: Deno.ChildProcess, load: string): Promise<Ter
       await pause(pollMs);
     }
   }
-  // The two halves meet only in what the command prints, not in its echo.
+  // The marker is split so that it appears only in the output, not in the echo.
   await press(`${load}; echo lo''aded\n`);
   await shows("loaded");
   return {
@@ -154,19 +154,19 @@ async function openTerminal(child: Deno.ChildProcess, load: string): Promise<Ter
       await shows(shown);
     },
     async clear() {
-      // Ctrl-U: the shell reads it when it is done with the TAB before.
+      // Ctrl-U, which the shell reads after it has handled the previous TAB.
       await press("\u0015");
     },
   };
 }
 
-/** What a person reads: without escape sequences, and a line that was wrapped is one line again. */
+/** The visible text, without escape sequences and with wrapped lines joined. */
 function visible(text: string): string {
   return text.replace(/\u001b\[[0-9;?]*[A-Za-z]|\u001b[=>]|\u001b\][^\u0007]*\u0007/g, "")
     .replace(/ \r(?!\n)|[\r\u0007]/g, "");
 }
 
-/** A folder with the script of the shell and a program `xenon` that starts from source. */
+/** A directory with the shell's script and a `xenon` that runs from source. */
 async function prepare(shell: Shell, { folder, config }: Agents): Promise<string> {
   await Deno.writeTextFile(`${folder}/script`, completionScripts[shell]);
   const program = `#!/bin/sh\nexec "${Deno.execPath()}" run -A --quiet "${main}" "$@"\n`;
@@ -178,7 +178,7 @@ async function prepare(shell: Shell, { folder, config }: Agents): Promise<string
 function surroundings(folder: string) {
   const path = `${folder}:${Deno.env.get("PATH") ?? ""}`;
   const env = { PATH: path, HOME: folder, TERM: "dumb", NO_COLOR: "1", COLUMNS: "200" };
-  // Bash would write its history while its folder is being removed.
+  // Bash would write its history while its directory is being removed.
   return { cwd: folder, env: { ...env, HISTFILE: "" } } as const;
 }
 

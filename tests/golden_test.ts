@@ -1,6 +1,6 @@
 /**
- * What operators see, letter by letter. After a wanted change run this file with
- * XENON_REWRITE_GOLDEN=1 and review the difference.
+ * Compares command output with golden files. After an intended change, run this file with
+ * XENON_REWRITE_GOLDEN=1 and review the diff.
  */
 import assert from "node:assert/strict";
 import { stripVTControlCharacters } from "node:util";
@@ -77,7 +77,7 @@ Deno.test("cluster status draws dead hosts, a dead server and a failed backup", 
   compare("cluster_status_broken.txt", await printed("cluster status", changes));
 });
 
-Deno.test("cluster status says what to bring back where a majority is lost", async () => {
+Deno.test("cluster status names the nodes to bring back if the majority is lost", async () => {
   const sentence =
     `No leader in term 182: not elected: no answer from ${second} and ${leader}, and ` +
     "it takes 2 of 3 votes";
@@ -101,7 +101,7 @@ Deno.test("cluster status says what to bring back where a majority is lost", asy
   );
 });
 
-Deno.test("xenon why reads as it should, while all is well and where a majority is lost", async () => {
+Deno.test("xenon why explains a healthy cluster and a lost majority", async () => {
   const { mysql } = statusOf(second);
   const alone = statusOf(second, {
     leader: "",
@@ -123,7 +123,7 @@ Deno.test("xenon why reads as it should, while all is well and where a majority 
   assert.ok(narrow.split("\n").every((line) => line.length <= 80), narrow);
 });
 
-Deno.test("xenon history reads as it should, and xenon why tells the last change", async () => {
+Deno.test("xenon history lists the changes, and xenon why shows the last one", async () => {
   const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
   const told = { cluster: statusOf(first).cluster, revision: 2 };
   const step = (name: string, ms: number, sentence: string) => ({ name, sentence, ms });
@@ -218,7 +218,7 @@ Deno.test("mysql status, raft status and raft nodes print the original's keys", 
   compare("raft_nodes.txt", await printed("raft nodes"));
 });
 
-Deno.test("the help of every command reads as it should, a file for each group", async () => {
+Deno.test("the help of every command matches its group's golden file", async () => {
   compare("help.txt", await helpOf([[]]));
   for (const group of buildTree(() => {}).commands) {
     const name = group.name();
@@ -227,7 +227,7 @@ Deno.test("the help of every command reads as it should, a file for each group",
   }
 });
 
-Deno.test("help texts fit a terminal of 80 columns, but for examples to copy", async () => {
+Deno.test("help texts fit a terminal of 80 columns, except for examples", async () => {
   for (const group of buildTree(() => {}).commands) {
     for (const words of [[], ...group.commands.map((command) => [command.name()])]) {
       const [text = ""] = (await printed(["help", group.name(), ...words].join(" "))).split(
@@ -246,7 +246,7 @@ async function helpOf(commands: readonly (readonly string[])[]): Promise<string>
   return (await Promise.all(texts)).join("\n");
 }
 
-Deno.test("cluster mysql, raft and xenon draw the tables T3, T4 and T5", async () => {
+Deno.test("cluster mysql, raft and xenon draw their tables", async () => {
   const dead: Record<string, FakeNode> = { [leader]: { kind: "hanging" } };
   for (const name of ["mysql", "raft", "xenon"]) {
     const whole = await printed(`cluster ${name}`);
@@ -254,7 +254,7 @@ Deno.test("cluster mysql, raft and xenon draw the tables T3, T4 and T5", async (
   }
 });
 
-Deno.test("-o prints the facts of every command in every form", async () => {
+Deno.test("-o prints the output of every command in every format", async () => {
   const dead: Record<string, FakeNode> = { [second]: { kind: "hanging" } };
   const commands = ["cluster status", "cluster gtid", "cluster mysql", "cluster raft"];
   for (const words of [...commands, "cluster xenon", "mysql status", "raft status", "raft nodes"]) {

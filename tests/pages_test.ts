@@ -11,7 +11,7 @@ const program = `${Deno.execPath()} run -A --quiet ${main}`;
 for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
   Deno.test({
     ...skippable(
-      `top draws over its page, and ${key} leaves the terminal as it was`,
+      `top redraws in place, and ${key} restores the terminal`,
       whyMissing("script", "bsdutils"),
     ),
     fn: () =>
@@ -29,7 +29,7 @@ for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
 
 Deno.test({
   ...skippable(
-    "a terminal that cannot draw gets one page below the other",
+    "a terminal without cursor control gets one page after another",
     whyMissing("script", "bsdutils"),
   ),
   fn: () =>

@@ -27,7 +27,7 @@ Deno.test("the manual lists every metric, and the alerts use only existing ones"
 
 Deno.test({
   ...skippable(
-    "promtool takes the alerts, and each rings when it should",
+    "promtool accepts the alerts, and each fires when it should",
     whyMissing("promtool", "prometheus"),
   ),
   async fn() {

@@ -74,7 +74,7 @@ Deno.test("of any two different sets at most one refuses the other, unless both 
   }
 });
 
-Deno.test("who has no vote says why", () => {
+Deno.test("a node that cannot vote gives the reason", () => {
   const kinds = ["learner", "idle"] as const;
   for (const kind of kinds) {
     const membership = list({ a: kind, b: "voter" });
@@ -98,7 +98,7 @@ Deno.test("who has no vote says why", () => {
   }
 });
 
-Deno.test("who cannot be voted for is refused with the reason", () => {
+Deno.test("an ineligible candidate is refused with the reason", () => {
   const membership = list({ a: "voter", b: "voter", c: "idle", d: "leaving", w: "witness" }, 4);
   const refused = (name: string, change: { member?: string; epoch?: number; term?: number } = {}) =>
     said(candidateRefusal(durable({ membership }), {
@@ -123,14 +123,14 @@ Deno.test("an uncertain voter votes fully only for the leader that it followed l
   const uncertain = durable({ uncertain: "relay_log_recovery is ON", lastLeader: followed });
   assert.equal(grantOf(durable(), id("c"), vote(null)), "yes");
   assert.equal(grantOf(uncertain, id("b"), vote(followed)), "yes");
-  // It knows of a later leader than itself, or is another one, or the voter's own word is ambiguous.
+  // The candidate knows of a later leader, is a different node, or the voter's record is ambiguous.
   assert.equal(grantOf(uncertain, id("b"), vote({ term: 4, id: id("c") })), "conditional");
   assert.equal(grantOf(uncertain, id("c"), vote({ term: 4, id: id("c") })), "conditional");
   const ambiguous = durable({ uncertain: "this copy was just rebuilt", lastLeader: null });
   assert.equal(grantOf(ambiguous, id("b"), vote(followed)), "conditional");
 });
 
-Deno.test("a stray gets no vote, and gives one only where it acknowledged nothing", () => {
+Deno.test("a diverged replica gets no vote, and votes only if it acknowledged nothing", () => {
   const copy = (held: string, leader: string, term: number) => {
     const lastLeader = { id: id(leader), term };
     const checked = [{ ...lastLeader, origin: term === 1 ? "a" : "b" }];
@@ -138,7 +138,7 @@ Deno.test("a stray gets no vote, and gives one only where it acknowledged nothin
   };
   const sound = copy("m1,m2,a1,b1", "b", 2);
   const stray = copy("m1,m2,a1,a2,b1,b2", "a", 1);
-  // Since then twenty were elected, and none of them opened.
+  // Twenty leaders were elected since then, and none became writable.
   const afterVain = Array.from({ length: 20 }, (_, index) => index + 3).reduce((known, term) => {
     const by = { leader: { id: id("c"), term, origin: "c" }, held: known.held };
     return { ...known, checked: [...checkedBy({ positions: listPositions }, durable(known), by)] };
@@ -149,19 +149,19 @@ Deno.test("a stray gets no vote, and gives one only where it acknowledged nothin
     [sound, stray, null],
     [stray, afterVain, "candidate_stray"],
     [afterVain, stray, null],
-    // Its state is of an earlier version.
+    // Its state file is from an earlier version.
     [
       { ...stray, checked: [] },
       { ...sound, checked: [...stray.checked, ...sound.checked] },
       "candidate_stray",
     ],
-    // It committed something by itself while its agent was away.
+    // It committed an errant transaction while its agent was down.
     [copy("m1,m2,a1,b1,e1", "a", 1), sound, null],
     [sound, { ...stray, lastLeader: null }, "candidate_lacks"],
     // The same node led again, with another UUID.
     [copy("m1,m2,a1,b1", "a", 2), stray, "candidate_lacks"],
     [copy("m1,a1", "b", 2), stray, "candidate_outdated"],
-    // At second hand too, but nothing besides.
+    // Also if received indirectly, but nothing beyond that.
     [copy("m1,m2,a1,b1,b2", "a", 1), sound, null],
     // Its leader was given transactions of other servers.
     [copy("m1,m2,a1,b1,x1", "b", 2), sound, null],

@@ -1,16 +1,17 @@
 /**
- * A process that holds a virtual address as an agent does, for the tests that freeze and kill one:
+ * Holds a virtual IP as an agent does, for the tests that freeze or kill the holder:
  *
  *     deno run -A address_holder.ts ADDRESS PREFIX INTERFACE LEASE_MS LEADERSHIP_MS [mute]
  *
- * With "mute" it has no last will. It says "taken", and "given up" when its leadership was over because it was frozen.
+ * With "mute" it has no watchdog. It prints "taken", and "given up" if its leadership expired while
+ * it was frozen.
  */
 import { createClock } from "../../lib/real_clock.ts";
 import { VipLease } from "../../agent/vip/lease.ts";
 import { VipWatchdog } from "../../agent/vip/watchdog.ts";
 
 export const noWill = { renew: () => false, revoke: () => Promise.resolve() };
-/** A quorum that always answers is asked so often. */
+/** The heartbeat interval of a simulated quorum that always responds. */
 const askEveryMs = 100;
 
 if (import.meta.main) await hold(Deno.args);

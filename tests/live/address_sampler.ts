@@ -1,6 +1,6 @@
 /**
- * Which hosts have the virtual address, looked at many times a second without starting a program:
- * the kernel lists the addresses of a namespace in the /proc folder of everything that runs there.
+ * Samples which hosts have the virtual IP, many times a second and without starting a program: the
+ * kernel lists a namespace's addresses under /proc for each of its processes.
  */
 import { overlapMs, runsOf } from "../../lab/ledger.ts";
 import { startDetached } from "../../lib/process.ts";
@@ -9,7 +9,7 @@ import type { Host } from "./hosts.ts";
 import { signalOne } from "./hosts_sweep.ts";
 
 const everyMs = 20;
-/** Two samples this far apart say nothing about the time between them. */
+/** Nothing is inferred about a longer gap between two samples. */
 const gapMaxMs = 200;
 const enterMs = 5_000;
 
@@ -32,7 +32,7 @@ export class AddressSampler implements AsyncDisposable {
     this.#sampling = this.#sample();
   }
 
-  /** Looks at an IPv4 address of hosts until the end of the scope, which is before theirs. */
+  /** Samples an IPv4 address until disposed of. Dispose of it before the hosts. */
   static async start(hosts: readonly Host[], address: string): Promise<AddressSampler> {
     const series = await Promise.all(hosts.map(async (host) => {
       return { host, table: await tableOf(host), heldAt: [] };
@@ -40,7 +40,7 @@ export class AddressSampler implements AsyncDisposable {
     return new AddressSampler(address, series);
   }
 
-  /** The hosts that have it now. */
+  /** The hosts that have the address now. */
   holders(): readonly Host[] {
     return this.#series.filter((series) => holds(series, this.#address)).map(({ host }) => host);
   }
@@ -52,7 +52,7 @@ export class AddressSampler implements AsyncDisposable {
     }));
   }
 
-  /** When each host had it since `fromAt`, in milliseconds after that. */
+  /** When each host had the address, in milliseconds after `fromAt`. */
   describe(fromAt: number): string {
     return this.#series.flatMap(({ host, heldAt }) =>
       runsOf(heldAt.filter((at) => at >= fromAt), gapMaxMs).map((run) =>
@@ -61,7 +61,7 @@ export class AddressSampler implements AsyncDisposable {
     ).join(", ");
   }
 
-  /** The longest time that this process did not look; it grows on a busy machine. */
+  /** The longest gap between samples; it grows on a busy machine. */
   get longestGapMs(): number {
     return this.#longestGapMs;
   }
@@ -86,13 +86,13 @@ export class AddressSampler implements AsyncDisposable {
   }
 }
 
-/** The routing table of a host's namespace. Once it is open, it outlives all that runs there. */
+/** The routing table of a host's namespace. The open file outlives the host's processes. */
 async function tableOf(host: Host): Promise<Deno.FsFile> {
   const pid = await startDetached(host.command(["sleep", "60"]), { outputFile: "/dev/null" });
   const endsAt = performance.now() + enterMs;
   try {
     while (!(await host.pids()).includes(pid)) {
-      if (performance.now() > endsAt) throw new Error(`Cannot look into "${host.namespace}"`);
+      if (performance.now() > endsAt) throw new Error(`Cannot enter "${host.namespace}"`);
       await pause(everyMs);
     }
     return Deno.openSync(`/proc/${pid}/net/fib_trie`);
@@ -101,7 +101,7 @@ async function tableOf(host: Host): Promise<Deno.FsFile> {
   }
 }
 
-/** An address of the host itself stands in its table with this mark. */
+/** The table lists a local address with this mark. */
 function holds({ host, table }: Series, address: string): boolean {
   const mark = new RegExp(`-- ${address.replaceAll(".", "\\.")}\\n\\s+/32 host LOCAL`);
   return host.powered && mark.test(readAnew(table));

@@ -1,4 +1,4 @@
-/** The virtual address in the kernels of real hosts, seen by their neighbours. */
+/** The virtual IP in the kernels of namespace hosts, as their neighbours see it. */
 import assert from "node:assert/strict";
 import { VipLease } from "../../agent/vip/lease.ts";
 import { createClock, pause } from "../../lib/real_clock.ts";
@@ -15,24 +15,24 @@ import { must } from "./hosts_sweep.ts";
 import { TemporaryFolder } from "./lab.ts";
 import { whyNotRealRoot } from "../programs.ts";
 
-/** The agents run beside this test on a busy machine, and must renew within it. */
+/** Long enough for a renewal on a busy machine. */
 const leaseMs = 3_000;
 /** The kernel may be a third of a second late, and a busy machine later. */
 const lateMs = leaseMs;
 const leadershipMs = leaseMs / 2;
 const patienceMs = 60_000;
-/** Commands are entered into a host, which costs more than running them there. */
+/** Entering a namespace for each command takes extra time. */
 const commandFactor = 10;
 const clock = createClock();
 
-/** The address of one host, held by this process with the commands run in the host. */
+/** One host's virtual IP. This process holds it by running commands in the host. */
 class Holder implements AsyncDisposable {
   readonly host: Host;
   readonly warnings: string[] = [];
-  /** Waited for before each command that adds. */
+  /** Awaited before each command that adds the address. */
   delay: Promise<void> | null = null;
   confirmedAt = clock.now();
-  /** Words before each command. */
+  /** A prefix for each command. */
   prefix: readonly string[] = [];
   readonly address: VipLease;
   readonly #timer: ReturnType<typeof setInterval>;
@@ -42,7 +42,7 @@ class Holder implements AsyncDisposable {
     this.host = host;
     this.address = new VipLease({
       vip: { address, prefix: address.includes(":") ? 64 : 24, interface: name, leaseMs },
-      // It would be this process's, outside of the host.
+      // The watchdog would run outside the host.
       will: noWill,
       clock,
       log: {
@@ -71,7 +71,7 @@ class Holder implements AsyncDisposable {
     }, 50);
   }
 
-  /** The quorum answers no longer, and nobody tells this holder. */
+  /** Simulates a quorum that stops responding, without notifying the holder. */
   forget(): void {
     this.#confirming = false;
   }
@@ -91,11 +91,11 @@ class Holder implements AsyncDisposable {
   }
 }
 
-/** Milliseconds until it holds; fails when it does not within `patienceMs`. */
+/** Returns the milliseconds until the condition holds; fails after `patienceMs`. */
 async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<number> {
   const startedAt = performance.now();
   while (!await holds()) {
-    assert.ok(performance.now() - startedAt < patienceMs, `in time: ${what}`);
+    assert.ok(performance.now() - startedAt < patienceMs, `Timed out: ${what}`);
     await pause(20);
   }
   return performance.now() - startedAt;
@@ -106,7 +106,7 @@ async function reaches(from: Host, to: string): Promise<boolean> {
   return succeeded(await from.run(ping, { deadlineMs: patienceMs }));
 }
 
-/** A client that is connected to a server which never greets it, as a frozen one does. */
+/** A client connected to a server that never sends a greeting, like a frozen one. */
 async function waitBehind(host: Host, client: Host, address: string) {
   const listen = `Deno.listen({ hostname: "${address}", port: 3306 }); ` +
     `setTimeout(Deno.exit, ${patienceMs})`;
@@ -114,7 +114,7 @@ async function waitBehind(host: Host, client: Host, address: string) {
   await startDetached(host.command(server), { outputFile: "/dev/null" });
   const isThere = (state: string) => async () =>
     (await must(host.command(["ss", "-Htn", ...state.split(" ")]))).includes(":3306");
-  await until("somebody listens", isThere("state listening"));
+  await until("the server listens", isThere("state listening"));
   const command = ["bash", "-c", `exec 3<>/dev/tcp/${address}/3306; read -u 3`];
   const told = client.run(command, { deadlineMs: patienceMs }).then(({ stderrTail }) => stderrTail);
   await until("the client is connected", isThere("state established"));
@@ -127,7 +127,7 @@ async function hardwareOf(host: Host): Promise<string> {
   return /link\/ether (\S+)/.exec(text)?.[1] ?? "";
 }
 
-/** Where a host believes an address to be. */
+/** The MAC address in a host's neighbour table for an IP address. */
 async function believed(host: Host, address: string): Promise<string> {
   const text = await must(["ip", "-n", host.namespace, "neigh", "show", address]);
   return /lladdr (\S+)/.exec(text)?.[1] ?? "";
@@ -137,7 +137,7 @@ for (const family of ["four", "six"] as const) {
   const version = family === "four" ? "IPv4" : "IPv6";
 
   await testWithHosts(
-    `an ${version} address moves, and a neighbour learns it unasked`,
+    `an ${version} address moves, and is announced to a neighbour`,
     async () => {
       await using network = await HostNetwork.open(2);
       const [one, two, address] = [network.host(1), network.host(2), network.virtual[family]];
@@ -152,17 +152,20 @@ for (const family of ["four", "six"] as const) {
 
       await first.address.drop();
       assert.ok(!await one.has(address));
-      assert.ok(await one.has(family === "four" ? one.address : one.address6), "its own stays");
+      assert.ok(
+        await one.has(family === "four" ? one.address : one.address6),
+        "the host keeps its own address",
+      );
       const startedAt = performance.now();
       await second.take({ oldLeaderSilentMs: 0 });
       const tookMs = performance.now() - startedAt;
       const hardware = await hardwareOf(two);
-      // The client asks nothing here, so only an announcement can tell it.
+      // The client sends nothing here, so it can only learn from an announcement.
       await until("the neighbour knows", async () => {
         return await believed(network.client, address) === hardware;
       });
       assert.ok(await reaches(network.client, address));
-      // One that is not released costs the whole lease.
+      // An address that was not released takes a whole lease to acquire.
       assert.ok(tookMs < leaseMs, `taking a released address took ${tookMs} ms`);
       assert.deepEqual([...first.warnings, ...second.warnings], []);
     },
@@ -179,11 +182,11 @@ for (const family of ["four", "six"] as const) {
       await until("the client reaches it", () => reaches(network.client, address));
       const waiting = await waitBehind(host, network.client, address);
       await holder.address.drop();
-      assert.match(await waiting.told, /reset by peer/, "it waited for a server that says nothing");
+      assert.match(await waiting.told, /reset by peer/, "the client kept waiting");
       const { ended, stderrTail } = await network.client.run(connect, { deadlineMs: refusalMs });
-      assert.match(stderrTail, /refused/, `it ended by ${ended.how}`);
+      assert.match(stderrTail, /refused/, `the client ended by ${ended.how}`);
 
-      // A rule that outlived the return of the address would keep its clients out.
+      // A leftover rule would reject clients after the address returns.
       await holder.take();
       assert.equal(await must(host.command(["nft", "list", "tables"])), "");
       assert.deepEqual(holder.warnings, []);
@@ -191,7 +194,7 @@ for (const family of ["four", "six"] as const) {
   );
 
   await testWithHosts(
-    `the kernel tells who is connected by ${version}, and whom it reset`,
+    `the kernel lists connected and reset ${version} clients`,
     async () => {
       await using network = await HostNetwork.open(1);
       const [host, address] = [network.host(1), network.virtual[family]];
@@ -202,8 +205,11 @@ for (const family of ["four", "six"] as const) {
       const lists = async (command: readonly string[]) => await must(host.command(command)) !== "";
       const waiting = await waitBehind(host, network.client, address);
       assert.ok(await lists(connectedCommand(place)));
-      assert.ok(await lists(resetCommand(place)), "a kernel that resets says whom");
-      assert.ok(!await lists(connectedCommand(place)), "who only listens is not waited for");
+      assert.ok(
+        await lists(resetCommand(place)),
+        "the kernel lists the connections that it resets",
+      );
+      assert.ok(!await lists(connectedCommand(place)), "listening sockets are not listed");
       await waiting.told;
     },
   );
@@ -235,17 +241,24 @@ await testWithHosts("a host keeps its own address when its network is restarted"
   for (const promote of [0, 1]) {
     const setting = `net.ipv4.conf.all.promote_secondaries=${promote}`;
     await must(host.command(["sysctl", "-qw", setting]));
-    for (const back of ["the virtual address", "its own address"]) {
+    for (const back of ["the virtual IP", "its own address"]) {
       await holder.take();
       await must(["ip", "-n", host.namespace, "addr", "flush", "dev", hostInterface]);
-      if (back === "the virtual address") await until("it is back", () => host.has(address));
+      if (back === "the virtual IP") await until("it is back", () => host.has(address));
       await host.configure();
       await until("clients reach it", () => reaches(network.client, address));
       const route = ["ip", "-n", host.namespace, "route", "get", network.client.address];
-      assert.match(await must(route), new RegExp(`src ${host.address} `), "as it connects itself");
+      assert.match(
+        await must(route),
+        new RegExp(`src ${host.address} `),
+        "the source of the host's own connections",
+      );
       await holder.address.drop();
       assert.ok(!await host.has(address));
-      assert.ok(await host.has(host.address), `its own stays, ${setting}, first ${back}`);
+      assert.ok(
+        await host.has(host.address),
+        `the host keeps its own address: ${setting}, ${back} first`,
+      );
     }
   }
   await holder.take();
@@ -269,7 +282,7 @@ await testWithHosts(
     assert.ok(await reaches(two, address));
     await holder.address.drop();
     const routes = await must(["ip", "-n", one.namespace, "route"]);
-    assert.ok(!routes.includes("10.214"), "the route goes with the address");
+    assert.ok(!routes.includes("10.214"), "the route is removed with the address");
   },
 );
 
@@ -283,7 +296,7 @@ await testWithHosts("an IPv6 address is not the source of the host's own connect
 });
 
 for (const mute of [[], ["mute"]]) {
-  const how = mute.length === 0 ? "and its clients hear it" : "by the kernel alone";
+  const how = mute.length === 0 ? "and its clients are reset" : "by the kernel alone";
   await testWithHosts(`a frozen or killed holder loses the address, ${how}`, async () => {
     using folder = new TemporaryFolder();
     await using network = await HostNetwork.open(1);
@@ -319,7 +332,7 @@ for (const mute of [[], ["mute"]]) {
 }
 
 await testWithHosts(
-  "an agent that was late with its renewal serves clients again at once",
+  "an agent that renews late serves clients again immediately",
   async () => {
     using folder = new TemporaryFolder();
     await using network = await HostNetwork.open(1);
@@ -337,7 +350,7 @@ await testWithHosts(
     Deno.kill(pid, "SIGCONT");
     await until("it is back", () => host.has(address));
     const tables = () => must(host.command(["nft", "list", "tables"]));
-    const admittedMs = await until("nobody is refused", async () => await tables() === "");
+    const admittedMs = await until("clients are admitted", async () => await tables() === "");
     assert.ok(admittedMs < refusalMs / 2, `clients were refused for ${admittedMs} ms more`);
   },
 );
@@ -361,7 +374,7 @@ await testWithHosts("a delayed renewal does not bring the address back", async (
   assert.ok(!await host.has(address));
 });
 
-await testWithHosts("an interface may be called by another of its names", async () => {
+await testWithHosts("an interface can be given by an alternative name", async () => {
   await using network = await HostNetwork.open(1);
   const [host, address] = [network.host(1), network.virtual.four];
   const device = ["dev", hostInterface];
@@ -373,7 +386,7 @@ await testWithHosts("an interface may be called by another of its names", async 
 });
 
 await testWithHosts(
-  "an agent without the right to add addresses says so at its start",
+  "an agent without the privilege to add addresses reports that at startup",
   async () => {
     await using network = await HostNetwork.open(1);
     await using holder = new Holder(network.host(1), network.virtual.four);

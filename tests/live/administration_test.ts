@@ -177,7 +177,7 @@ async function purgesLogs(test: Deno.TestContext, node: DatabaseNode): Promise<v
     };
     const before = await purges();
     await administration.purge(plan.to);
-    assert.equal(await purges() - before, plan.files, "commits get a turn after each file");
+    assert.equal(await purges() - before, plan.files, "commits can proceed after each file");
     const left = await administration.binaryLogs();
     assert.deepEqual(left.map(({ name }) => name), logs.slice(-2).map(({ name }) => name));
     assert.notEqual((await node.facts()).purged, "");
@@ -192,7 +192,7 @@ async function purgesLogs(test: Deno.TestContext, node: DatabaseNode): Promise<v
     await node.database.administration.purge(logs.at(-1)?.name ?? "");
     assert.equal((await node.database.administration.binaryLogs()).length, 1);
     const after = await node.facts();
-    assert.equal(after.executed, before.executed, "no transaction is born by it");
+    assert.equal(after.executed, before.executed, "the purge creates no transaction");
     assert.ok(after.superReadOnly);
   });
 }

@@ -1,4 +1,4 @@
-/** A whole cluster of real servers and agents on this machine, for the tests of what they do together. */
+/** A cluster of real servers and agents on this machine, for end-to-end tests. */
 import { Lab, type LabOptions } from "../../lab/lab.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { verifyWrites } from "../../lab/verdict.ts";
@@ -6,7 +6,7 @@ import { cacheFolder, findMysqld, program } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 import { setupError, SetupTimeout } from "./setup_timeout.ts";
 
-/** Opens it and waits until it is whole; on the way to that nothing stays behind. */
+/** Starts the cluster and waits until it is healthy. Cleans up on failure. */
 export async function openAgents(
   patienceMs: number,
   options: Partial<
@@ -26,7 +26,7 @@ export async function openAgents(
   }
 }
 
-/** What every node says, a line each. */
+/** The status message of each node, one per line. */
 export async function sentencesOf(lab: Lab): Promise<string> {
   const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
   return lab.nodes.map(({ id }, index) => {

@@ -191,7 +191,7 @@ async function sending(lab: HostsLab, joiner: HostNode): Promise<HostNode> {
     }
     return null;
   });
-  assert.ok(donor !== undefined, "nobody sends");
+  assert.ok(donor !== undefined, "no donor is sending");
   return donor;
 }
 

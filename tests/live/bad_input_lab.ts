@@ -1,6 +1,6 @@
 /**
- * Nodes that something is wrong with: real agents as processes of their own, each with a throwaway
- * server or as a witness without one, and any line of its config or its my.cnf changed.
+ * Deliberately misconfigured nodes. Each is a real agent process with a temporary server, or a
+ * witness. Any line of its config or my.cnf can be changed.
  */
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { AgentClient } from "../../lab/agent_client.ts";
@@ -28,21 +28,21 @@ const goneMs = 60_000;
 const nodesMax = 16;
 
 export interface NodeOptions {
-  /** Has no server, so it starts fast and needs little. */
+  /** A witness has no server, so it starts quickly and uses few resources. */
   readonly witness?: boolean;
-  /** Lines of my.cnf that override the ones before them. */
+  /** Lines of my.cnf that override earlier ones. */
   readonly myCnf?: readonly string[];
-  /** Changes the text of the config; `folder` is where the secrets are. */
+  /** Edits the config; `folder` is the directory with the secrets. */
   readonly edit?: (config: string, folder: string) => string;
-  /** Statements that the server runs, open for writes, before its agent starts. */
+  /** Statements to run on the writable server before its agent starts. */
   readonly sql?: readonly string[];
 }
 
-/** The nodes of one test, in one folder. All of it is gone at the end of the scope. */
+/** The nodes of one test, in one directory. Disposing of it removes everything. */
 export class Ward implements AsyncDisposable {
   readonly folder = Deno.makeTempDirSync({ prefix: "xenon-ward-" });
   readonly #nodes: WardNode[] = [];
-  /** All chosen at once, so that no two are the same. */
+  /** Chosen together, so that they are distinct. */
   readonly #ports = [...findFreePorts(2 * nodesMax)];
 
   constructor() {
@@ -57,10 +57,10 @@ export class Ward implements AsyncDisposable {
     return path;
   }
 
-  /** Makes a node and starts its server, not its agent. */
+  /** Creates a node and starts its server, but not its agent. */
   async create(options: NodeOptions = {}): Promise<WardNode> {
     const mysqld = await findMysqld();
-    // From here to the list without a pause: nodes are made side by side.
+    // No await until the node is in the list, because nodes are created concurrently.
     const [agentPort = 0, mysqlPort = 0] = this.#ports.splice(0, 2);
     const number = this.#nodes.length + 1;
     const place = { folder: this.folder, number, agentPort, mysqlPort, mysqld };
@@ -70,7 +70,7 @@ export class Ward implements AsyncDisposable {
     return node;
   }
 
-  /** Makes a node and waits until its agent answers. */
+  /** Creates a node and waits until its agent responds. */
   async start(options: NodeOptions = {}): Promise<WardNode> {
     const node = await this.create(options);
     await node.startAgent();
@@ -135,7 +135,7 @@ export class WardNode extends AgentClient {
     await this.#write(this.#options.sql ?? []);
   }
 
-  /** Starts the agent and waits until it answers and has seen its server. */
+  /** Starts the agent and waits until it responds and has polled its server. */
   async startAgent(): Promise<void> {
     const command = [...program, "agent", "--config", this.configPath];
     const outputFile = `${this.#place.folder}/node${this.#place.number}.out`;
@@ -143,12 +143,12 @@ export class WardNode extends AgentClient {
     await this.until((status) => status !== null);
   }
 
-  /** Runs an agent with this config that is expected to end by itself. */
+  /** Runs an agent that is expected to exit. */
   runAgent(configPath = this.configPath): Promise<ProcessResult> {
     return run([...program, "agent", "--config", configPath], { deadlineMs: commandMs });
   }
 
-  /** Runs one command of xenon with the config of this node. */
+  /** Runs a xenon command with this node's config. */
   xenon(...words: readonly string[]): Promise<ProcessResult> {
     return run([...program, "--config", this.configPath, ...words], { deadlineMs: commandMs });
   }
@@ -178,14 +178,16 @@ export class WardNode extends AgentClient {
     return `${this.#place.folder}/secret`;
   }
 
-  /** Waits for a status; the error of a wait that was in vain shows the last one. */
+  /** Waits for a matching status. A timeout error shows the last status. */
   async until(wanted: (status: NodeStatus | null) => boolean): Promise<NodeStatus | null> {
     const endsAt = performance.now() + startMs;
     while (true) {
       const status = await this.status();
       if (wanted(status)) return status;
       if (performance.now() >= endsAt) {
-        throw new Error(`Cannot see what is expected of ${this.id}: ${JSON.stringify(status)}`);
+        throw new Error(
+          `Timed out waiting for the status of ${this.id}: ${JSON.stringify(status)}`,
+        );
       }
       await pause();
     }
@@ -227,11 +229,11 @@ export class WardNode extends AgentClient {
   }
 }
 
-/** A dead child stays in the process table until its parent, this process, has noticed its end. */
+/** A dead child stays in the process table until this process reaps it. */
 async function reaped(pid: number): Promise<void> {
   const endsAt = performance.now() + goneMs;
   while (isListed(pid) && performance.now() < endsAt) await pause();
-  // The notice itself is one turn behind.
+  // Its exit is reported one event loop turn later.
   await pause();
 }
 

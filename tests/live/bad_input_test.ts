@@ -1,12 +1,12 @@
-/** What an operator can get wrong: each gives a clear error, changes nothing and loses nothing. */
+/** Operator mistakes: each gives a clear error, changes nothing and loses nothing. */
 import assert from "node:assert/strict";
 import { describeResult, type ProcessResult } from "../../lib/process.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 
-/** A command answers within the agents' own deadline of 5 s; the rest is for a busy machine. */
+/** The agents' own timeout is 5 s; the rest allows for a busy machine. */
 const answerMsMax = 20_000;
 
-Deno.test("xenon agent lists every mistake of its config with its line and ends with 1", async () => {
+Deno.test("xenon agent lists every config error with its line, and exits with 1", async () => {
   await using ward = new Ward();
   const node = await ward.create({
     witness: true,
@@ -29,7 +29,7 @@ Deno.test("xenon agent lists every mistake of its config with its line and ends 
   assert.throws(() => node.state(), Deno.errors.NotFound);
 });
 
-Deno.test("xenon agent names the line of two settings that do not fit together", async () => {
+Deno.test("xenon agent names the line of two conflicting settings", async () => {
   await using ward = new Ward();
   const node = await ward.create({
     witness: true,
@@ -55,7 +55,7 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
   for (const node of [founder, fresh, diverged, gtidOff, logOff, updatesOff]) await seen(node);
   const asked = { founder, fresh };
 
-  await test.step("data of its own: both sets are named", async () => {
+  await test.step("diverged data: both GTID sets are named", async () => {
     const [own, other] = await Promise.all([executed(founder), executed(diverged)]);
     await refused(asked, [diverged], [
       /Nothing was changed: the data differs: /,
@@ -73,16 +73,16 @@ Deno.test("cluster add refuses servers that cannot be members", async (test) => 
   await test.step("no binary log", async () => {
     await refused(asked, [logOff], [new RegExp(`${logOff.id}: log_bin is OFF and must be ON`)]);
   });
-  await test.step("several at once: every obstacle is named", async () => {
+  await test.step("several problems: all are named", async () => {
     await refused(asked, [gtidOff, updatesOff], [
       new RegExp(`${gtidOff.id}: gtid_mode is OFF`),
       new RegExp(`${updatesOff.id}: log_replica_updates is OFF and must be ON`),
     ]);
   });
-  await test.step("after all of that the two good ones found a cluster", async () => {
+  await test.step("the two valid nodes then bootstrap a cluster", async () => {
     await foundedOf(founder, fresh);
   });
-  await test.step("variables that the server does not know are named, before and after", async () => {
+  await test.step("unknown variables are named before and after the bootstrap", async () => {
     const checked = await founder.xenon("config", "check");
     assert.match(checked.stdoutTail, /no variable sync_binlogg, did you mean sync_binlog\?/);
     assert.match(checked.stdoutTail, /mysql\.slave-sysvars: this server has no variable no_such/);
@@ -103,7 +103,7 @@ function withUnknownSysvars(config: string): string {
   return config.replace("[mysql]", `[mysql]\n${lists}`);
 }
 
-Deno.test("cluster add refuses agents that do not take part", async (test) => {
+Deno.test("cluster add refuses agents that cannot participate", async (test) => {
   await using ward = new Ward();
   const otherSecret = ward.writeSecret("other", "quite another secret of theirs");
   const [founder, fresh, stranger, renamed] = await Promise.all([
@@ -121,7 +121,7 @@ Deno.test("cluster add refuses agents that do not take part", async (test) => {
   await seen(founder);
   const asked = { founder, fresh };
 
-  await test.step("another secret", async () => {
+  await test.step("a different secret", async () => {
     await refused(asked, [stranger], [
       new RegExp(
         `${stranger.id} did not prove that it knows the cluster secret: its rpc\\.secret-file`,
@@ -142,12 +142,12 @@ Deno.test("cluster add refuses agents that do not take part", async (test) => {
   await test.step("a host where no agent runs", async () => {
     await refused(asked, ["127.0.0.1:1"], [/Node 127\.0\.0\.1:1 refused the connection/]);
   });
-  await test.step("after all of that the two good ones found a cluster", async () => {
+  await test.step("the two valid nodes then bootstrap a cluster", async () => {
     await foundedOf(founder, fresh);
   });
 });
 
-Deno.test("cluster add takes no node out of another cluster", async () => {
+Deno.test("cluster add refuses a member of another cluster", async () => {
   await using ward = new Ward();
   const [founder, fresh, foreign] = await Promise.all([
     ward.start(),
@@ -175,7 +175,7 @@ Deno.test("cluster add takes no node out of another cluster", async () => {
   await leavesItsCluster(foreign);
 });
 
-/** The way out of a cluster that was a mistake. */
+/** Leaves a cluster that was created by mistake. */
 async function leavesItsCluster(node: WardNode): Promise<void> {
   const leave = () => node.xenon("cluster", "leave", "--yes");
   assert.match((await leave()).stderrTail, /while the agent runs.*systemctl stop/);
@@ -211,7 +211,7 @@ Deno.test("an agent with a wrong password leaves its server alone and names the 
   assert.deepEqual(await node.sandbox.server.identify(), server, "the server still runs");
 });
 
-Deno.test("a damaged state file ends the agent and is not touched", async () => {
+Deno.test("a damaged state file stops the agent and is left unchanged", async () => {
   await using ward = new Ward();
   const node = await ward.start({ witness: true });
   await node.endAgent();
@@ -227,7 +227,7 @@ Deno.test("a damaged state file ends the agent and is not touched", async () => 
   }
 });
 
-Deno.test("two agents use neither one folder nor one port", async () => {
+Deno.test("two agents cannot share a directory or a port", async () => {
   await using ward = new Ward();
   const first = await ward.start({ witness: true });
   const sameFolder = await ward.create({
@@ -246,7 +246,7 @@ Deno.test("two agents use neither one folder nor one port", async () => {
   assert.deepEqual(port.ended, { how: "exit", code: 1 });
   assert.match(port.stderrTail, new RegExp(`Cannot listen on .*${first.id}`));
   assert.equal(first.state(), before);
-  assert.equal((await first.status())?.id, first.id, "the first one is not disturbed");
+  assert.equal((await first.status())?.id, first.id, "the first agent is unaffected");
 });
 
 Deno.test("secrets that others can read are refused, and every such file is named", async () => {
@@ -266,11 +266,11 @@ Deno.test("secrets that others can read are refused, and every such file is name
 
 interface Asked {
   readonly founder: WardNode;
-  /** A node that nothing is wrong with, named in front of the bad ones. */
+  /** A valid node, listed before the invalid ones. */
   readonly fresh: WardNode;
 }
 
-/** A founding that is refused for all of these reasons, and of which no state file shows a trace. */
+/** Asserts that a bootstrap is refused for all these reasons, and changes no state file. */
 async function refused(
   { founder, fresh }: Asked,
   bad: readonly (WardNode | string)[],
@@ -284,10 +284,10 @@ async function refused(
   assert.ok(result.durationMs < answerMsMax, describeResult(result));
   assert.equal(result.stdoutTail, "");
   for (const reason of reasons) assert.match(result.stderrTail, reason);
-  assert.deepEqual(nodes.map((node) => node.state()), before, "no promise is left behind");
+  assert.deepEqual(nodes.map((node) => node.state()), before, "no reservation is left behind");
 }
 
-/** Lines above the closing one of an agent that could not use its config. */
+/** The problem lines above the final error of an agent that rejected its config. */
 function problemsOf(result: ProcessResult, configPath: string): readonly string[] {
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
   const lines = result.stderrTail.trimEnd().split("\n");
@@ -297,7 +297,7 @@ function problemsOf(result: ProcessResult, configPath: string): readonly string[
   return problems;
 }
 
-/** The problem that stands in the line of the config that has this text. */
+/** The problem reported for the config line that contains this text. */
 function lineOf(node: WardNode, text: string, problems: readonly string[]): string {
   const lines = Deno.readTextFileSync(node.configPath).split("\n");
   const number = lines.findIndex((line) => line.includes(text)) + 1;
@@ -305,7 +305,7 @@ function lineOf(node: WardNode, text: string, problems: readonly string[]): stri
   return found ?? `no problem in line ${number}: ${problems.join("; ")}`;
 }
 
-/** Waits until the agent knows its server and wrote down which run of it that is. */
+/** Waits until the agent has polled its server and stored the server's incarnation. */
 async function seen(node: WardNode): Promise<void> {
   await node.until((status) =>
     status !== null && !status.sentence.includes("; MySQL is ") &&
@@ -318,7 +318,7 @@ async function executed(node: WardNode): Promise<string> {
   return status?.mysql.executed ?? "";
 }
 
-/** A founding after everything that was refused. */
+/** Asserts that a bootstrap succeeds after the refusals. */
 async function foundedOf(founder: WardNode, other: WardNode): Promise<void> {
   const result = await founder.xenon("cluster", "add", other.id);
   assert.match(

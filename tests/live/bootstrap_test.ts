@@ -1,4 +1,4 @@
-/** A founding that one of the nodes does not go along with. */
+/** Bootstraps that a node refuses, and concurrent bootstraps. */
 import assert from "node:assert/strict";
 import { type Listener, serveHttp } from "../../agent/http/server.ts";
 import { readSecretFile } from "../../agent/credentials/secrets.ts";
@@ -7,7 +7,7 @@ import { RpcError } from "../../agent/rpc/wire_rpc.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 
-Deno.test("a founding that one node does not promise itself to binds nobody", async () => {
+Deno.test("a bootstrap that one node refuses leaves no node reserved", async () => {
   await using ward = new Ward();
   const [founder, fresh] = await Promise.all([ward.start(), ward.start({ witness: true })]);
   await founder.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
@@ -25,7 +25,7 @@ Deno.test("a founding that one node does not promise itself to binds nobody", as
   await foundWithout(founder, fresh);
 });
 
-Deno.test("three nodes that are told the same at the same time become one cluster", async () => {
+Deno.test("the same command on three nodes at once creates one cluster", async () => {
   await using ward = new Ward();
   const nodes = await Promise.all([ward.start(), ward.start(), ward.start({ witness: true })]);
   for (const node of nodes) {
@@ -50,7 +50,7 @@ function foundingOf(state: string): unknown {
   return [durable.founding, durable.membership];
 }
 
-/** An agent that introduces itself as a witness and then refuses every step of the protocol. */
+/** An agent that presents itself as a witness and then refuses every protocol step. */
 async function startUnwilling(folder: string): Promise<Listener> {
   let self = "127.0.0.1:1";
   const onFault = (error: unknown): never => {
@@ -87,7 +87,7 @@ function introductionOf(id: string) {
     cluster: null,
     members: [],
     founding: false,
-    // Two witnesses are refused before anything begins, so it says that it has a server.
+    // Two witnesses would be refused before the bootstrap begins, so it claims to have a server.
     witness: false,
     held: "",
     purged: "",

@@ -1,11 +1,11 @@
-/** The operator's commands that may say no, on real servers: who asks them, and what a no means. */
+/** The operator's check commands on real servers: when they run, and the effect of a veto. */
 import assert from "node:assert/strict";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { Ward, type WardNode } from "./bad_input_lab.ts";
 
-Deno.test("a no keeps the leader, lets others lead, and never stops the cluster unsaid", async (t) => {
+Deno.test("a veto keeps the leader or lets another node lead, and is always reported", async (t) => {
   await using ward = new Ward();
-  /** A command that says no while there is a file of this name, and prints it. */
+  /** A command that fails while a file of this name exists, and prints the file. */
   const asks = (name: string) =>
     `! cat '${ward.folder}/${name}'"$XENON_NODE" 2>/dev/null || exit 1`;
   const edit = (config: string) =>
@@ -27,12 +27,12 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
     else Deno.writeTextFileSync(path, `${text}\n`);
   };
 
-  await t.step("the leader's command keeps it leading", async () => {
+  await t.step("the leader's command vetoes a switchover", async () => {
     say("keep", first, "month end runs");
     const words = ["cluster", "switchover", "--yes", "--to", second.id];
     await refused(third.xenon(...words), /check-command rejected the switchover: month end/);
     await refused(first.xenon("raft", "disable"), /: month end runs \(exit code 1\)/);
-    // Also where nobody sits at a terminal.
+    // A scheduled switchover is vetoed too.
     await done(third.xenon("cluster", "switchover", "--at", "2s"));
     await until(async () => {
       const { stdoutTail } = await third.xenon("why");
@@ -41,7 +41,7 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
     say("keep", first, null);
   });
 
-  await t.step("the next leader's command is asked before anything stops", async () => {
+  await t.step("the successor's command runs before writes stop", async () => {
     say("never", second, "no backup space");
     await refused(second.xenon("raft", "trytoleader"), /rejected the node: no backup/);
     say("never", third, "no backup space");
@@ -54,12 +54,12 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
     assert.equal((await first.status())?.mysql.option, "READWRITE");
   });
 
-  await t.step("after a crash another one leads", async () => {
+  await t.step("after a crash, another node is elected", async () => {
     await kill(first);
     assert.equal((await leading([second, third])).id, third.id);
   });
 
-  await t.step("where all say no the status names them, and a yes is enough", async () => {
+  await t.step("if all nodes veto, the status shows it, and one approval is enough", async () => {
     for (const node of [first, third]) say("never", node, "no backup space");
     await first.startAgent();
     await first.until((status) => status?.leader === third.id && status.mysql.receiverRunning);
@@ -71,13 +71,13 @@ Deno.test("a no keeps the leader, lets others lead, and never stops the cluster 
     await leading([first, second]);
   });
 
-  await t.step("a switch over that was ordered comes at its time", () => ordered(first, second));
+  await t.step("a scheduled switchover runs on time", () => ordered(first, second));
 });
 
 async function ordered(first: WardNode, second: WardNode): Promise<void> {
   const leader = await leading([first, second]);
   const next = leader === first ? second : first;
-  // A node whose command said no is not asked again for some seconds.
+  // A command that vetoed is not run again for some seconds.
   await next.until((status) =>
     status?.leader === leader.id && status.mysql.receiverRunning && status.unfit === null
   );
@@ -86,7 +86,7 @@ async function ordered(first: WardNode, second: WardNode): Promise<void> {
   await next.until((status) => status?.role === "LEADER" && status.mysql.option === "READWRITE");
 }
 
-/** The host's end, as far as others see it. */
+/** Simulates the loss of the host. */
 async function kill(node: WardNode): Promise<void> {
   const pid = Number(Deno.readTextFileSync(node.sandbox.pidFile));
   await node.endAgent();
@@ -108,7 +108,7 @@ const patienceMs = 60_000;
 async function until(seen: () => Promise<boolean>): Promise<void> {
   const endsAt = performance.now() + patienceMs;
   while (!await seen()) {
-    assert.ok(performance.now() < endsAt, "it did not come");
+    assert.ok(performance.now() < endsAt, "timed out waiting for the condition");
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
@@ -124,7 +124,7 @@ async function refused(command: Promise<ProcessResult>, because: RegExp): Promis
   assert.match(result.stderrTail, because);
 }
 
-/** The margin alone also counts a follower that is only just connecting. */
+/** The failure tolerance alone would also count a replica that is still connecting. */
 async function couldHandOver(leader: WardNode, nodes: readonly WardNode[]): Promise<void> {
   await leader.until((status) => status?.margin.losses === 1);
   for (const { id } of nodes.filter((node) => node !== leader)) {

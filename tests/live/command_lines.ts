@@ -1,13 +1,13 @@
-/** What everybody on a machine sees of running programs: their command lines. */
+/** The command lines of running processes, which every user of a machine can read. */
 
 const sampleEveryMs = 50;
 
-/** The words of a process, separated by blanks; empty when it has ended. */
+/** A process's arguments, separated by spaces; empty if it has exited. */
 export function commandLineOf(pid: number): string {
   try {
     return Deno.readTextFileSync(`/proc/${pid}/cmdline`).replaceAll("\0", " ");
   } catch {
-    // It ended meanwhile.
+    // The process has exited.
     return "";
   }
 }

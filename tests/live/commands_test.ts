@@ -1,4 +1,4 @@
-/** dist/xenon in an operator's hands: every command of his against three real nodes, well and ill. */
+/** Runs the commands of dist/xenon against three real nodes, healthy and degraded. */
 import assert from "node:assert/strict";
 import { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -9,7 +9,7 @@ import { pause } from "../../lib/real_clock.ts";
 
 const program = new URL("../../dist/xenon", import.meta.url).pathname;
 const waitMs = 60_000;
-/** A command that asks in vain takes its deadline and a start of the program on a busy machine. */
+/** Covers a command's own timeout plus its startup on a busy machine. */
 const vainMsMax = 30_000;
 
 interface Ended {
@@ -29,13 +29,13 @@ async function withCluster(test: (lab: Lab, leader: LabNode) => Promise<void>): 
     say: () => {},
   });
   await lab.open();
-  assert.ok(await lab.waitWhole(waitMs), "a whole cluster");
+  assert.ok(await lab.waitWhole(waitMs), "the cluster is healthy");
   const leader = await lab.waitForLeader(waitMs);
   assert.ok(leader !== null);
   await test(lab, leader);
 }
 
-/** Runs a command line with the config of a node; blanks separate its words. */
+/** Runs a space-separated command line with a node's config. */
 async function run(lab: Lab, node: LabNode, line: string): Promise<Ended> {
   const result = await lab.xenon(node, line.split(" "));
   return { ...codeOf(result), durationMs: result.durationMs };
@@ -47,7 +47,7 @@ function codeOf(result: ProcessResult): Omit<Ended, "durationMs"> {
   return { code: ended.how === "exit" ? ended.code : -1, stdout, stderr };
 }
 
-/** Commands that must end well, on the leader's host. */
+/** Runs commands that must succeed, on the leader's host. */
 function operator(lab: Lab, leader: LabNode) {
   const well = async (line: string) => {
     const { code, stdout, stderr } = await run(lab, leader, `${line} --timeout 60`);
@@ -63,7 +63,7 @@ function operator(lab: Lab, leader: LabNode) {
   return { well, column };
 }
 
-Deno.test("every command shows a whole cluster, and ends with 0", async (test) => {
+Deno.test("every command shows a healthy cluster, and exits with 0", async (test) => {
   await withCluster(async (lab, leader) => {
     await test.step("the whole cluster", () => showsCluster(lab, leader));
     await test.step("its log", () => showsLog(lab, leader));
@@ -122,7 +122,7 @@ async function showsHost(lab: Lab, leader: LabNode): Promise<void> {
   assert.equal(JSON.parse(await well("mysql status")).mysql_working, true);
   const [follower = leader] = lab.nodes.filter((node) => node !== leader);
   const stacks = await run(lab, follower, "perf quickstack");
-  // Which program is there is the machine's business; gdb may take too long on a busy one.
+  // The installed tool depends on the machine, and gdb may time out on a busy one.
   if (stacks.code === 0) {
     assert.match(stacks.stderr, /^xenon: stack traces of process \d+ captured by \w/);
   } else if (!await hasStackProgram()) assert.match(stacks.stderr, /: none of .* is installed/);
@@ -140,7 +140,7 @@ async function hasStackProgram(): Promise<boolean> {
   return found.includes(true);
 }
 
-/** Lines that nobody can mean. */
+/** Invalid command lines. */
 const wrongLines = [
   "cluster stats",
   "cluster status xml",
@@ -159,7 +159,7 @@ const wrongLines = [
   "help nothing",
 ];
 
-Deno.test("every command says what is wrong with a cluster that is ill, in time", async () => {
+Deno.test("every command reports the problem of a degraded cluster in time", async () => {
   await withCluster(async (lab, leader) => {
     const [frozen, dead] = lab.nodes.filter((node) => node !== leader) as [LabNode, LabNode];
     const seen = ["status", "gtid", "mysql", "raft", "xenon", "log"].map((kind) =>
@@ -173,7 +173,7 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
       assert.match(stderr, /^xenon: (Invalid|Unknown) command.*; next: xenon help.*\n$/, line);
     }
 
-    // The kernel goes on accepting connections for a frozen agent.
+    // The kernel still accepts connections for a frozen agent.
     frozen.signalAgent("SIGSTOP");
     dead.signalAgent("SIGKILL");
     for (const line of seen) {
@@ -189,7 +189,7 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
     );
     assert.match(status.stdout, new RegExp(`${dead.id}: no status: .*no agent runs there`));
 
-    // Alone, the leader closes its server and steps down.
+    // Without a quorum, the leader fences its server and steps down.
     await waitFor(async () => (await leader.status())?.role !== "LEADER");
     const vain = await run(lab, leader, "cluster status --wait-leader --timeout 2");
     assert.equal(vain.code, 1);
@@ -205,7 +205,7 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
       assert.match(stderr, /^xenon: Cannot .*; next: .*\n$/, line);
     }
 
-    // What is asked of all needs no agent of this host, as its files name the others.
+    // Cluster-wide commands need no local agent, because the local files list the other members.
     for (const line of seen) {
       const { code, stdout, stderr } = await run(lab, dead, `${line} --timeout 1`);
       assert.equal(code, 3, `${line}: ${stdout}${stderr}`);
@@ -223,7 +223,7 @@ Deno.test("every command says what is wrong with a cluster that is ill, in time"
 async function waitFor(holds: () => Promise<boolean>): Promise<void> {
   const endsAt = performance.now() + waitMs;
   while (!await holds()) {
-    assert.ok(performance.now() < endsAt, "It never came to be");
+    assert.ok(performance.now() < endsAt, "Timed out waiting for the condition");
     await pause(50);
   }
 }

@@ -90,7 +90,7 @@ export async function emptyHost(
     rootPassword: Deno.readTextFileSync(`${lab.folder}/root.password`).trim(),
   });
   await node.startAgent();
-  assert.ok(await poll(patienceMs, async () => await node.healthy() || null), "its agent answers");
+  assert.ok(await poll(patienceMs, async () => await node.healthy() || null), "the agent responds");
   return { node, [Symbol.asyncDispose]: () => node.end() };
 }
 

@@ -1,6 +1,6 @@
 /**
- * A follower whose host loses its power has all rows again afterwards, although its option file is
- * that of a fast replica: what its binary log has, its tables have too.
+ * After a power loss, a replica's tables contain everything in its binary log, even if its option
+ * file relaxes durability.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -13,11 +13,11 @@ import { assertSameData } from "./safety.ts";
 
 const patienceMs = 90_000;
 const statementMs = 10_000;
-/** InnoDB flushes by itself once a second: what is written last is what a crash would take. */
+/** InnoDB flushes once a second anyway, so a crash could lose only the last writes. */
 const writingMs = 2_500;
 const syncs = [1, 1000];
 
-await testWithHosts("no row is missing after a follower's host lost its power", async () => {
+await testWithHosts("no row is missing after a replica's host loses power", async () => {
   await using lab = await HostsLab.open(3, {
     serverLines: ["innodb_flush_log_at_trx_commit=2"],
   });
@@ -33,7 +33,7 @@ await testWithHosts("no row is missing after a follower's host lost its power", 
     await follower.returnPower();
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
     const same = await poll(patienceMs, async () => {
-      // Once its GTIDs say that it has everything, the rows decide.
+      // Once the GTID sets are equal, compare the rows.
       return await follower.executed() === await leader.executed() || null;
     });
     assert.ok(same, await lab.sentences());

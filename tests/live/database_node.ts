@@ -86,7 +86,7 @@ export class DatabaseNode implements AsyncDisposable {
       };
       if ((await this.database.follow(wish, await this.facts())).settled) return;
     }
-    throw new Error("following does not settle");
+    throw new Error("replication was not reconciled");
   }
 
   async until(what: string, holds: (facts: ServerFacts) => boolean): Promise<ServerFacts> {
@@ -96,7 +96,7 @@ export class DatabaseNode implements AsyncDisposable {
       if (holds(facts)) return facts;
       await pause(10);
     }
-    throw new Error(`never came true: ${what}`);
+    throw new Error(`Timed out: ${what}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

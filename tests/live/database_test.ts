@@ -86,7 +86,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
 
   await test.step("a poll is quick", async () => {
     const ms = await fastest("look", () => a.facts());
-    assert.ok(ms < 1_000, `a look took ${ms} ms`);
+    assert.ok(ms < 1_000, `a poll took ${ms} ms`);
   });
 
   await test.step("the first primary creates the accounts, and its marker is acknowledged", async () => {
@@ -181,7 +181,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const facts = await a.facts();
     assert.ok(facts.superReadOnly && facts.readOnly && !facts.semiSyncSource.enabled);
     const ms = await fastest("fence again", () => a.database.fence(20_000));
-    assert.ok(ms < 1_000, `a fence of a closed server took ${ms} ms`);
+    assert.ok(ms < 1_000, `fencing a read-only server took ${ms} ms`);
   });
   return held;
 }
@@ -247,7 +247,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
     assert.equal(facts.executed, executed);
     await b.database.release();
     assert.equal((await b.facts()).semiSyncSource.enabled, false);
-    const [fenced, ms] = await timed("fence a closed leader", () => b.database.fence(20_000));
+    const [fenced, ms] = await timed("fence a demoted primary", () => b.database.fence(20_000));
     assert.deepEqual(fenced, { kind: "closed" });
     assert.ok(ms < 8_000, `a fence with a reader took ${ms} ms`);
   });
@@ -303,7 +303,7 @@ async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
     const process = await c.lab.sandbox.server.identify();
     assert.ok(process !== null);
     Deno.kill(process.pid, "SIGSTOP");
-    const [look, lookedMs] = await timed("look at a frozen server", () => c.database.look(200));
+    const [look, lookedMs] = await timed("poll a frozen server", () => c.database.look(200));
     const [fenced, fencedMs] = await timed("fence a frozen one", () => c.database.fence(300));
     Deno.kill(process.pid, "SIGCONT");
     assert.equal(look.kind === "failed" ? look.reason : "", "timeout");
@@ -398,7 +398,7 @@ async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
     finished = error === null;
     if (error !== null) assert.match(error, /the operation was canceled/);
     if (error !== null && facts.readOnly) continue;
-    assert.ok(holds(facts, `${clusterUuid}:${wish.term}`), "open without its marker");
+    assert.ok(holds(facts, `${clusterUuid}:${wish.term}`), "writable without its marker");
     if (!finished) assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });
   }
   assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });

@@ -1,6 +1,7 @@
 /**
- * Five servers. A follower without its agent keeps a commit that the former leader takes back, and gets the next
- * leader's writes through that one. It has more than anybody else, and must not lead: see raft/diverged.ts.
+ * Five servers. A replica whose agent is down keeps a commit that the former primary rewinds, and
+ * then receives the next primary's writes through it. It has the largest GTID set but must not be
+ * elected: see raft/diverged.ts.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -11,7 +12,7 @@ import { assertSafe } from "./safety.ts";
 const patienceMs = 60_000;
 const patient = { deadlineMs: patienceMs } as const;
 
-Deno.test("a commit that was taken back does not return over a later one", async () => {
+Deno.test("a rewound commit does not overwrite a later one", async () => {
   await using lab = await openAgents(patienceMs, { voters: 5 });
   const first = await lab.waitForLeader(patienceMs);
   const [stray, ...others] = lab.nodes.filter((node) => node !== first);
@@ -28,8 +29,8 @@ Deno.test("a commit that was taken back does not return over a later one", async
   stray.signalAgent("SIGKILL");
   await stray.agentGone();
   await shutOut(first, others);
-  const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'taken back'"]));
-  await shows(stray, "taken back");
+  const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'rewound'"]));
+  await shows(stray, "rewound");
   await first.signalServer("SIGKILL");
   await unanswered;
 
@@ -38,7 +39,8 @@ Deno.test("a commit that was taken back does not return over a later one", async
   await tell(second, ["UPDATE shop.price SET is_now = 'acknowledged'"]);
   await shows(stray, "acknowledged");
 
-  // The three that are left need the vote of the stray, whose agent never heard the second leader.
+  // The remaining three need the vote of the diverged replica, whose agent never heard from the
+  // second leader.
   for (const node of [first, second]) node.signalAgent("SIGKILL");
   for (const node of [first, second]) await node.signalServer("SIGKILL");
   await stray.startAgent();
@@ -49,7 +51,7 @@ Deno.test("a commit that was taken back does not return over a later one", async
   });
   assert.ok(elected && sound.includes(elected), await sentencesOf(lab));
 
-  // Commits need two servers that follow.
+  // Commits need two replicas.
   await second.startAgent();
   const third = await lab.waitForLeader(patienceMs);
   assert.ok(third, await sentencesOf(lab));
@@ -64,7 +66,7 @@ async function tell(node: LabNode, statements: readonly string[]): Promise<void>
   for (const sql of statements) await root.query(sql, patient);
 }
 
-/** Their accounts are locked on the leader alone, and their sessions ended. */
+/** Locks their accounts on the primary only, and kills their sessions. */
 async function shutOut(leader: LabNode, followers: readonly LabNode[]): Promise<void> {
   await using root = await leader.root(patienceMs);
   await root.query("SET sql_log_bin = 0", patient);

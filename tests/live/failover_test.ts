@@ -1,4 +1,4 @@
-/** Real servers and agents: the leader fails, another leads, and nothing acknowledged is lost. */
+/** Failovers with real servers and agents lose no acknowledged write. */
 import assert from "node:assert/strict";
 import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -11,7 +11,7 @@ import { describeResult, succeeded } from "../../lib/process.ts";
 import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { pause } from "../../lib/real_clock.ts";
 
-/** A busy machine is slow; how fast a failover is, is the bench's business. */
+/** Generous for a busy machine; failover speed is measured in bench/. */
 const patienceMs = 60_000;
 const writeAgainMs = 1_000;
 const statementMs = 10_000;
@@ -28,7 +28,7 @@ interface Act {
   readonly former: LabNode;
 }
 
-Deno.test("a cluster of real servers survives its leaders without a lost write", async (test) => {
+Deno.test("a cluster survives primary failures without losing a write", async (test) => {
   await using lab = await openAgents(patienceMs);
   const ledger = new Ledger();
   await using locator = new Locator(lab.nodes.map(({ id }) => id));
@@ -51,14 +51,14 @@ Deno.test("a cluster of real servers survives its leaders without a lost write",
     await act({ lab, ledger, locator }, ({ former }) => former.signalServer("SIGTERM"));
   });
 
-  await test.step("an agent that is restarted at once hands over and keeps its server", async () => {
+  await test.step("an agent that restarts immediately switches over and keeps its server", async () => {
     await act({ lab, ledger, locator }, async ({ former }) => {
       const server = await former.serverProcess();
       former.signalAgent("SIGTERM");
       const gone = await poll(patienceMs, () => Promise.resolve(former.agentAlive ? null : true));
-      assert.ok(gone, "the agent ends by itself");
+      assert.ok(gone, "the agent exits");
       await former.startAgent();
-      // The new agent closes what it finds; a healthy server is never killed for that.
+      // The new agent fences the server, but never kills a healthy one for that.
       const follows = await poll(patienceMs, async () => {
         const status = await former.status();
         return status?.role === "FOLLOWER" && status.mysql.receiverRunning ? status : null;
@@ -69,7 +69,7 @@ Deno.test("a cluster of real servers survives its leaders without a lost write",
   });
 
   await pauses(test, { lab, ledger, locator });
-  await test.step("nobody takes over during a large transaction", () => refusesLarge(lab));
+  await test.step("a switchover is refused during a large transaction", () => refusesLarge(lab));
 
   await test.step("raft trytoleader on a follower", async () => {
     await act({ lab, ledger, locator }, async ({ former }) => {
@@ -81,7 +81,7 @@ Deno.test("a cluster of real servers survives its leaders without a lost write",
     });
   });
 
-  await test.step("somebody sets the leader's server to offline_mode", async () => {
+  await test.step("an operator sets offline_mode on the primary", async () => {
     await act({ lab, ledger, locator }, async ({ former }) => {
       await using root = await former.root(statementMs);
       await root.query("SET GLOBAL offline_mode = ON", { deadlineMs: statementMs });
@@ -96,7 +96,7 @@ Deno.test("a cluster of real servers survives its leaders without a lost write",
       assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
     });
   });
-  await test.step("a write that is lost on purpose is noticed", () => losesWrite(lab, ledger));
+  await test.step("a deliberately lost write is detected", () => losesWrite(lab, ledger));
 });
 
 async function losesWrite(lab: Lab, ledger: Ledger): Promise<void> {
@@ -112,7 +112,7 @@ async function losesWrite(lab: Lab, ledger: Ledger): Promise<void> {
 }
 
 async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
-  await test.step("in a pause all agents are restarted under writes, and nothing closes", async () => {
+  await test.step("during a pause, all agents restart under writes without a fence", async () => {
     await restartsAll(stage);
   });
 
@@ -125,7 +125,10 @@ async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
   });
 }
 
-/** The leader's agent is killed, then all are stopped one after the other: the same term goes on, and each client. */
+/**
+ * Kills the leader's agent, then restarts each agent in turn. The term and all client sessions must
+ * survive.
+ */
 async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
   const leader = await lab.waitForLeader(patienceMs);
   assert.ok(leader !== null, await sentencesOf(lab));
@@ -155,7 +158,7 @@ async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
     assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term]);
     assert.equal((await leader.serverProcess())?.incarnation, server?.incarnation);
     assert.equal(ledger.failed.length, refused, workload.lastTrouble);
-    // Whoever closes a server ends the sessions of its clients.
+    // A fence would have killed the client sessions.
     await client.query("SELECT 1", { deadlineMs: statementMs });
     const [other] = others;
     assert.ok(other !== undefined);
@@ -177,7 +180,10 @@ const appliedForLong =
   "WHERE APPLYING_TRANSACTION <> '' " +
   "AND APPLYING_TRANSACTION_START_APPLY_TIMESTAMP < NOW(6) - INTERVAL 2 SECOND";
 
-/** One that the candidate applies for long, then one that is still under way at the leader. */
+/**
+ * First a transaction that the candidate is slow to apply, then one that is still open on the
+ * primary.
+ */
 async function refusesLarge(lab: Lab): Promise<void> {
   const limits = { deadlineMs: statementMs };
   const leader = await lab.waitForLeader(patienceMs);
@@ -196,7 +202,7 @@ async function refusesLarge(lab: Lab): Promise<void> {
   await using lock = await candidate.root(statementMs);
   const came = async () => (await lock.query("SELECT * FROM large.one", limits))[0] ?? null;
   assert.ok(await poll(patienceMs, () => came().catch(() => null)));
-  // Where the applier waits for a lock, it is at one transaction for as long as a test wants.
+  // A lock holds the applier in one transaction for as long as the test needs.
   await lock.query("LOCK TABLES large.one READ", limits);
   await client.query("INSERT INTO large.one VALUES (2)", limits);
   await using watcher = await candidate.root(statementMs);
@@ -214,7 +220,7 @@ async function refusesLarge(lab: Lab): Promise<void> {
   await client.query("DROP DATABASE large", limits);
 }
 
-/** A client on each of them that holds the global read lock until it is disposed of, or ended. */
+/** Holds the global read lock on each node until disposed of or killed. */
 async function lockTables(nodes: readonly LabNode[]): Promise<AsyncDisposable> {
   const clients = await Promise.all(nodes.map((node) => node.root(statementMs)));
   const sql = "FLUSH TABLES WITH READ LOCK";
@@ -226,7 +232,7 @@ async function lockTables(nodes: readonly LabNode[]): Promise<AsyncDisposable> {
   };
 }
 
-/** Writers run, the leader fails, another one leads, the former one returns, all writes are there. */
+/** Fails the primary under writes, and verifies all writes after the failover and the rejoin. */
 async function act(stage: Stage, fault: (act: Act) => Promise<void>): Promise<void> {
   const { lab, ledger, locator } = stage;
   const former = await lab.waitForLeader(patienceMs);
@@ -253,7 +259,7 @@ async function writesAt(node: LabNode, ledger: Ledger, afterAt: number): Promise
   assert.ok(found !== undefined, `no write was acknowledged by ${node.mysql}`);
 }
 
-/** It follows again, or names the transactions that only it has; then it gets a new copy. */
+/** The former primary replicates again, or reports its errant transactions and is rebuilt. */
 async function returns(lab: Lab, former: LabNode): Promise<void> {
   const role = await poll(patienceMs, async () => {
     const status = await former.status();

@@ -1,4 +1,4 @@
-/** Real servers that forget what they acknowledged: nobody is elected by such a vote, and they heal. */
+/** Servers that lose acknowledged transactions: their votes elect no primary, and they recover. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -12,26 +12,26 @@ const patienceMs = 60_000;
 const statementMs = 10_000;
 const rows = 10;
 
-Deno.test("a server whose relay log has another name elects nobody without the rows that it forgot", async () => {
+Deno.test("a server whose relay log was renamed elects no primary that lacks the lost rows", async () => {
   await using lab = await openAgents(patienceMs);
   const leader = await lab.leader();
   const [keeper, other] = lab.nodes.filter((node) => node !== leader);
   assert.ok(leader !== null && keeper !== undefined && other !== undefined);
 
-  // The keeper goes on receiving and acknowledging, while its applier waits for this lock.
+  // This replica keeps receiving and acknowledging while its applier waits for the lock.
   await using client = await keeper.root(statementMs);
   await ask(client, `LOCK TABLES ${tableName} READ`);
   await other.end();
   await writeRows(leader);
 
   for (const node of [keeper, leader]) await node.end();
-  // As a new name of the host does it, where no relay_log is set.
+  // A new host name has this effect if relay_log is not set.
   const { myCnfPath } = keeper.sandbox;
   const options = Deno.readTextFileSync(myCnfPath);
   Deno.writeTextFileSync(myCnfPath, `${options}relay_log=other\n`);
   await Promise.all([keeper.startAgent(), other.startAgent()]);
 
-  // An election is held, and is either won or lost for want of a vote that counts.
+  // The election is either won, or lost for lack of a valid vote.
   const outcome = await poll(patienceMs, async () => {
     const status = await other.status();
     if (status?.role === "LEADER") return "won";
@@ -43,11 +43,11 @@ Deno.test("a server whose relay log has another name elects nobody without the r
   const next = await lab.waitForLeader(patienceMs);
   assert.ok(next !== null, await sentencesOf(lab));
   assertSafe(await countRows(next) === rows, `${next.id} lost acknowledged writes`);
-  // The forgetful one has got its source anew, by itself.
+  // Replication was reconfigured automatically on the server that lost its relay log.
   assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
   assert.ok(await hasRows(keeper), await sentencesOf(lab));
 
-  // The same by hand, while the server runs on: it is noticed, and heals once replication is released.
+  // A manual reset on a running server is detected too, and repaired once replication is released.
   const follower = lab.nodes.find((node) => node !== next);
   assert.ok(follower !== undefined);
   await using hands = await follower.root(statementMs);

@@ -43,8 +43,8 @@ async function afterFirstPointing(a: DatabaseNode, b: DatabaseNode): Promise<voi
     await pause(10);
   }
   const held = await b.database.freeze({ until: "", untilMs: 2_000 });
-  assert.ok(contains(parse(held), await received()), `it told ${held}`);
-  assert.ok(contains(parse(held), parse(last)), `it told ${held}`);
+  assert.ok(contains(parse(held), await received()), `freeze() returned ${held}`);
+  assert.ok(contains(parse(held), parse(last)), `freeze() returned ${held}`);
 }
 
 async function amidTransaction(a: DatabaseNode, b: DatabaseNode): Promise<void> {
@@ -59,7 +59,7 @@ async function amidTransaction(a: DatabaseNode, b: DatabaseNode): Promise<void> 
   const { owned, semiSyncSource } = await b.until("it applies", ({ owned }) => owned !== "");
   const holdsIt = async () => {
     const held = await b.database.freeze({ until: "", untilMs: 2_000 });
-    assert.ok(contains(parse(held), parse(owned)), `it told ${held}`);
+    assert.ok(contains(parse(held), parse(owned)), `freeze() returned ${held}`);
   };
   await holdsIt();
   // freeze() queries a variable of this plugin.

@@ -1,4 +1,4 @@
-/** Members come and go by the commands, and the leader stays open for writes meanwhile. */
+/** Members are added and removed while the primary stays writable. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
@@ -9,8 +9,8 @@ import { pause } from "../../lib/real_clock.ts";
 const statementMs = 10_000;
 const patienceMs = 30_000;
 /**
- * Shorter than the second for which a server answers nobody while its semi-sync is switched off, as it is
- * where two voters are left.
+ * Less than the second for which a server is unresponsive while semi-sync is turned off, which
+ * happens when two voters are left.
  */
 const impatient = {
   edit: (config: string) =>
@@ -19,7 +19,7 @@ const impatient = {
 /** ER_ACCOUNT_HAS_BEEN_LOCKED. */
 const lockedAccount = 3118;
 
-Deno.test("two nodes grow to three and shrink again without a write that hangs", async () => {
+Deno.test("two nodes grow to three and shrink again without blocking a write", async () => {
   await using ward = new Ward();
   const [one, two, third] = await Promise.all([
     ward.start(impatient),
@@ -42,7 +42,7 @@ Deno.test("two nodes grow to three and shrink again without a write that hangs",
   await third.endAgent();
   const removed = await second.xenon("cluster", "remove", third.id);
   assert.match(removed.stdoutTail, new RegExp(`^${third.id} leaves`), describeResult(removed));
-  // Its server would go on acknowledging without its agent.
+  // Its server would keep acknowledging without its agent.
   await leader.until((status) => status?.members.length === 2);
   await write(leader, "CREATE DATABASE of_two_again");
   assert.doesNotMatch(leader.log(), /hung|not responding/);
@@ -54,7 +54,7 @@ Deno.test("two nodes grow to three and shrink again without a write that hangs",
   await loseSecond(leader, second, third);
 });
 
-/** The second of two voters is dead for good: it is taken out, and another one gets its place. */
+/** The second of two voters is permanently lost: it is removed and replaced. */
 async function loseSecond(leader: WardNode, second: WardNode, next: WardNode): Promise<void> {
   await second.endAgent();
   Deno.kill(Number(Deno.readTextFileSync(second.sandbox.pidFile)), "SIGKILL");
@@ -72,7 +72,7 @@ async function loseSecond(leader: WardNode, second: WardNode, next: WardNode): P
   await write(leader, "CREATE DATABASE of_two_at_last");
 }
 
-Deno.test("a voter of four that is cut off and removed acknowledges nothing when it is back", async () => {
+Deno.test("a voter of four that is removed while partitioned acknowledges nothing on its return", async () => {
   await using ward = new Ward();
   const nodes = await Promise.all([1, 2, 3, 4].map(() => ward.start()));
   const [first, ...others] = nodes as [WardNode, ...WardNode[]];
@@ -83,11 +83,11 @@ Deno.test("a voter of four that is cut off and removed acknowledges nothing when
   const leader = nodes.find(({ id }) => id === status?.leader) ?? first;
   const away = nodes.findLast((node) => node !== leader)!;
   await away.until((status) => status?.mysql.semiSync.replica === true);
-  // What it received and did not apply yet would come later, whoever acknowledges.
+  // Transactions in its relay log would be applied later even without a reconnect.
   const inStep = await poll(patienceMs, async () => {
     return await executedOn(away) === await executedOn(leader) ? true : null;
   });
-  assert.ok(inStep, "it has applied all");
+  assert.ok(inStep, "the replica has caught up");
 
   await away.endAgent();
   const pid = Number(Deno.readTextFileSync(away.sandbox.pidFile));
@@ -110,7 +110,7 @@ Deno.test("a voter of four that is cut off and removed acknowledges nothing when
   await write(leader, "CREATE DATABASE of_four");
 });
 
-/** The server connects again by itself, and its account is locked. */
+/** Waits until the server reconnects and finds its account locked. */
 async function isRefused(node: WardNode): Promise<void> {
   await using connection = await connectAsRoot(node.sandbox, statementMs);
   const endsAt = performance.now() + 30_000;
@@ -140,7 +140,7 @@ async function isReady(node: WardNode): Promise<void> {
   await node.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
 }
 
-/** Founds a cluster of two; the leader comes first. Neither has data, so the ids decide. */
+/** Bootstraps two nodes and returns the leader first. Neither has data, so the IDs decide. */
 async function founded(one: WardNode, two: WardNode): Promise<readonly [WardNode, WardNode]> {
   for (const node of [one, two]) await isReady(node);
   const result = await one.xenon("cluster", "add", two.id);

@@ -61,7 +61,7 @@ Deno.test("a server is not declared hung only because its binary log is blocked"
     const free = await poll(slow.deadlineMs, () => {
       return Promise.resolve(seen.last?.health === "alive" && seen.last.logEnd !== null || null);
     });
-    assert.ok(free, "it says where its log ends, once nothing holds it");
+    assert.ok(free, "the binary log position is available again");
     assert.deepEqual(seen.odd, []);
     assert.ok(lateMs > heldMs / 2, `the log was held for ${lateMs} ms only`);
     assert.equal(last?.health, "blocked");

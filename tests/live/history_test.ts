@@ -1,4 +1,4 @@
-/** What members remember of changes of leadership, and what `xenon why` makes of it, on real servers. */
+/** The leadership history of each member, and its use by `xenon why`, on real servers. */
 import assert from "node:assert/strict";
 import type { Change } from "../../agent/history/changes.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -11,16 +11,16 @@ import { skippable, whyMissing } from "../programs.ts";
 
 const leadMs = 60_000;
 const toldMs = 30_000;
-/** The founding, and one for each step. */
+/** The bootstrap, and one for each step. */
 const changesMin = 4;
 
-/** A former leader, and who took over from it. */
+/** A former leader and its successor. */
 interface Pair {
   readonly first: LabNode;
   readonly second: LabNode;
 }
 
-Deno.test("each change of leadership is remembered by every member, with its cause", async (t) => {
+Deno.test("every member records each leadership change with its cause", async (t) => {
   await using lab = await openAgents(leadMs);
   const first = await leading(lab);
   await using monitor = prometheusIsThere ? Prometheus.start(lab.nodes.map(({ id }) => id)) : null;
@@ -41,17 +41,17 @@ Deno.test("each change of leadership is remembered by every member, with its cau
   });
   const second = await leading(lab, [first]);
 
-  const title = "Prometheus saw it, and its alert rings";
+  const title = "Prometheus records it, and the alert fires";
   await t.step({
     ...skippable(title, whyMissing("prometheus")),
     fn: async () => monitor === null ? undefined : await watched(monitor, { first, second }),
   });
 
-  await t.step("a planned hand-over", () => handedOver(lab, { first, second }));
+  await t.step("a switchover", () => handedOver(lab, { first, second }));
 
-  await t.step("a host that is gone with its agent, told by the others", async () => {
+  await t.step("a lost host, as reported by the other members", async () => {
     assert.ok(await lab.waitWhole(leadMs), await sentencesOf(lab));
-    // A leader that dies before it has told its part leaves a record with gaps.
+    // A leader that dies before it reports its part leaves an incomplete record.
     const [term = 0] = await terms(lab, first);
     for (const node of lab.nodes) await writtenDown(lab, node, [term]);
     first.signalAgent("SIGKILL");
@@ -65,14 +65,14 @@ Deno.test("each change of leadership is remembered by every member, with its cau
     assert.match(change.cause.name, /^(agent_gone|silence)$/);
     assert.equal(change.writesAway?.atMost, true);
 
-    // Also where no agent runs.
+    // This also works on a host whose agent is down.
     const { stdoutTail } = await lab.xenon(first, ["why"]);
     assert.match(stdoutTail, new RegExp(`^${next.id} is the primary and writable`));
     assert.match(stdoutTail, new RegExp(`${next.id} became the primary in term ${change.term} at`));
   });
 
   await t.step(
-    "every member remembers all of it after a restart, each by itself",
+    "every member keeps its own history across a restart",
     () => restarted(lab, { first, second }),
   );
 });
@@ -94,7 +94,7 @@ async function watched(monitor: Prometheus, { first, second }: Pair): Promise<vo
   assert.ok(succeeded(checked), `${describeResult(checked)}\n${checked.stderrTail}`);
 }
 
-/** The statement waits for a lock, so it runs for as long as the test wants. */
+/** The statement waits for a lock, so it runs for as long as the test needs. */
 async function refusedBesideDefinition(lab: Lab, leader: LabNode): Promise<void> {
   const patienceMs = 60_000;
   const limits = { deadlineMs: patienceMs };
@@ -157,7 +157,7 @@ async function restarted(
   }
   for (const node of lab.nodes) node.signalAgent("SIGKILL");
   for (const node of lab.nodes) await node.agentGone();
-  // Nobody answers, and the file of this host tells.
+  // No agent responds, so the local file is read.
   const kept = await terms(lab, second);
   assert.deepEqual(before.filter((term) => !kept.includes(term)), []);
   await Promise.all(lab.nodes.map((node) => node.startAgent()));
@@ -166,7 +166,7 @@ async function restarted(
   assert.deepEqual(before.filter((term) => !told.includes(term)), []);
 }
 
-/** Told soon after a change, and on disk soon after that. */
+/** A change is reported shortly after it happens, and stored shortly after that. */
 async function writtenDown(lab: Lab, node: LabNode, wanted: readonly number[]): Promise<void> {
   const path = `${lab.folder}/meta${lab.nodes.indexOf(node) + 1}/history.json`;
   const kept = await poll(toldMs, () => {
@@ -196,7 +196,7 @@ async function terms(lab: Lab, node: LabNode): Promise<readonly number[]> {
   return (await changes(lab, node)).map(({ term }) => term);
 }
 
-/** The change that fits, asked at another node than the new leader. */
+/** Finds the matching change, on a node other than the new leader. */
 async function remembered(
   lab: Lab,
   leader: LabNode,

@@ -10,7 +10,9 @@ import { sentencesOf } from "./agents_lab.ts";
 export const patienceMs = 90_000;
 const logBytes = 4_000;
 
-/** Runs statements as root, in the old spelling on MySQL 5.7, and gives the rows of the last one. */
+/**
+ * Runs statements as root, in the old syntax on MySQL 5.7, and returns the rows of the last one.
+ */
 export async function sql(node: LabNode, ...statements: string[]): Promise<readonly Row[]> {
   await using root = await node.root(patienceMs);
   const limit = { deadlineMs: patienceMs };
@@ -46,7 +48,7 @@ export async function acknowledges(node: LabNode): Promise<boolean> {
 
 let nextNumber = 1;
 
-/** Commits so many rows, one transaction each. */
+/** Commits `count` rows, one per transaction. */
 export async function write(primary: LabNode, rows: number): Promise<void> {
   const insert = () => `INSERT INTO ${tableName} VALUES (${nextNumber++})`;
   await sql(primary, ...Array.from({ length: rows }, insert));
@@ -71,7 +73,7 @@ export function untilStatus(lab: Lab, node: LabNode, pattern: RegExp): Promise<v
   return until(lab, `${node.id} reports ${pattern}`, matches);
 }
 
-/** Runs a command that must succeed, and gives its output. */
+/** Runs a command that must succeed, and returns its output. */
 export async function xenon(lab: Lab, node: LabNode, ...words: string[]): Promise<string> {
   const result = await lab.xenon(node, words, { deadlineMs: 2 * patienceMs });
   assert.ok(succeeded(result), `${describeResult(result)}\n${await sentencesOf(lab)}`);

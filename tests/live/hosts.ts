@@ -1,7 +1,7 @@
 /**
- * Real hosts on one machine: a network namespace each with an address of its own, joined by a switch
- * that lives in a namespace too. A client has a namespace, and the test itself a leg into the network.
- * Needs root. A killed run leaves namespaces behind; the next one removes them.
+ * Hosts on one machine: each is a network namespace with its own address, connected to a switch in
+ * another namespace. A client has a namespace too, and the test process can join the network. Needs
+ * root. The next run removes the namespaces of a killed run.
  */
 import { MysqlServer } from "../../mysql/server/server.ts";
 import type { Sandbox } from "../../lab/sandbox.ts";
@@ -30,7 +30,7 @@ const subnets = 250;
 /** Below the ports of `findFreePorts`. */
 const subnetPortBase = 19_000;
 
-/** Programs of a network, and the Debian packages that bring them. */
+/** The required programs and their Debian packages. */
 const programs: Readonly<Record<string, string>> = {
   ip: "iproute2",
   nsenter: "util-linux",
@@ -42,7 +42,7 @@ const programs: Readonly<Record<string, string>> = {
   ndptool: "libndp-tools",
 };
 
-/** Why there can be no hosts on this machine, with what would help; null when there can. */
+/** Why this machine cannot run hosts, with the remedy; null if it can. */
 export async function whyNoHosts(): Promise<string | null> {
   const refusal = whyNoNamespaces();
   if (refusal !== null) return refusal;
@@ -56,8 +56,8 @@ export async function whyNoHosts(): Promise<string | null> {
 }
 
 /**
- * Like `Deno.test`, for a test that needs hosts. Where there can be none it is counted as ignored, and
- * its line says why. So it is where something else is missing, which `more` says.
+ * Like `Deno.test`, for a test that needs hosts. The test is skipped, with the reason in its name,
+ * if hosts are unavailable or `more` gives another reason.
  */
 export async function testWithHosts(
   name: string,
@@ -65,14 +65,14 @@ export async function testWithHosts(
   more: string | null = null,
 ): Promise<void> {
   hindrance ??= whyNoHosts();
-  // A test that `make test-all` alone runs is not missed for want of hosts.
+  // A test outside the gate is reported as such, not as lacking hosts.
   const reason = more === whyOnlyInAll ? more : await hindrance ?? more;
   Deno.test({ ...skippable(name, reason), fn: test });
 }
 
 let hindrance: Promise<string | null> | undefined;
 
-/** A machine as far as the network goes. Its disk is that of the real machine. */
+/** A host with its own network. It shares the machine's disk. */
 export class Host {
   /** Also the name of its port at the switch. */
   readonly name: string;
@@ -94,7 +94,7 @@ export class Host {
     return this.#powered;
   }
 
-  /** The same command, to be run in this host. Its process id is the one that is started. */
+  /** Wraps a command to run in this host, without an extra process. */
   command(command: readonly string[]): readonly string[] {
     return ["nsenter", `--net=/run/netns/${this.namespace}`, "--", ...command];
   }
@@ -111,7 +111,7 @@ export class Host {
     return pidsIn(this.namespace);
   }
 
-  /** One signal for everything that runs here: SIGSTOP freezes the host, SIGCONT thaws it. */
+  /** Signals every process of the host: SIGSTOP freezes it, SIGCONT resumes it. */
   async signalAll(signal: Deno.Signal): Promise<void> {
     for (const pid of await this.pids()) signalOne(pid, signal);
   }
@@ -126,9 +126,8 @@ export class Host {
   }
 
   /**
-   * The power goes: nothing runs any more, and no packet says so. Addresses that were added are gone
-   * too. What was written stays, even unsynced: for that a disk must be shut down (see the kernel's
-   * EXT4_IOC_SHUTDOWN).
+   * Simulates a power loss: all processes die without sending a packet, and added addresses are
+   * removed. Unsynced writes survive unless the disk is shut down too (see EXT4_IOC_SHUTDOWN).
    */
   async powerOff(): Promise<void> {
     await this.unplug();
@@ -139,26 +138,26 @@ export class Host {
     await this.configure();
   }
 
-  /** The host is back, and nothing runs on it yet. */
+  /** Restores power, without starting any process. */
   async powerOn(): Promise<void> {
     this.#powered = true;
     await this.plug();
   }
 
-  /** Is this address on the host now? */
+  /** Whether the host has this address now. */
   async has(address: string): Promise<boolean> {
     const text = await must(["ip", "-n", this.namespace, "-o", "addr", "show", "to", address]);
     return text.includes(address);
   }
 
   /**
-   * The same server, to be started in this host. `folder` gets a small program that does it. Let it
-   * listen on 0.0.0.0, as clients come to the virtual address too.
+   * Writes a wrapper to `folder` that starts mysqld in this host. The server should listen on
+   * 0.0.0.0, because clients also use the virtual IP.
    */
   server(sandbox: Sandbox, folder: string): Sandbox {
     Deno.mkdirSync(folder, { recursive: true });
-    // A server is recognised by the name of its program. What gives its agent another clock would make
-    // it hang.
+    // A server is recognised by its program name. The library that fakes the agent's clock would
+    // hang it.
     const mysqld = `${folder}/mysqld`;
     const command = this.command([sandbox.mysqld]).map(quoted).join(" ");
     Deno.writeTextFileSync(mysqld, `#!/bin/sh\nunset LD_PRELOAD\nexec ${command} "$@"\n`, {
@@ -169,7 +168,7 @@ export class Host {
     return { ...sandbox, mysqld, server };
   }
 
-  /** The addresses that the host has from its start. */
+  /** The host's initial addresses. */
   async configure(): Promise<void> {
     const device = ["dev", hostInterface];
     await must(["ip", "-n", this.namespace, "addr", "add", `${this.address}/24`, ...device]);
@@ -178,17 +177,17 @@ export class Host {
 }
 
 interface Subnet {
-  /** Three numbers of an IPv4 address. */
+  /** The first three octets of an IPv4 address. */
   readonly four: string;
   /** The first half of an IPv6 address. */
   readonly six: string;
 }
 
-/** Hosts, a client and their switch; all of it is gone at the end of the scope. */
+/** Hosts, a client and their switch. Disposing of it removes everything. */
 export class HostNetwork implements AsyncDisposable {
   readonly hosts: readonly Host[];
   readonly client: Host;
-  /** Addresses of this network that no host has, for a virtual one. */
+  /** Unused addresses of this network, for a virtual IP. */
   readonly virtual: { readonly four: string; readonly six: string };
   readonly #run: string;
   readonly #switch: string;
@@ -214,7 +213,7 @@ export class HostNetwork implements AsyncDisposable {
     this.virtual = { four: `${network.four}.100`, six: `${network.six}::100` };
   }
 
-  /** Builds a network of so many hosts. */
+  /** Builds a network of `count` hosts. */
   static async open(count: number): Promise<HostNetwork> {
     if (count < 1 || count > hostsMax) throw new RangeError(`Cannot build ${count} hosts`);
     await sweepDeadRuns();
@@ -234,19 +233,19 @@ export class HostNetwork implements AsyncDisposable {
     return host;
   }
 
-  /** Adds faults to those that are there; see hosts_faults.ts. */
+  /** Adds faults to the current ones; see hosts_faults.ts. */
   async fault(faults: readonly Fault[]): Promise<void> {
     await this.#apply([...this.#faults, ...faults]);
   }
 
-  /** Ends all faults of the switch. Unplugged hosts stay so. */
+  /** Removes all faults from the switch. Unplugged hosts stay unplugged. */
   async heal(): Promise<void> {
     await this.#apply([]);
   }
 
   /**
-   * Joins this process to the network, so that a test can speak to agents and servers itself. Gives
-   * its address. Faults hit it as they hit a host: its name is "test".
+   * Connects this process to the network so that it can reach agents and servers, and returns its
+   * address. Faults apply to it under the host name "test".
    */
   async join(): Promise<string> {
     const name = `xt${Deno.pid}`;
@@ -260,7 +259,7 @@ export class HostNetwork implements AsyncDisposable {
     return address;
   }
 
-  /** A disk that is full after so many megabytes; gives its folder. */
+  /** Creates a disk of limited size, and returns its mount point. */
   async smallDisk(name: string, megabytes: number): Promise<string> {
     const folder = `${disksFolder}/${this.#run}-${name}`;
     Deno.mkdirSync(folder, { mode: 0o700 });
@@ -269,7 +268,7 @@ export class HostNetwork implements AsyncDisposable {
     return folder;
   }
 
-  /** A disk of its own for a host: see hosts_disk.ts. It goes with the network. */
+  /** Creates a disk for a host (see hosts_disk.ts), which is removed with the network. */
   async disk(host: Host): Promise<HostDisk> {
     const disk = await HostDisk.open(`${host.namespace}disk`);
     this.#disks.push(disk.folder);
@@ -278,7 +277,7 @@ export class HostNetwork implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     using _reservation = this.#reservation;
-    // It would go with its switch, but some time later.
+    // The kernel would remove it with the switch, but only later.
     if (this.#leg !== null) await must(["ip", "link", "del", this.#leg]);
     for (const namespace of this.#made.toReversed()) await removeNamespace(namespace);
     for (const folder of this.#disks) await removeDisk(folder);

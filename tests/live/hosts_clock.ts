@@ -1,6 +1,6 @@
-/** The clock of one program, as libfaketime makes it; see faketime(1). */
+/** A fake clock for one process; see faketime(1). */
 
-/** Variables with which a program takes the time of the wall clock from a file. */
+/** Environment variables that make a process read its wall clock offset from a file. */
 export function clockVariables(library: string, file: string): Readonly<Record<string, string>> {
   return {
     LD_PRELOAD: library,

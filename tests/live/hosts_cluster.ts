@@ -1,4 +1,6 @@
-/** A cluster of hosts with a virtual address, and this process as a client in their network. */
+/**
+ * A cluster of namespace hosts with a virtual IP, and this process as a client in their network.
+ */
 import { poll } from "../../lab/lab.ts";
 import { type Account, tableName } from "../../lab/workload.ts";
 import { papersName, papersTable } from "../../bench/heavy_load.ts";
@@ -23,10 +25,10 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
     this.address = network.virtual.four;
   }
 
-  /** Ends everything that runs on the hosts, and removes them. */
+  /** Kills all processes on the hosts, and removes the hosts. */
   abstract [Symbol.asyncDispose](): Promise<void>;
 
-  /** Waits for an open leader other than `except`; fails when there is none in time. */
+  /** Waits for a writable primary other than `except`; fails on a timeout. */
   async leader(deadlineMs: number, except?: Node): Promise<Node> {
     const found = await poll(deadlineMs, async () => {
       const open = await Promise.all(this.nodes.map((node) => node.open()));
@@ -39,8 +41,8 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
   }
 
   /**
-   * Waits until one node leads and all others follow it with running threads. The vote of a server
-   * that was replaced or lost its power counts fully only from then on that it is in step.
+   * Waits until one node is the primary and all others replicate from it. After a rebuild or a
+   * power loss, a server's vote counts fully only once it has caught up.
    */
   async whole(deadlineMs: number): Promise<boolean> {
     const whole = await poll(deadlineMs, async () => {
@@ -58,7 +60,7 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
     return whole ?? false;
   }
 
-  /** What each node says about itself. */
+  /** The status message of each node. */
   async sentences(): Promise<string> {
     const statuses = await Promise.all(this.nodes.map((node) => node.status()));
     return this.nodes.map(({ id }, index) => {
@@ -67,15 +69,15 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
     }).join("\n");
   }
 
-  /** Founds the cluster with the real command once all agents answer, and makes a table to write to. */
+  /** Runs `cluster add` once all agents respond, and creates a table for writes. */
   protected async form(): Promise<void> {
     const healthy = await Promise.all(
       this.nodes.map((node) => poll(upMs, async () => await node.healthy() ? true : null)),
     );
-    if (healthy.includes(undefined)) throw new Deno.errors.TimedOut("an agent does not answer");
+    if (healthy.includes(undefined)) throw new Deno.errors.TimedOut("an agent does not respond");
     const [first, ...others] = this.nodes;
     const names = others.map(({ id }) => id).join(",");
-    // The agents look at their servers after they answer, so the first refusals mean nothing.
+    // Agents respond before their first poll, so early refusals are expected.
     let last: ProcessResult | undefined;
     const formed = await poll(formMs, async () => {
       last = await first?.xenon(["cluster", "add", names], commandMs);
@@ -102,7 +104,7 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
   }
 }
 
-/** Letters and digits only: it stands in option files and statements. */
+/** Letters and digits only, because it is used in option files and SQL. */
 export function newSecret(): string {
   return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }

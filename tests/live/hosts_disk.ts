@@ -1,8 +1,7 @@
 /**
- * The disk of a host: a file system of its own, so that it can lose what was not synced, fill up, or
- * turn read-only without the machine around it. It is ext4 in a file where the kernel has loop devices;
- * the file lies in memory if there is plenty of that. Elsewhere the disk is a tmpfs, which fills up all
- * the same and can do nothing else.
+ * A host's own file system, which can lose unsynced data, fill up or turn read-only without
+ * affecting the machine. It is ext4 on a loop device, backed by memory if there is plenty. Without
+ * loop devices it is a tmpfs, which can only fill up.
  */
 import { freeBytes } from "../../mysql/server/data_directory.ts";
 import { run, succeeded } from "../../lib/process.ts";
@@ -11,7 +10,7 @@ import { disksFolder, imagesOf, memoryFolder, must, removeDisk, unmount } from "
 import { whyNotRealRoot } from "../programs.ts";
 
 const megabytes = 2_048;
-/** Memory for five disks that are full, their servers, and what the kernel keeps of them. */
+/** Enough memory for five full disks, their servers and the page cache. */
 const plentyBytes = 16 * 2 ** 30;
 const commandMs = 30_000;
 const fullMs = 10_000;
@@ -19,7 +18,7 @@ const releasedMs = 10_000;
 const lookEveryMs = 20;
 
 export class HostDisk {
-  /** Where it is mounted. */
+  /** The mount point. */
   readonly folder: string;
   readonly kind: "ext4" | "memory";
   readonly #image: string;
@@ -30,7 +29,7 @@ export class HostDisk {
     this.kind = kind;
   }
 
-  /** Makes and mounts a disk; `name` says whose it is. */
+  /** Creates and mounts a disk; `name` identifies its host. */
   static async open(name: string): Promise<HostDisk> {
     const folder = `${disksFolder}/${name}`;
     Deno.mkdirSync(folder, { mode: 0o700 });
@@ -51,12 +50,12 @@ export class HostDisk {
     }
   }
 
-  /** What was written by now stays. */
+  /** Makes everything written so far durable. */
   async sync(): Promise<void> {
     await must(["sync", "-f", this.folder]);
   }
 
-  /** Everything that was not synced is gone, and nothing can be read or written any more. */
+  /** Discards unsynced data and fails all further reads and writes. */
   async losePower(): Promise<void> {
     if (this.kind !== "ext4") return;
     // EXT4_IOC_SHUTDOWN without a last flush of the journal, see the kernel's fs/ext4/ioctl.c.
@@ -65,27 +64,27 @@ export class HostDisk {
     await must(["perl", "-e", program, this.folder]);
   }
 
-  /** Mounts it anew, as a booting host does. Nobody may use it at this time. */
+  /** Remounts the disk, as a boot does. No process may be using it. */
   async mountAgain(): Promise<void> {
     if (this.kind !== "ext4") return;
     await unmount(this.folder);
     await this.#released();
-    // 1: what was wrong is mended. It finds the error that was noted by `turnReadOnly`.
+    // Exit code 1 means that errors were corrected, such as the one recorded by `turnReadOnly`.
     const checked = await run(["e2fsck", "-p", this.#image], { deadlineMs: commandMs });
     if (checked.ended.how !== "exit" || checked.ended.code > 1) {
-      throw new Error(`Cannot mend the disk ${this.folder}: ${checked.stdoutTail}`);
+      throw new Error(`Cannot repair the disk ${this.folder}: ${checked.stdoutTail}`);
     }
     await must(this.#mounting());
   }
 
-  /** An error of the device: the kernel lets nobody write to this file system any more. */
+  /** Simulates a device error, after which the kernel makes the file system read-only. */
   async turnReadOnly(): Promise<void> {
     const device = (await must(["findmnt", "-n", "-o", "SOURCE", this.folder])).trim();
     const name = device.replace(/^.*\//, "");
     Deno.writeTextFileSync(`/sys/fs/ext4/${name}/trigger_fs_error`, "1");
   }
 
-  /** Whoever writes waits until the end of what it gives, as while a backup takes a snapshot. */
+  /** Blocks writes until the result is disposed of, as a snapshot backup does. */
   async freeze(): Promise<AsyncDisposable> {
     await must(["fsfreeze", "-f", this.folder]);
     const thaw = () => must(["fsfreeze", "-u", this.folder]).then(() => {});
@@ -95,7 +94,7 @@ export class HostDisk {
   /** Leaves no byte free. */
   async fill(): Promise<void> {
     const endsAt = performance.now() + fullMs;
-    // What servers free meanwhile is taken as well.
+    // Also take the space that servers free meanwhile.
     for (let part = 0; performance.now() < endsAt; part++) {
       const free = await this.#freeBytes();
       if (free === 0) return;
@@ -106,18 +105,18 @@ export class HostDisk {
     }
   }
 
-  /** Gives the space back that `fill` took. */
+  /** Frees the space that `fill` took. */
   empty(): void {
     for (const { name } of [...Deno.readDirSync(this.folder)]) {
       if (name.startsWith("ballast")) Deno.removeSync(`${this.folder}/${name}`);
     }
   }
 
-  /** A host that had mounts of its own lets go of its disk a moment after its last process. */
+  /** A host with its own mounts releases its disk shortly after its last process exits. */
   async #released(): Promise<void> {
     const endsAt = performance.now() + releasedMs;
     while (await must(["losetup", "-j", this.#image]) !== "") {
-      if (performance.now() > endsAt) throw new Error(`Somebody still uses ${this.folder}`);
+      if (performance.now() > endsAt) throw new Error(`${this.folder} is still in use`);
       await pause(lookEveryMs);
     }
   }
@@ -131,15 +130,15 @@ export class HostDisk {
   }
 }
 
-/** In memory where there is plenty: real hosts do not share one disk, whose syncs would decide all. */
+/** Prefers memory, because syncs on one shared disk would dominate all timings. */
 async function imageFor(folder: string): Promise<string> {
   const { inMemory, beside } = imagesOf(folder);
-  // Not every machine has such a folder.
+  // Not every machine has this directory.
   const free = await freeBytes(memoryFolder).catch(() => 0);
   return Math.min(free, Deno.systemMemoryInfo().available) >= plentyBytes ? inMemory : beside;
 }
 
-/** Why disks of this machine cannot break; null when they can. */
+/** Why disk faults cannot be simulated on this machine; null if they can. */
 export async function whyNoBreaking(): Promise<string | null> {
   const refusal = whyNotRealRoot();
   if (refusal !== null) return refusal;

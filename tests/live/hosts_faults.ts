@@ -1,16 +1,16 @@
-/** Faults of a network as rules of its switch, see nft(8): each is one line, all of them one table. */
+/** Network faults as nft(8) rules of the switch: one rule per fault, all in one table. */
 
-/** What is dropped on its way from one port of the switch to another. */
+/** The packets to drop between two ports of the switch. */
 export interface Fault {
-  /** Name of the host that sends; absent for every one. */
+  /** The sending host; all hosts if absent. */
   readonly from?: string;
-  /** Name of the host that receives; absent for every one. */
+  /** The receiving host; all hosts if absent. */
   readonly to?: string;
   /** Only connections to this TCP port of the receiver. */
   readonly tcpPort?: number;
-  /** Only what a program at this TCP port of the sender answers. */
+  /** Only packets from this TCP port of the sender. */
   readonly fromTcpPort?: number;
-  /** So many packets of a hundred, drawn anew for each; absent for all of them. */
+  /** The percentage of packets to drop at random; all if absent. */
   readonly lossPercent?: number;
 }
 
@@ -19,29 +19,29 @@ export function oneWay(from: string, to: string): readonly Fault[] {
   return [{ from, to }];
 }
 
-/** Neither side hears the other one. */
+/** Partitions the two sides from each other. */
 export function parted(left: readonly string[], right: readonly string[]): readonly Fault[] {
   return left.flatMap((one) => right.flatMap((other) => bothWays(one, other)));
 }
 
-/** The host's cable is broken for both directions, and its link still looks alive. */
+/** Isolates the host in both directions while its link stays up. */
 export function isolated(host: string): readonly Fault[] {
   return [{ from: host }, { to: host }];
 }
 
-/** No host of the list reaches a TCP port of another one; everything else works. */
+/** Blocks one TCP port between the listed hosts. */
 export function portCut(hosts: readonly string[], tcpPort: number): readonly Fault[] {
   return hosts.flatMap((from) =>
     hosts.filter((to) => to !== from).map((to) => ({ from, to, tcpPort }))
   );
 }
 
-/** So many packets of a hundred are lost in each direction, everywhere. */
+/** Drops a percentage of all packets, in each direction. */
 export function lossy(lossPercent: number): readonly Fault[] {
   return [{ lossPercent }];
 }
 
-/** A text for `nft -f` that replaces all faults in one step. */
+/** A script for `nft -f` that replaces all faults atomically. */
 export function rulesOf(faults: readonly Fault[]): string {
   const table = "table bridge faults";
   const chain = "chain forward { type filter hook forward priority 0; policy accept;";

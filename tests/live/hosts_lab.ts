@@ -1,6 +1,6 @@
 /**
- * A cluster with a virtual address on hosts of their own: each has a server and an agent, the real
- * command forms it, and this process is a client in their network.
+ * A cluster with a virtual IP on namespace hosts, each with a server and an agent. It is created by
+ * `cluster add`, and this process is a client in its network.
  */
 import { type Host, HostNetwork } from "./hosts.ts";
 import { Cluster, newSecret } from "./hosts_cluster.ts";
@@ -12,7 +12,7 @@ import { setupError } from "./setup_timeout.ts";
 const countDefault = 3;
 
 export interface HostsLabOptions {
-  /** More sections for the configuration of a host's agent; `folder` is that of the laboratory. */
+  /** Extra config sections for a host's agent; `folder` is the lab's directory. */
   readonly moreConfig?: (host: Host, folder: string) => string;
   /** More lines for the group [mysqld] of every server. */
   readonly serverLines?: readonly string[];
@@ -55,8 +55,8 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
   }
 
   /**
-   * Builds hosts with disks of their own, servers and agents, and forms the cluster; there is a table
-   * to write to.
+   * Builds hosts with their own disks, servers and agents, bootstraps the cluster, and creates a
+   * table for writes.
    */
   static async open(count = countDefault, options: HostsLabOptions = {}): Promise<HostsLab> {
     const mysqld = await findMysqld();
@@ -86,7 +86,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
     }
   }
 
-  /** Everything of the laboratory lies below. */
+  /** The lab's root directory. */
   get folder(): string {
     return this.#folder.path;
   }
@@ -100,7 +100,8 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
   }
 
   async #startServers(): Promise<void> {
-    // One after the other: the first may have to prepare the data folder that all of them copy.
+    // Sequentially, because the first may have to initialise the data directory that all of them
+    // copy.
     for (const node of this.nodes) await node.createServer();
     await Promise.all(this.nodes.map((node) => node.startServer()));
   }

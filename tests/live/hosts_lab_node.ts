@@ -1,4 +1,4 @@
-/** One host of a cluster with a virtual address: its server, its agent, and what is done to them. */
+/** One host of a cluster with a virtual IP: its server, its agent, and fault injection. */
 import { AgentProcess } from "../../lab/agent_process.ts";
 import { poll } from "../../lab/lab.ts";
 import { nodeConfigText } from "../../lab/node_config.ts";
@@ -14,13 +14,13 @@ import { cacheFolder, isBuilt, program } from "./lab.ts";
 export interface HostNodeOptions {
   readonly host: Host;
   readonly number: number;
-  /** The folder of the whole laboratory. */
+  /** The lab's root directory. */
   readonly folder: string;
   readonly mysqld: string;
   readonly rootPassword: string;
   /** The virtual IP; empty for none. */
   readonly address: string;
-  /** Where the server and the agent keep what must survive; the laboratory's folder without one. */
+  /** The disk for the server's and the agent's durable files; defaults to the lab's directory. */
   readonly disk: HostDisk | null;
   /** More sections for the agent's configuration. */
   readonly moreConfig?: string;
@@ -31,13 +31,13 @@ export interface HostNodeOptions {
 const root = new URL("../../", import.meta.url).pathname;
 const deno = [Deno.execPath(), "run", "--quiet", "-A"];
 const mainModule = `${root}main.ts`;
-/** Agents have as little memory as those that users start. */
+/** The same memory limits as in production. */
 const agentFlags = `--v8-flags=${
   Deno.readTextFileSync(`${root}packaging/launch.sh`).match(/(?<=^\w+_flags=).*/gm)?.join(",")
 }`;
 /**
- * A program of a host sees the host's boot id, which tells a lost host from a lost process, and no
- * other host's disk, which could not be mounted anew while anybody sees it.
+ * A host's processes see its own boot ID, which distinguishes a reboot from a process crash. They
+ * see no other host's disk, because that would prevent a remount.
  */
 const bootScript = `mount --bind "$1" /proc/sys/kernel/random/boot_id || exit
   awk -v own="$2" '$2 ~ "^/tmp/xenon-.*disk$" && $2 != own { print $2 }' /proc/mounts |
@@ -52,18 +52,18 @@ const lastWordsMax = 1_500;
 export class HostNode extends Member {
   readonly logPath: string;
   readonly disk: HostDisk | null;
-  /** Variables for the agent. */
+  /** The agent's environment. */
   environment: Readonly<Record<string, string>> = {};
-  /** What its agent is from its next start on. */
+  /** The agent's main module, from its next start. */
   agentModule = mainModule;
   readonly #options: HostNodeOptions;
-  /** What stays whatever becomes of the host. */
+  /** Files that survive any fault of the host. */
   readonly #base: string;
-  /** What is on the host's disk. */
+  /** Files on the host's disk. */
   readonly #stored: string;
   #sandbox: Sandbox | null = null;
   #agent: AgentProcess | null = null;
-  /** Is it to be started again when it ends by itself? */
+  /** Whether the agent is restarted after it exits. */
   #supervised = false;
   #copies = 0;
 
@@ -81,7 +81,7 @@ export class HostNode extends Member {
     return `${this.#options.folder}/rpc.secret`;
   }
 
-  /** Makes the files of an empty server, and the agent's configuration. */
+  /** Creates an empty server's files and the agent's config. */
   async createServer(): Promise<void> {
     const { number, mysqld, serverLines = [] } = this.#options;
     const copy = this.#copies++;
@@ -89,7 +89,8 @@ export class HostNode extends Member {
       mysqld,
       folder: `${this.#stored}-mysql${copy}`,
       cacheFolder,
-      // A server skips what its own number wrote, and a new copy needs the former one's writes too.
+      // A server skips events with its own server_id, but a replacement needs its predecessor's
+      // writes.
       serverId: number + serverIdStep * copy,
       port: mysqlPort,
       bindAddress: "0.0.0.0",
@@ -99,7 +100,7 @@ export class HostNode extends Member {
     this.#writeConfig(made);
   }
 
-  /** Starts the new server closed and gives it a password that only this laboratory knows. */
+  /** Starts the new server read-only and sets the lab's root password. */
   async startServer(): Promise<void> {
     const { rootPassword } = this.#options;
     const sandbox = this.#server();
@@ -113,11 +114,10 @@ export class HostNode extends Member {
     ];
     for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });
     this.#sandbox = { ...sandbox, rootPassword };
-    // What was copied and configured a moment ago would not survive a loss of power.
+    // The new files would not survive a power loss without a sync.
     await this.disk?.sync();
   }
 
-  /** Starts the agent in its host; it finds its server running, or starts it. */
   async startAgent(): Promise<void> {
     const built = isBuilt && this.agentModule === mainModule;
     const agent = built ? program : [...deno, agentFlags, this.agentModule];
@@ -129,23 +129,19 @@ export class HostNode extends Member {
     this.#supervised = true;
   }
 
-  /**
-   * Starts an agent that ended by itself, as the unit of a system would; true when it was started.
-   * One that was told to end, or whose host has no power, is left alone.
-   */
   async reviveAgent(): Promise<boolean> {
     if (!this.#supervised || this.agentAlive) return false;
     await this.startAgent();
     return true;
   }
 
-  /** From its next start on the agent takes the time of the wall clock from a file. */
+  /** From its next start, the agent reads its wall clock offset from a file. */
   fakeClock(library: string): void {
     this.setClock(0);
     this.environment = clockVariables(library, `${this.#base}.clock`);
   }
 
-  /** The agent's wall clock jumps to so many seconds after the real one. */
+  /** Sets the agent's wall clock this many seconds ahead of the real one. */
   setClock(afterSeconds: number): void {
     const sign = afterSeconds < 0 ? "-" : "+";
     Deno.writeTextFileSync(`${this.#base}.clock`, `${sign}${Math.abs(afterSeconds)}\n`);
@@ -155,7 +151,7 @@ export class HostNode extends Member {
     return this.#agent?.alive ?? false;
   }
 
-  /** The process of the agent; null where it does not run. */
+  /** The agent's process; null if it is not running. */
   get agentPid(): number | null {
     return this.#agent?.alive === true ? this.#agent.pid : null;
   }
@@ -165,30 +161,29 @@ export class HostNode extends Member {
     this.#agent?.signal(signal);
   }
 
-  /** True when the agent's process is gone within the time. */
+  /** True if the agent exits within the timeout. */
   agentGone(deadlineMs = goneMs): Promise<boolean> {
     return this.#agent?.waitGone(deadlineMs) ?? Promise.resolve(true);
   }
 
-  /** Sends a signal to the server's process, if there is one. */
   async signalServer(signal: Deno.Signal): Promise<void> {
     const process = await this.#server().server.identify();
     if (process !== null) Deno.kill(process.pid, signal);
   }
 
-  /** True when the server's process is gone within the time. */
+  /** True if the server exits within the timeout. */
   async serverGone(deadlineMs = goneMs): Promise<boolean> {
     const { server } = this.#server();
     const process = await server.identify();
     return process === null || await server.waitGone(process, deadlineMs);
   }
 
-  /** Is there a process of its server? */
+  /** Whether the server's process exists. */
   async serverRuns(): Promise<boolean> {
     return await this.#server().server.identify() !== null;
   }
 
-  /** Waits until the server answers, which another one started. */
+  /** Waits until a server that was started elsewhere responds. */
   async serverBack(deadlineMs = startMs): Promise<void> {
     const back = await poll(deadlineMs, async () => {
       return await this.root(statementMs).then((connection) => connection.close(), () => null) ===
@@ -199,7 +194,6 @@ export class HostNode extends Member {
     }
   }
 
-  /** The power of the host goes: nothing runs, no packet says so, what was not synced is gone. */
   async losePower(): Promise<void> {
     this.#supervised = false;
     await this.host.unplug();
@@ -207,7 +201,6 @@ export class HostNode extends Member {
     await this.host.powerOff();
   }
 
-  /** The host boots, and its agent is started as a unit of the system would be. */
   async returnPower(): Promise<void> {
     await this.disk?.mountAgain();
     this.#boot();
@@ -215,7 +208,7 @@ export class HostNode extends Member {
     await this.startAgent();
   }
 
-  /** One line more in the server's option file, for its next start; gives what takes it back. */
+  /** Adds a line to the option file for the server's next start. The result removes it again. */
   configureServer(line: string): () => void {
     const { myCnfPath } = this.#server();
     const before = Deno.readTextFileSync(myCnfPath);
@@ -223,14 +216,13 @@ export class HostNode extends Member {
     return () => Deno.writeTextFileSync(myCnfPath, before);
   }
 
-  /** Where the host's own programs reach the server, whatever the network does. */
   get localServer(): Pick<Endpoint, "socketPath"> {
     return { socketPath: this.#server().socket };
   }
 
   /**
-   * The host is as new: no data, no state of its agent, which runs again. `furnish` may put a disk of
-   * its own where the data goes before that.
+   * Erases the host's data and agent state, and restarts the agent. Before that, `furnish` may
+   * mount a disk for the data.
    */
   async becomeNew(furnish: (dataFolder: string) => Promise<void> = async () => {}): Promise<void> {
     this.signalAgent("SIGKILL");
@@ -249,7 +241,7 @@ export class HostNode extends Member {
     return this.#server().socket;
   }
 
-  /** The option file of its server. */
+  /** The server's option file. */
   get optionFile(): string {
     return this.#server().myCnfPath;
   }
@@ -258,27 +250,25 @@ export class HostNode extends Member {
     return this.#options.rootPassword;
   }
 
-  /** Where its server keeps its data. */
+  /** The server's data directory. */
   get dataFolder(): string {
     return this.#server().dataFolder;
   }
 
-  /** Runs one command of xenon in this host. */
   xenon(words: readonly string[], deadlineMs: number): Promise<ProcessResult> {
     return this.host.run([...program, "--config", `${this.#base}.toml`, ...words], { deadlineMs });
   }
 
-  /** Where its agent keeps its state. */
+  /** The agent's state directory. */
   get metaFolder(): string {
     return `${this.#stored}-meta`;
   }
 
-  /** A connection as root through the socket. */
   root(connectMs: number): Promise<Connection> {
     return connectAsRoot(this.#server(), connectMs);
   }
 
-  /** Seconds since 1970 as a program sees them that was started like the agent. */
+  /** The Unix time seen by a process that is started like the agent. */
   async clock(): Promise<number> {
     const result = await this.host.run(["env", ...this.#variables(), "date", "+%s"], {
       deadlineMs: statementMs,
@@ -286,21 +276,20 @@ export class HostNode extends Member {
     return Number(result.stdoutTail);
   }
 
-  /** The end of what the agent wrote. */
   lastWords(): string {
     const errorLog = this.#sandbox === null ? [] : [this.#sandbox.errorLog];
     const texts = [this.logPath, `${this.#base}.out`, ...errorLog].map((path) => {
       try {
         return Deno.readTextFileSync(path).slice(-lastWordsMax);
       } catch {
-        // It said nothing.
+        // There is no output yet.
         return "";
       }
     });
     return `${this.id}: ${texts.join("\n")}`;
   }
 
-  /** A socket with a long path has a folder elsewhere. */
+  /** A socket whose path would be too long is in a separate directory. */
   removeSocketFolder(): void {
     const { folder, socketFolder } = this.#sandbox ?? { folder: "", socketFolder: "" };
     if (folder !== socketFolder) Deno.removeSync(socketFolder, { recursive: true });
@@ -314,7 +303,7 @@ export class HostNode extends Member {
     Deno.writeTextFileSync(this.#bootFile(), `${crypto.randomUUID()}\n`);
   }
 
-  /** The host's own boot id, as the kernel of the machine has only one for all of them. */
+  /** Gives the host its own boot ID, because all hosts share one kernel. */
   #bootFile(): string {
     return `${this.#base}.boot`;
   }

@@ -1,4 +1,4 @@
-/** One host of a cluster as tests of faults see it: a server and an agent that can be asked and hit. */
+/** A cluster host for fault tests: a server and an agent that can be queried and made to fail. */
 import { formatEndpoint } from "../../agent/config/endpoint.ts";
 import { AgentClient } from "../../lab/agent_client.ts";
 import { tableName } from "../../lab/workload.ts";
@@ -10,12 +10,12 @@ import type { Host } from "./hosts.ts";
 export const mysqlPort = 3306;
 export const agentPort = 8801;
 const statementMs = 5_000;
-/** A server whose disk was full looks once a minute whether it still is. */
+/** After a full disk, a server checks for free space only once a minute. */
 const catchUpSeconds = 90;
 
 export abstract class Member extends AgentClient {
   readonly host: Host;
-  /** What its agent writes. */
+  /** The agent's log. */
   abstract readonly logPath: string;
 
   constructor(host: Host) {
@@ -23,39 +23,41 @@ export abstract class Member extends AgentClient {
     this.host = host;
   }
 
-  /** Starts the agent in its host; it finds its server running, or starts it. */
+  /** Starts the agent, which adopts the running server or starts it. */
   abstract startAgent(): Promise<void>;
 
   /**
-   * Starts an agent that ended by itself, as the unit of a system would; true when it was started.
-   * One that was told to end, or whose host has no power, is left alone.
+   * Restarts an agent that exited, as systemd would, and returns true if it did. Does nothing if
+   * the agent was stopped on purpose or the host has no power.
    */
   abstract reviveAgent(): Promise<boolean>;
 
   /** Sends a signal to the server's process, if there is one. */
   abstract signalServer(signal: Deno.Signal): Promise<void>;
 
-  /** The power of the host goes: nothing runs, no packet says so, what was not synced is gone. */
+  /**
+   * Simulates a power loss: all processes die without sending a packet, and unsynced data is lost.
+   */
   abstract losePower(): Promise<void>;
 
-  /** The host boots, and its agent is started as a unit of the system would be. */
+  /** Boots the host and starts its agent, as systemd would. */
   abstract returnPower(): Promise<void>;
 
-  /** Where the host's own programs reach the server, whatever the network does. */
+  /** The server's socket, which network faults do not affect. */
   abstract get localServer(): Pick<Endpoint, "socketPath">;
 
-  /** Runs one command of xenon in this host. */
+  /** Runs a xenon command on this host. */
   abstract xenon(words: readonly string[], deadlineMs: number): Promise<ProcessResult>;
 
   /** A connection as root through the socket. */
   abstract root(connectMs: number): Promise<Connection>;
 
-  /** The end of what the agent wrote. */
+  /** The end of the agent's output. */
   abstract lastWords(): string;
 
   /**
-   * The integers of the workload from `first` on, once everything of `executed` is there; null: not in
-   * time.
+   * The workload's values from `first` on, once the server has executed `executed`; null on a
+   * timeout.
    */
   async integers(executed: string, first = 0): Promise<ReadonlySet<number> | null> {
     await using connection = await this.root(statementMs);

@@ -1,6 +1,6 @@
 /**
- * Names and removal of what a network of hosts leaves in the machine: namespaces, and small disks.
- * Every name holds the process that made it, so that a later run can clear up after a killed one.
+ * Names and removes the namespaces and small disks of a host network. Each name identifies the
+ * process that created it, so that a later run can clean up after a killed one.
  */
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { isReleased } from "../../mysql/server/process_stat.ts";
@@ -8,19 +8,21 @@ import { readStat } from "../../mysql/server/server_process.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 const commandMs = 10_000;
-/** A killed server leaves only when its disk has taken what it wrote. */
+/** A killed server exits only after its pending writes have reached the disk. */
 const goneMs = 60_000;
 const goneEveryMs = 20;
-/** Namespace or folder: program, process id, its start time, number of the network, what it is. */
+/**
+ * The name of a namespace or directory: program, pid, process start time, network number, purpose.
+ */
 const nameShape = /^xenon-(\d+)-(\d+)-\d+-[a-z0-9]+$/;
 
 /** Where small disks are mounted. */
 export const disksFolder = "/tmp";
 
-/** Where the files of disks with a file system of their own lie that are in memory. */
+/** The directory for disk images that are kept in memory. */
 export const memoryFolder = "/dev/shm";
 
-/** Where the file of the disk that is mounted on `folder` may be. */
+/** The possible image paths of the disk that is mounted on `folder`. */
 export function imagesOf(folder: string): { readonly inMemory: string; readonly beside: string } {
   const name = folder.slice(disksFolder.length + 1);
   return { inMemory: `${memoryFolder}/${name}.img`, beside: `${folder}.img` };
@@ -28,13 +30,13 @@ export function imagesOf(folder: string): { readonly inMemory: string; readonly 
 
 let networks = 0;
 
-/** The beginning of all names of one network. */
+/** The name prefix of one network. */
 export function newRunName(): string {
   networks++;
   return `xenon-${Deno.pid}-${startTimeOf(Deno.pid)}-${networks}`;
 }
 
-/** Runs a command that has to succeed; gives its output. */
+/** Runs a command that must succeed, and returns its output. */
 export async function must(command: readonly string[], stdin?: string): Promise<string> {
   const options = { deadlineMs: commandMs, ...(stdin === undefined ? {} : { stdin }) };
   const result = await run(command, options);
@@ -42,7 +44,7 @@ export async function must(command: readonly string[], stdin?: string): Promise<
   return result.stdoutTail;
 }
 
-/** Names of all namespaces of this machine that look like ours. */
+/** The namespaces on this machine that these tests created. */
 export async function listNamespaces(): Promise<readonly string[]> {
   const text = await must(["ip", "netns", "list"]);
   const names = text.split("\n").map((line) => line.split(" ")[0] ?? "");
@@ -59,7 +61,7 @@ export function listDisks(): readonly string[] {
   });
 }
 
-/** Removes what runs left behind that are dead by now. */
+/** Removes the leftovers of runs that are no longer alive. */
 export async function sweepDeadRuns(): Promise<void> {
   // Test files that start at the same time would remove the same namespace twice.
   using lock = await Deno.open(new URL(import.meta.url));
@@ -70,20 +72,20 @@ export async function sweepDeadRuns(): Promise<void> {
   for (const folder of listDisks()) {
     if (isDead(folder.slice(disksFolder.length + 1))) await removeDisk(folder);
   }
-  // A run that died between making a disk and mounting it, or while its host had no power.
+  // Left by a run that died before mounting a disk, or while its host had no power.
   for (const { name } of [memoryFolder, disksFolder].flatMap(listFolder)) {
     const disk = name.replace(/\.img$/, "");
     if (isDead(disk)) await removeDisk(`${disksFolder}/${disk}`);
   }
 }
 
-/** Ends everything that runs in a namespace, and the namespace with its interfaces. */
+/** Kills a namespace's processes, and removes it with its interfaces. */
 export async function removeNamespace(name: string): Promise<void> {
   await killAllIn(name);
   await must(["ip", "netns", "del", name]);
 }
 
-/** Takes a disk away, mounted or not. */
+/** Removes a disk, mounted or not. */
 export async function removeDisk(folder: string): Promise<void> {
   if (listDisks().includes(folder)) await unmount(folder);
   for (const path of [folder, ...Object.values(imagesOf(folder))]) {
@@ -106,7 +108,7 @@ export async function unmount(folder: string): Promise<void> {
   await must(["umount", folder]);
 }
 
-/** SIGKILL for everything that runs in a namespace; ends when all of it is gone. */
+/** Kills all processes of a namespace, and waits until they have exited. */
 export async function killAllIn(name: string): Promise<void> {
   const endsAt = performance.now() + goneMs;
   const killed = new Map<number, string>();
@@ -120,7 +122,7 @@ export async function killAllIn(name: string): Promise<void> {
   }
 }
 
-/** A process leaves its namespace before the last of its threads has left the disk. */
+/** A process leaves its namespace before its last thread releases the disk. */
 async function leftOf(
   name: string,
   killed: ReadonlyMap<number, string>,
@@ -139,12 +141,12 @@ export function signalOne(pid: number, signal: Deno.Signal): void {
   try {
     Deno.kill(pid, signal);
   } catch (error) {
-    // It ended between the look and the signal.
+    // The process has exited meanwhile.
     if (!(error instanceof Deno.errors.NotFound)) throw error;
   }
 }
 
-/** Its names; none where there is no such folder. */
+/** The directory's entries; none if it does not exist. */
 function listFolder(path: string): readonly { readonly name: string }[] {
   try {
     return [...Deno.readDirSync(path)];
@@ -159,7 +161,7 @@ function isDead(name: string): boolean {
   return match !== null && startTimeOf(Number(match[1])) !== match[2];
 }
 
-/** Clock ticks after boot; with the process id it names one process for ever. */
+/** Clock ticks since boot. Together with the pid, this identifies a process uniquely. */
 function startTimeOf(pid: number): string | undefined {
   return readStat(pid)?.startTime;
 }

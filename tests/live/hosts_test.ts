@@ -1,4 +1,4 @@
-/** The network of hosts itself: what it joins, what it cuts, and that nothing of it stays. */
+/** Tests the host network itself: connectivity, faults and cleanup. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { connectAsRoot, createSandbox, startSandbox } from "../../lab/sandbox.ts";
@@ -15,7 +15,7 @@ const patienceMs = 60_000;
 const reachMs = 30_000;
 const startMs = 60_000;
 
-/** An answer comes in the end: a packet may wait for a busy machine. */
+/** Allows for packets that a busy machine delays. */
 async function reaches(from: Host, to: string): Promise<boolean> {
   const ping = ["ping", "-n", "-q", "-c", "1", "-W", "1", to];
   const answered = () => from.run(ping, { deadlineMs: reachMs }).then(succeeded);
@@ -29,7 +29,7 @@ async function isCutOff(from: Host, to: string): Promise<boolean> {
   return ended.how === "exit" && ended.code === 1;
 }
 
-/** Of a hundred questions, how many get an answer. */
+/** The percentage of pings that are answered. */
 async function answersPercent(from: Host, to: string): Promise<number> {
   const ping = ["ping", "-n", "-q", "-c", "500", "-i", "0.002", "-W", "0.3", to];
   const { stdoutTail } = await from.run(ping, { deadlineMs: patienceMs });
@@ -44,11 +44,14 @@ async function receivedPackets(host: Host): Promise<number> {
   return Number(await must(["ip", "netns", "exec", host.namespace, "cat", path]));
 }
 
-/** A process of a host, which ends with it. Declare it before its network, so that it ends later. */
+/**
+ * A process that dies with its host. Declare it before the network, so that it is disposed of
+ * later.
+ */
 class Guest implements AsyncDisposable {
   #child: Deno.ChildProcess | null = null;
 
-  /** Gives its process id as soon as it is in the host. */
+  /** Returns its pid once it has entered the host. */
   async start(host: Host, command: readonly string[]): Promise<number> {
     const [program = "", ...args] = host.command(command);
     this.#child = new Deno.Command(program, { args, stdout: "null", stderr: "null" }).spawn();
@@ -69,12 +72,12 @@ function stateOf(pid: number): string {
 async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
   const endsAt = performance.now() + patienceMs;
   while (!await holds()) {
-    assert.ok(performance.now() < endsAt, `in time: ${what}`);
+    assert.ok(performance.now() < endsAt, `Timed out: ${what}`);
     await pause(20);
   }
 }
 
-await testWithHosts("hosts hear each other except where the switch drops", async (test) => {
+await testWithHosts("hosts reach each other unless the switch drops packets", async (test) => {
   await using network = await HostNetwork.open(3);
   const [one, two, three] = [network.host(1), network.host(2), network.host(3)];
 
@@ -87,17 +90,17 @@ await testWithHosts("hosts hear each other except where the switch drops", async
     assert.ok(await reaches(one, two.address6), "over IPv6");
   });
 
-  await test.step("a one-way cut: questions arrive, answers do not", async () => {
+  await test.step("a one-way partition: requests arrive, replies do not", async () => {
     await network.fault(oneWay("h2", "h1"));
     const before = await receivedPackets(two);
     assert.ok(await isCutOff(one, two.address));
-    assert.ok(await receivedPackets(two) > before, "the question arrived");
+    assert.ok(await receivedPackets(two) > before, "the request arrived");
     assert.ok(await reaches(one, three.address));
     await network.heal();
     assert.ok(await reaches(one, two.address));
   });
 
-  await test.step("halves do not hear each other, isolated hosts hear nobody", async () => {
+  await test.step("partitioned halves and isolated hosts are unreachable", async () => {
     await network.fault(parted(["h1"], ["h2", "h3"]));
     assert.deepEqual(
       await Promise.all([
@@ -126,7 +129,7 @@ await testWithHosts("hosts hear each other except where the switch drops", async
     assert.ok(whole >= 99, `${whole}% were answered`);
     await network.fault(lossy(30));
     const percent = await answersPercent(one, two.address);
-    // Question and answer both have to arrive: 0.7 * 0.7, give or take five deviations.
+    // Both request and reply must arrive: 0.7 * 0.7, within five standard deviations.
     assert.ok(percent > 38 && percent < 60, `${percent}% were answered`);
     await network.heal();
   });
@@ -142,29 +145,32 @@ await testWithHosts("hosts hear each other except where the switch drops", async
   });
 });
 
-await testWithHosts("a port can be cut alone, and the test itself can join", async () => {
-  await using guest = new Guest();
-  await using network = await HostNetwork.open(2);
-  const [one, two] = [network.host(1), network.host(2)];
-  await network.join();
-  const program = "for (const port of [8801, 3306]) Deno.serve({ hostname: '0.0.0.0', port }, " +
-    "() => new Response('here'))";
-  await guest.start(two, [Deno.execPath(), "eval", program]);
-  const ask = (port: number, withinMs = 10_000) => {
-    const url = `http://${two.address}:${port}/`;
-    const text =
-      `const answer = await fetch("${url}", { signal: AbortSignal.timeout(${withinMs}) });` +
-      "Deno.exit(await answer.text() === 'here' ? 0 : 1)";
-    return one.run([Deno.execPath(), "eval", text], { deadlineMs: reachMs }).then(succeeded);
-  };
-  await until("it listens", async () => await ask(8801) && await ask(3306));
-  await network.fault(portCut(["h1", "h2"], 8801));
-  assert.deepEqual([await ask(8801, 2_000), await ask(3306)], [false, true]);
-  const answer = await fetch(`http://${two.address}:8801/`, {
-    signal: AbortSignal.timeout(reachMs),
-  });
-  assert.equal(await answer.text(), "here");
-});
+await testWithHosts(
+  "a single port can be blocked, and the test process can join the network",
+  async () => {
+    await using guest = new Guest();
+    await using network = await HostNetwork.open(2);
+    const [one, two] = [network.host(1), network.host(2)];
+    await network.join();
+    const program = "for (const port of [8801, 3306]) Deno.serve({ hostname: '0.0.0.0', port }, " +
+      "() => new Response('here'))";
+    await guest.start(two, [Deno.execPath(), "eval", program]);
+    const ask = (port: number, withinMs = 10_000) => {
+      const url = `http://${two.address}:${port}/`;
+      const text =
+        `const answer = await fetch("${url}", { signal: AbortSignal.timeout(${withinMs}) });` +
+        "Deno.exit(await answer.text() === 'here' ? 0 : 1)";
+      return one.run([Deno.execPath(), "eval", text], { deadlineMs: reachMs }).then(succeeded);
+    };
+    await until("it listens", async () => await ask(8801) && await ask(3306));
+    await network.fault(portCut(["h1", "h2"], 8801));
+    assert.deepEqual([await ask(8801, 2_000), await ask(3306)], [false, true]);
+    const answer = await fetch(`http://${two.address}:8801/`, {
+      signal: AbortSignal.timeout(reachMs),
+    });
+    assert.equal(await answer.text(), "here");
+  },
+);
 
 await testWithHosts("a host freezes, thaws, and loses its power", async () => {
   await using guest = new Guest();
@@ -185,7 +191,7 @@ await testWithHosts("a host freezes, thaws, and loses its power", async () => {
   await until("it is reached again", () => reaches(two, one.address));
 });
 
-await testWithHosts("a small disk is full when it is full", async () => {
+await testWithHosts("a small disk fills up", async () => {
   await using network = await HostNetwork.open(1);
   const folder = await network.smallDisk("data", 2);
   Deno.writeFileSync(`${folder}/fits`, new Uint8Array(1_000_000));
@@ -225,7 +231,7 @@ async function leftBy(pid: number): Promise<readonly string[]> {
   return all.filter((name) => name.includes(`xenon-${pid}-`));
 }
 
-await testWithHosts("nothing stays, neither of an ended run nor of a killed one", async () => {
+await testWithHosts("neither a finished run nor a killed one leaves anything behind", async () => {
   {
     await using guest = new Guest();
     await using network = await HostNetwork.open(2);

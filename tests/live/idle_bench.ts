@@ -1,6 +1,7 @@
 /**
- * Measures what agents need at rest on hosts with a virtual address, which the leader renews with every round of
- * heartbeats. They run from their sources, so only processor and wake-ups compare with `bench/idle.ts`.
+ * Measures the idle cost of agents on hosts with a virtual IP, which the leader renews with every
+ * heartbeat round. They run from source, so only CPU time and wake-ups are comparable with
+ * `bench/idle.ts`.
  *
  *     deno run -A tests/live/idle_bench.ts
  */
@@ -26,5 +27,7 @@ const lines = await Promise.all(lab.nodes.map(async (node) => {
   } % of a core, ` +
     `${wakeUpsPerSecond.toFixed(0)} wake-ups a second\n`;
 }));
-if (await lab.leader(settledMs) !== leader) throw new Error("The leader changed: that was no rest");
+if (await lab.leader(settledMs) !== leader) {
+  throw new Error("The leader changed, so the cluster was not idle");
+}
 print({ stdout: lines.join(""), stderr: "" });

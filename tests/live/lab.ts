@@ -1,4 +1,4 @@
-/** What the tests with real servers share: where mysqld is, and folders that go away again. */
+/** Shared by the tests with real servers: the path of mysqld, and temporary directories. */
 
 import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
 import { removeSandbox } from "../../lab/sandbox.ts";
@@ -9,18 +9,21 @@ const root = new URL("../../", import.meta.url).pathname;
 const fetchMs = 900_000;
 const startMs = 60_000;
 
-/** Initialised data folders are kept here between runs. */
+/** Initialised data directories are cached here between runs. */
 export const cacheFolder = `${root}.cache/templates`;
 
 const built = Deno.env.get("XENON_PROGRAM") ?? "";
 export const isBuilt = built !== "";
 
-/** The command that runs xenon, without its words: the executable in XENON_PROGRAM, or else the sources. */
+/**
+ * The command that runs xenon, without arguments: the executable in XENON_PROGRAM, or else the
+ * sources.
+ */
 export const program: readonly string[] = isBuilt
   ? ["env", `XENON_HOME=${root}.cache/unpacked-${userKey()}`, built]
   : [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`];
 
-/** The server program: XENON_MYSQLD, or what packaging/fetch_mysql.sh finds or brings. */
+/** The path of mysqld: XENON_MYSQLD, or the result of packaging/fetch_mysql.sh. */
 export async function findMysqld(): Promise<string> {
   const given = Deno.env.get("XENON_MYSQLD");
   if (given !== undefined && given !== "") return given;
@@ -30,7 +33,7 @@ export async function findMysqld(): Promise<string> {
   throw new Error(`Cannot find a MySQL server: ${describeResult(result)}\n${result.stderrTail}`);
 }
 
-/** A folder that is removed at the end of the scope. */
+/** A directory that is removed when disposed of. */
 export class TemporaryFolder implements Disposable {
   readonly path = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
 
@@ -39,7 +42,7 @@ export class TemporaryFolder implements Disposable {
   }
 }
 
-/** One running server in a folder of its own; both are gone at the end of the scope. */
+/** A running server in its own directory. Disposing of it removes both. */
 export class LabServer implements AsyncDisposable {
   readonly sandbox: Sandbox;
 

@@ -1,4 +1,7 @@
-/** Load is not death: whatever keeps a leader busy while clients write, its term goes on and nothing is lost. */
+/**
+ * Load causes no failover: while the primary is busy and clients write, the term is unchanged and
+ * nothing is lost.
+ */
 import assert from "node:assert/strict";
 import { Ledger } from "../../lab/ledger.ts";
 import { Connection } from "../../mysql/client/client.ts";
@@ -20,7 +23,7 @@ const awayMs = 15_000;
 const connectionsMax = 2_050;
 const tooManyConnections = 1040;
 
-/** In this order: the later ones work on the gigabyte. */
+/** The order matters: later cases use the gigabyte of data. */
 const loads: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
   "four programs burn each core": burn,
   "2,000 clients connect, and more until max_connections is reached": crowd,
@@ -32,10 +35,10 @@ const loads: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     ]),
   "an ALTER TABLE copies it": (scene) =>
     everywhere(scene, ["ALTER TABLE xenon_demo.large ADD more INT, ALGORITHM = COPY"]),
-  "a backup is taken of it": backUp,
+  "a backup copies it": backUp,
 };
 
-await testWithHosts("load is not death", async (test) => {
+await testWithHosts("load causes no failover", async (test) => {
   const serverLines = [`max_connections=${connectionsMax}`];
   await using lab = await HostsLab.open(3, { ownDisks: false, serverLines });
   assert.ok(await lab.whole(patienceMs), await lab.sentences());
@@ -73,11 +76,11 @@ async function crowd({ lab }: Scene): Promise<void> {
   await assert.rejects(async () => {
     for (; count <= connectionsMax; count++) sessions.use(await Connection.connect(target));
   }, (error) => error instanceof DatabaseError && error.errno === tooManyConnections);
-  assert.ok(count >= 2_000, `only ${count} got in`);
+  assert.ok(count >= 2_000, `only ${count} clients connected`);
   await pause(awayMs);
 }
 
-/** Ends when the followers have done it too. */
+/** Returns once the replicas have applied it too. */
 async function everywhere(
   { leader, followers }: Scene,
   statements: readonly string[],

@@ -1,4 +1,4 @@
-/** What administrators change about logins while a cluster runs: no failover fails for it. */
+/** Changes to logins in a running cluster do not break a failover. */
 import assert from "node:assert/strict";
 import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -35,7 +35,7 @@ Deno.test("a cluster fails over although its logins were changed", async (test) 
     await using root = await leader.root(patienceMs);
     const policy = "FAILED_LOGIN_ATTEMPTS 4 PASSWORD_LOCK_TIME 1";
     await root.query(`ALTER USER root@localhost IDENTIFIED BY '${password}' ${policy}`, quick);
-    // New logins fail everywhere while all sessions of before still work.
+    // New logins fail everywhere while existing sessions still work.
     const named = (node: LabNode) =>
       until(async () => {
         const troubles = (await node.status())?.troubles ?? [];
@@ -47,9 +47,9 @@ Deno.test("a cluster fails over although its logins were changed", async (test) 
     await follower.agentGone();
     await follower.startAgent();
     await until(async () => /1045/.test((await follower.status())?.sentence ?? ""), lab);
-    // So long an agent once needed to lock the account and to kill the server.
+    // Long enough for repeated logins to lock the account, and for the agent to kill the server.
     await pause(6_000);
-    assert.deepEqual(await follower.serverProcess(), process, "nobody kills it for that");
+    assert.deepEqual(await follower.serverProcess(), process, "the server is not killed");
     await using _ = await Connection.connect({
       user: "root",
       password,
@@ -59,7 +59,7 @@ Deno.test("a cluster fails over although its logins were changed", async (test) 
     });
   });
 
-  await test.step("its file was corrected, and nobody restarts an agent", async () => {
+  await test.step("the password file is corrected without restarting an agent", async () => {
     await Deno.writeTextFile(`${lab.folder}/root.password`, `${password}\n`);
     assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
     await failOver(lab);

@@ -1,4 +1,4 @@
-/** Two of three hosts are lost for good, and the last one goes on without them: `xenon cluster failover`. */
+/** Two of three hosts are permanently lost, and `xenon cluster failover` promotes the last one. */
 import assert from "node:assert/strict";
 import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -12,7 +12,7 @@ const quick = { deadlineMs: 10_000 };
 /** Written and acknowledged before the two are lost, and received by one of them only. */
 const lostNumber = 7;
 
-/** Who led, who is burned with all its data, and who is left. */
+/** The former primary, the replica that loses all its data, and the survivor. */
 interface Cast {
   readonly lab: Lab;
   readonly led: LabNode;
@@ -20,16 +20,19 @@ interface Cast {
   readonly last: LabNode;
 }
 
-Deno.test("the last of three goes on without the others, and they come back as new members", async (t) => {
+Deno.test("the last of three nodes is promoted, and the others return as new members", async (t) => {
   await using lab = await openAgents(patienceMs);
   const led = await lab.waitForLeader(patienceMs);
   const [burned, last] = lab.nodes.filter((node) => node !== led);
   assert.ok(led !== null && burned !== undefined && last !== undefined);
   const cast = { lab, led, burned, last };
-  await t.step("without a majority it says what may be lost, and how to go on", () => lose(cast));
-  await t.step("it takes writes once the cluster was named", () => goOn(cast));
-  await t.step("the former leader stays closed, and says why", () => returned(cast));
-  await t.step("both are taken back, and the cluster is whole", () => takenBack(cast));
+  await t.step(
+    "without a majority, the command reports the possible loss and the next step",
+    () => lose(cast),
+  );
+  await t.step("the survivor becomes writable after confirmation", () => goOn(cast));
+  await t.step("the former primary stays read-only, and reports why", () => returned(cast));
+  await t.step("both nodes are added again, and the cluster is healthy", () => takenBack(cast));
 });
 
 async function lose({ lab, led, burned, last }: Cast): Promise<void> {
@@ -75,7 +78,7 @@ async function goOn({ lab, burned, led, last }: Cast): Promise<void> {
     );
     return Number(rows[0]?.n) >= [led, burned].length ? true : null;
   });
-  assert.ok(locked, "the accounts of those that were given up are not locked");
+  assert.ok(locked, "the accounts of the evicted nodes are not locked");
 }
 
 async function returned({ lab, led, last }: Cast): Promise<void> {

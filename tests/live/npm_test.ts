@@ -15,7 +15,7 @@ const commit = await run(["git", "-C", root, "rev-parse", "HEAD"], { deadlineMs:
 Deno.test({
   ...skippable(
     "npm installs xenon from a git address, and its cluster survives two killed leaders",
-    succeeded(commit) ? null : "this is no git checkout; run: git clone, and test there",
+    succeeded(commit) ? null : "this is not a git checkout; run: git clone, and test there",
   ),
   fn: async () => {
     using folder = new TemporaryFolder();
@@ -42,7 +42,7 @@ Deno.test("deno installs xenon from its unpacked tarball", async () => {
   const deno = Deno.execPath();
   const place = ["--global", "--allow-all", "--name", "xenon", "--root", `${folder.path}/deno`];
   await must([deno, "install", "--quiet", ...place, `${folder.path}/package/main.ts`], "/");
-  // What it makes looks for Deno itself in the PATH.
+  // The installed script looks for Deno in the PATH.
   const path = `PATH=${deno.replace(/\/[^/]+$/, "")}:/usr/bin:/bin`;
   const xenon = ["env", path, `${folder.path}/deno/bin/xenon`];
   assert.match(await must([...xenon, "version"], "/"), /^xenon \d/);
@@ -52,7 +52,9 @@ Deno.test("deno installs xenon from its unpacked tarball", async () => {
 
 type Xenon = (words: readonly string[], deadlineMs: number) => Promise<string>;
 
-/** Installs it below a folder of the test, and gives a way to run it with nothing but its own cache. */
+/**
+ * Installs xenon in a test directory, and returns a function that runs it with only its own cache.
+ */
 async function install(folder: string, source: string): Promise<Xenon> {
   const where = ["--global", "--prefix", `${folder}/prefix`, "--prefer-offline"];
   await must(["npm", "install", ...where, source], folder);

@@ -1,4 +1,4 @@
-/** The operator's commands about servers and accounts, on a real cluster, by the real program. */
+/** The server and account commands of the real program, on a real cluster. */
 import assert from "node:assert/strict";
 import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -14,7 +14,7 @@ const patienceMs = 60_000;
 const quick = { deadlineMs: 10_000 } as const;
 const passwords = ["geheim 'eins'", "geheim \\zwei", "geheim drei", "geheim vier"] as const;
 
-Deno.test("an operator commands the servers and accounts of a real cluster", async (test) => {
+Deno.test("an operator manages the servers and accounts of a real cluster", async (test) => {
   await using lab = await openLab();
   await accounts(test, lab);
   await settings(test, lab);
@@ -36,7 +36,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
   const [first] = await followersOf(lab);
   const [one, two, three, four] = passwords;
 
-  await test.step("a follower passes accounts on to the leader", async () => {
+  await test.step("a follower forwards account changes to the leader", async () => {
     const file = `${lab.folder}/app.password`;
     Deno.writeTextFileSync(file, `${one}\n`, { mode: 0o600 });
     const words = ["mysql", "createuser", "app'`\\", "127.0.0.1", "no", "--password-file", file];
@@ -47,7 +47,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.match(failureOf(again), /already exists; next: /);
   });
 
-  await test.step("passwords come from standard input and from words", async () => {
+  await test.step("passwords come from standard input or from arguments", async () => {
     await succeed(first, ["mysql", "createsuperuser", "boss", "%", "-", "YES"], `${two}\nmore\n`);
     await succeed(first, ["mysql", "changepassword", "app'`\\", "127.0.0.1", "-"], two);
     await logIn(await leaderOf(lab), "app'`\\", two);
@@ -84,7 +84,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
     }
   });
 
-  await test.step("wrong words are refused before anybody is asked", async () => {
+  await test.step("invalid arguments are refused before any agent is called", async () => {
     for (
       const words of [
         ["createuser", "app", "%", "geheim drei", "maybe"],
@@ -99,7 +99,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
 }
 
 async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("sysvar sets what is not the agent's", async () => {
+  await test.step("sysvar sets variables that the agent does not manage", async () => {
     const [, second] = await followersOf(lab);
     const said = await succeed(second, ["mysql", "sysvar", "set global Long_Query_Time=0.75;"]);
     assert.equal(said, "long_query_time set until mysqld restarts\n");
@@ -124,7 +124,7 @@ async function settings(test: Deno.TestContext, lab: Lab): Promise<void> {
 }
 
 async function reload(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("a changed configuration is taken without a change of leader", async () => {
+  await test.step("a changed config is reloaded without a leader change", async () => {
     const leader = await leaderOf(lab);
     const [node] = await followersOf(lab);
     const files = new Map(
@@ -178,13 +178,13 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
     const before = await node.serverProcess();
     const said = await succeed(node, ["mysql", "kill"]);
     assert.match(said, new RegExp(`mysqld ${before?.pid} was killed; the monitor will restart it`));
-    // The statuses of the moment before the kill would still call the cluster whole.
+    // A status from before the kill would still show a healthy cluster.
     const again = await poll(patienceMs, async () => {
       const now = await node.serverProcess();
       return now !== null && now.pid !== before?.pid ? true : null;
     });
     assert.ok(again, "the monitor starts another server");
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is whole again");
+    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
   });
 
   await test.step("without the monitor a killed server stays dead, also for the next agent", async () => {
@@ -197,7 +197,7 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.equal(await node.serverProcess(), null);
   });
 
-  await test.step("start waits until the server answers, or tells why it does not", async () => {
+  await test.step("start waits until the server responds, or reports why it failed", async () => {
     assert.match(
       await succeed(node, ["mysql", "start"]),
       /^mysqld is running \(pid \d+\) and responds/,
@@ -212,12 +212,12 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
     await Deno.writeTextFile(myCnfPath, good);
     await succeed(node, ["mysql", "start"]);
     assert.match(await succeed(node, ["mysql", "startmonitor"]), /restarted after a crash/);
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is whole again");
+    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
   });
 }
 
 async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("a leader hands over before its server stops, and stays down", async () => {
+  await test.step("a primary switches over before its server stops, and stays down", async () => {
     const leader = await leaderOf(lab);
     const result = await xenon(leader, ["mysql", "shutdown"]);
     assert.equal(result.stdoutTail, 'mysqld is stopped; it stays down until "xenon mysql start"\n');
@@ -227,14 +227,14 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     );
     assert.ok(await lab.waitForLeader(patienceMs, [leader]), "another node leads");
     const log = await Deno.readTextFile(leader.sandbox.errorLog);
-    assert.doesNotMatch(log, /Forced shutdown/, "nobody was told a commit that nobody else has");
+    assert.doesNotMatch(log, /Forced shutdown/, "no client saw a commit that the replicas lack");
     await restartAgent(leader);
     await settled(leader, ({ sentence }) => /an operator stopped MySQL: start it/.test(sentence));
     assert.equal(await leader.serverProcess(), null);
     const held = await lab.nodes.find((node) => node !== leader)?.status();
     assert.equal(held?.mysqld.monitor, "ON");
     await succeed(leader, ["mysql", "start"]);
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is whole again");
+    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
   });
 
   await test.step("without a successor a leader's server is stopped only by force", async () => {
@@ -243,23 +243,23 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
     const refused = await xenon(leader, ["mysql", "shutdown"]);
     assert.match(failureOf(refused), /Nothing was changed: this node is the leader.*--force/);
-    assert.ok(await leader.open(), "it goes on leading");
+    assert.ok(await leader.open(), "the primary is still writable");
     const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
     assert.match(forced, /^mysqld is stopped/);
     await Promise.all(lab.nodes.map((node) => succeed(node, ["mysql", "start"])));
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is whole again");
+    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
   });
 }
 
 async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("binary logs that all have go, on every node; two always stay", async () => {
+  await test.step("binary logs that all members executed are purged on every node, except the last two", async () => {
     const leader = await leaderOf(lab);
     await rotate(leader, 4);
     for (const node of await followersOf(lab)) await rotate(node, 3);
     for (const node of lab.nodes) await untilLogs(node, (count) => count === 2);
   });
 
-  await test.step("a member that is down keeps them, and the sentence says so", async () => {
+  await test.step("a member that is down blocks the purge, and the status reports it", async () => {
     const [away, other] = await followersOf(lab);
     await succeed(away, ["mysql", "shutdown"]);
     const leader = await leaderOf(lab);
@@ -267,20 +267,20 @@ async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
     const because = new RegExp(`binary logs are kept: the position of ${away.id} is unknown`);
     await settled(leader, ({ sentence }) => because.test(sentence));
     const before = await countLogs(leader);
-    assert.ok(before >= 6, `${before} binary logs are there`);
+    assert.ok(before >= 6, `there are ${before} binary logs`);
     await succeed(leader, ["raft", "disablepurgebinlog"]);
     await succeed(away, ["mysql", "start"]);
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is whole again");
+    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
     await rotate(other, 3);
     await untilLogs(other, (count) => count === 2);
-    assert.ok(await countLogs(leader) >= before, "a node that was told not to keeps its own");
+    assert.ok(await countLogs(leader) >= before, "a node with purging disabled keeps its logs");
     await succeed(leader, ["raft", "enablepurgebinlog"]);
     await untilLogs(leader, (count) => count === 2);
   });
 }
 
 async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("unchecked semi-sync is said loudly, and repaired when it is checked", async () => {
+  await test.step("unchecked semi-sync causes a warning, and is repaired once the check is enabled", async () => {
     const leader = await leaderOf(lab);
     await succeed(leader, ["raft", "disablechecksemisync"]);
     await settled(leader, ({ sentence }) => /disabled the semi-sync check/.test(sentence));
@@ -301,7 +301,7 @@ async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
 }
 
 async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("a copy that is too old for the binary logs is told to be rebuilt", async () => {
+  await test.step("a replica that needs purged binary logs is told to rebuild", async () => {
     const [node] = await followersOf(lab);
     await node.replaceCopy();
     const because =
@@ -311,7 +311,7 @@ async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
 }
 
 async function nobodyLeads(test: Deno.TestContext, lab: Lab): Promise<void> {
-  await test.step("without a leader or an agent the commands end with the reason", async () => {
+  await test.step("without a leader or an agent, the commands fail with the reason", async () => {
     const leader = await leaderOf(lab);
     const [one, two] = await followersOf(lab);
     leader.signalAgent("SIGKILL");
@@ -338,7 +338,7 @@ async function settled(node: LabNode, holds: (status: Status) => boolean): Promi
 
 async function leaderOf(lab: Lab): Promise<LabNode> {
   const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader, "somebody leads");
+  assert.ok(leader, "there is no leader");
   return leader;
 }
 

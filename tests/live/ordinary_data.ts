@@ -1,7 +1,7 @@
 /**
- * The data folder of MySQL as the package leaves it: made by its installation, with a root that is known by
- * its user of the system and exists for localhost only, and with the traces of a server that ran once on
- * the package's own settings. It is made once and copied then.
+ * MySQL's data directory as the Debian package leaves it: root exists only for localhost and uses
+ * socket authentication, and the server has run once with the package's settings. It is created
+ * once and then copied.
  */
 import { run, succeeded } from "../../lib/process.ts";
 import { must } from "./hosts_sweep.ts";
@@ -11,7 +11,7 @@ import type { OrdinaryHost } from "./ordinary_host.ts";
 const makeMs = 120_000;
 const copyMs = 60_000;
 
-/** What the installation says to the new server. */
+/** The statements that the package's installation runs. */
 export const accounts = `USE mysql;
 INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';
 ALTER USER root@localhost IDENTIFIED WITH auth_socket;
@@ -19,7 +19,10 @@ CREATE USER 'debian-sys-maint'@localhost IDENTIFIED WITH auth_socket AS 'root';
 GRANT ALL ON *.* TO 'debian-sys-maint'@localhost WITH GRANT OPTION;
 `;
 
-/** Each host has a UUID and certificates of its own, which its server makes at its next start. */
+/**
+ * Without these files, each host's server generates its own UUID and certificates at its next
+ * start.
+ */
 const initialise = `set -e
 mysqld --initialize-insecure --user=mysql --init-file=/var/lib/mysql-files/accounts.sql
 rm /var/lib/mysql-files/accounts.sql
@@ -27,14 +30,17 @@ systemctl start mysql
 systemctl stop mysql
 rm /var/lib/mysql/auto.cnf /var/lib/mysql/*.pem`;
 
-/** Puts it into the host, whose server does not run. */
+/** Installs the data directory on a host whose server is stopped. */
 export async function prepareData(host: OrdinaryHost): Promise<void> {
   await copyData(host);
   await host.must(["sh", "-c", spread]);
   host.write("/etc/mysql/mysql.conf.d/z-disks.cnf", layout);
 }
 
-/** As an administrator spreads a server over several disks. The link is relative, so it also works from outside. */
+/**
+ * Spreads a server over several disks. The link is relative, so that it also works outside the
+ * host.
+ */
 const spread = `set -e
 install -d -o mysql -g mysql -m 750 /var/db /var/db/redo /var/db/undo /var/db/system
 mv /var/lib/mysql /var/db/data
@@ -58,7 +64,7 @@ async function copyData(host: OrdinaryHost): Promise<void> {
   const template = `${cacheFolder}/ordinary-${version}`;
   Deno.mkdirSync(cacheFolder, { recursive: true });
   using lock = Deno.openSync(`${cacheFolder}/ordinary.lock`, { write: true, create: true });
-  // The kernel drops this lock with its holder, so a killed run blocks nobody.
+  // The kernel releases this lock with its holder, so a killed run blocks no later one.
   await lock.lock(true);
   const data = host.path("/var/lib/mysql");
   if (!succeeded(await run(["test", "-d", template], { deadlineMs: copyMs }))) {
@@ -69,7 +75,7 @@ async function copyData(host: OrdinaryHost): Promise<void> {
     return;
   }
   await must(["cp", "-a", "--reflink=auto", `${template}/.`, data]);
-  // The number of the user may be another one on the machine that made it.
+  // The user ID may differ on the machine that created the copy.
   await host.must(["chown", "-R", "mysql:mysql", "/var/lib/mysql"]);
 }
 

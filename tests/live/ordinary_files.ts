@@ -1,19 +1,19 @@
 /**
- * What lies on the disk of an ordinary host: the option files of MySQL as Debian's and Ubuntu's packages
- * lay them down, the one that our operator adds, and names of hosts. The packages' own texts have another
- * licence, so these are written anew: the same files with the same settings, of 9.7.4-2.
+ * The files of a typical host: MySQL's option files in the Debian and Ubuntu layout, the one that
+ * an operator adds, and host names. The package's files have a different licence, so these are
+ * rewritten with the same settings as in 9.7.4-2.
  */
 
 const root = new URL("../../", import.meta.url).pathname;
 
-/** By path. The unit's command names none of them; mysqld finds the first by itself. */
+/** By path. The unit's command names none of them; mysqld finds the first by default. */
 export const packagedFiles: Readonly<Record<string, string>> = {
   "/etc/mysql/my.cnf":
     "# Settings for all programs.\n\n!includedir /etc/mysql/conf.d/\n!includedir /etc/mysql/mysql.conf.d/\n",
   "/etc/mysql/conf.d/mysql.cnf": "[mysql]\n",
   "/etc/mysql/conf.d/mysqldump.cnf": "[mysqldump]\nquick\nquote-names\nmax_allowed_packet\t= 16M\n",
   "/etc/mysql/mysql.conf.d/mysql.cnf": "# Settings of the client.\n\n[mysql]\n",
-  // Neither pid file, socket nor data folder are named: they are where mysqld has them by itself.
+  // The pid file, socket and data directory are left at their defaults.
   "/etc/mysql/mysql.conf.d/mysqld.cnf": [
     "[mysqld]",
     "#",
@@ -35,10 +35,13 @@ export const packagedFiles: Readonly<Record<string, string>> = {
   ].join("\n"),
 };
 
-/** Where our operator puts the settings of docs/requirements.md: read after those of the package. */
+/**
+ * The operator's file with the settings of docs/requirements.md, which is read after the package's
+ * files.
+ */
 export const ownOptionFile = "/etc/mysql/mysql.conf.d/xenon.cnf";
 
-/** The block of docs/requirements.md as it is printed there, with the number of this server. */
+/** The option block of docs/requirements.md, with this server's ID. */
 export function documentedOptions(serverId: number): string {
   const page = Deno.readTextFileSync(`${root}docs/requirements.md`);
   const [, block] = /```ini\n(\[mysqld\]\n.*?)```/s.exec(page) ?? [];
@@ -51,7 +54,7 @@ export interface NamedHost {
   readonly address: string;
 }
 
-/** As Debian's installer writes it, with the other machines as an administrator adds them. */
+/** The hosts file of Debian's installer, plus entries for the other machines. */
 export function hostsFile(own: NamedHost, others: readonly NamedHost[]): string {
   return [
     "127.0.0.1\tlocalhost",
@@ -64,8 +67,8 @@ export function hostsFile(own: NamedHost, others: readonly NamedHost[]): string 
 }
 
 /**
- * What systemd does for the package's unit: the folder of the socket comes and goes with the service, and a
- * server that was killed is started again after 100 ms. `main` holds its process id.
+ * Simulates the package's unit: the socket directory exists only while the service runs, and a
+ * killed server is restarted after 100 ms. `main` holds its pid.
  */
 export const unitScript = `#!/bin/sh
 main=/run/mysql.main
@@ -81,7 +84,10 @@ while :; do
 done
 `;
 
-/** The words of systemctl that an agent or an operator says about that unit, which runs only once. */
+/**
+ * The systemctl commands that an agent or an operator uses for that unit. At most one instance
+ * runs.
+ */
 export const systemctlScript = `#!/bin/sh
 for unit; do :; done
 case $unit in mysql | mysql.service) ;; *) echo "Unit $unit not found." >&2; exit 5 ;; esac

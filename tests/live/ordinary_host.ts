@@ -1,7 +1,7 @@
 /**
- * A host like those of our users: its own network, processes, mounts and name, an /etc and a /var of its
- * own on a disk of its own, and MySQL where Debian's package has it. It boots, and loses its power.
- * What a test runs here sees no other host.
+ * A typical production host: its own network, process, mount and host name namespaces, /etc and
+ * /var on its own disk, and MySQL at the paths of Debian's package. It can boot and lose power. Its
+ * processes see no other host.
  */
 import { AgentProcess } from "../../lab/agent_process.ts";
 import { poll } from "../../lab/lab.ts";
@@ -20,7 +20,7 @@ import { program } from "./lab.ts";
 
 const bootMs = 10_000;
 
-/** Runs as the first process of the host: $1 is its disk, $2 its name, $3 the folders that make its /usr. */
+/** The host's first process: $1 is its disk, $2 its name, $3 the directories that form its /usr. */
 const bootScript = `set -e
 hostname "$2"
 mount -t overlay overlay -o "lowerdir=$3" /usr
@@ -37,7 +37,7 @@ export interface OrdinaryHostOptions {
   readonly host: Host;
   readonly disk: HostDisk;
   readonly name: string;
-  /** Where packaging/fetch_mysql.sh unpacked MySQL; null where the machine has it installed. */
+  /** Where packaging/fetch_mysql.sh unpacked MySQL; null if it is installed on the machine. */
   readonly unpacked: string | null;
   readonly others: readonly NamedHost[];
 }
@@ -47,7 +47,7 @@ export class OrdinaryHost {
   readonly name: string;
   readonly disk: HostDisk;
   readonly #options: OrdinaryHostOptions;
-  /** The process whose namespaces are the host's; its child is the host's first process. */
+  /** The process that owns the host's namespaces; its child is the host's first process. */
   #boot: AgentProcess | null = null;
 
   constructor(options: OrdinaryHostOptions) {
@@ -57,7 +57,7 @@ export class OrdinaryHost {
     this.disk = options.disk;
   }
 
-  /** Installs the system and MySQL's package, all but its data. */
+  /** Installs the system and the MySQL package, without data. */
   async install(): Promise<void> {
     const { others, name, host } = this.#options;
     const { folder } = this.disk;
@@ -72,7 +72,7 @@ export class OrdinaryHost {
     Deno.symlinkSync("/run", `${folder}/var/run`);
     this.write("/etc/hostname", `${name}\n`);
     this.write("/etc/hosts", hostsFile({ name, address: host.address }, others));
-    // A name server that knows nothing of this network, and says so at once.
+    // A DNS server address at which lookups fail immediately.
     this.write("/etc/resolv.conf", "nameserver 127.0.0.53\n");
     this.write(
       "/etc/nsswitch.conf",
@@ -87,7 +87,7 @@ export class OrdinaryHost {
     await this.must(["sh", "-c", furnish]);
   }
 
-  /** The same file seen from outside, for what lies on the host's disk. */
+  /** The path of a file on the host's disk, as seen from outside the host. */
   path(path: string): string {
     return `${this.disk.folder}${path}`;
   }
@@ -98,7 +98,7 @@ export class OrdinaryHost {
     Deno.writeTextFileSync(file, text, { mode });
   }
 
-  /** Starts the host; nothing runs there yet. */
+  /** Boots the host without starting any service. */
   async boot(): Promise<void> {
     const { folder } = this.disk;
     const { unpacked, name } = this.#options;
@@ -119,7 +119,7 @@ export class OrdinaryHost {
     }
   }
 
-  /** The same command, to be run in this host by root. */
+  /** Wraps a command to run as root in this host. */
   command(command: readonly string[]): readonly string[] {
     if (this.#boot === null) throw new Error(`${this.name} is off`);
     const { pid } = this.#boot;
@@ -138,7 +138,7 @@ export class OrdinaryHost {
     return must(this.command(command), stdin);
   }
 
-  /** Process ids, as the test sees them, of what runs here whose words match. */
+  /** The pids, as the test sees them, of this host's processes with a matching command line. */
   async processes(words: RegExp): Promise<readonly number[]> {
     return (await this.host.pids()).filter((pid) => {
       const line = wordsOf(pid);
@@ -150,12 +150,12 @@ export class OrdinaryHost {
     for (const pid of await this.processes(words)) signalOne(pid, signal);
   }
 
-  /** Where programs outside reach a socket or another file of /run. */
+  /** The path of a socket or other file under /run, as seen from outside the host. */
   inside(path: string): string {
     return `/proc/${this.#boot?.pid}/root${path}`;
   }
 
-  /** Nothing runs, no packet says so, and what was not synced is gone. */
+  /** Kills all processes without sending a packet, and discards unsynced data. */
   async losePower(): Promise<void> {
     await this.host.unplug();
     await this.disk.losePower();
@@ -163,7 +163,7 @@ export class OrdinaryHost {
     this.#boot = null;
   }
 
-  /** The host boots anew, and nothing runs there yet. */
+  /** Boots the host again without starting any service. */
   async returnPower(): Promise<void> {
     await this.disk.mountAgain();
     await this.host.powerOn();
@@ -171,7 +171,7 @@ export class OrdinaryHost {
   }
 }
 
-/** What the package's installation does beside its files. */
+/** What the package's installation does besides unpacking files. */
 export const furnish = `set -e
 getent group mysql >/dev/null || echo 'mysql:x:990:' >>/etc/group
 getent passwd mysql >/dev/null ||
@@ -188,7 +188,7 @@ function wordsOf(pid: number): string {
   try {
     return Deno.readTextFileSync(`/proc/${pid}/cmdline`).replaceAll("\0", " ");
   } catch {
-    // It ended meanwhile.
+    // The process has exited meanwhile.
     return "";
   }
 }

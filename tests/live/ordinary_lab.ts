@@ -1,11 +1,10 @@
 /**
- * A cluster of hosts like those of our users, set up as docs/install.md tells it, by the commands as
- * they are typed there. Nothing makes it easier for the product: mysqld resolves names, is started by its
- * unit without a word, reads the package's option files and the block of the manual; root exists for
- * localhost only.
+ * A cluster of typical production hosts, set up with the commands of docs/install.md. Nothing is
+ * simplified: mysqld resolves host names, is started by its unit without arguments, and reads the
+ * package's option files and the manual's settings; root exists only for localhost.
  *
- *     await using lab = await OrdinaryLab.open();            // founded, with a table to write to
- *     await using lab = await OrdinaryLab.open({ form: false });   // agents run, nothing is founded
+ *     await using lab = await OrdinaryLab.open();            // bootstrapped, with a table to write to
+ *     await using lab = await OrdinaryLab.open({ form: false });   // agents run, no cluster yet
  *     await lab.nodes[0].xenon(["cluster", "status"], 10_000);
  *     await lab.nodes[0].ordinary.must(["mysql", "-e", "SHOW REPLICA STATUS"]);
  */
@@ -20,21 +19,21 @@ import { setupError } from "./setup_timeout.ts";
 
 const hostCount = 3;
 
-/** Why there can be no ordinary hosts; null when there can. */
+/** Why this machine cannot run such hosts; null if it can. */
 export async function whyNoOrdinaryHosts(): Promise<string | null> {
   if (/^\/(etc|run|usr|var)\//.test(import.meta.dirname ?? "")) {
-    return "hosts have a folder of their own in place of the one that this program is in";
+    return "the checkout is below /etc, /run, /usr or /var, which the hosts replace";
   }
   const systems = await Deno.readTextFile("/proc/filesystems").catch(() => "");
   return /\boverlay$/m.test(systems) ? null : "this kernel has no overlay file systems";
 }
 
 export interface OrdinaryOptions {
-  /** False: agents run and nothing is founded. */
+  /** False: the agents run, but no cluster is bootstrapped. */
   readonly form?: boolean;
   /** More lines for [mysqld] of each host, after the block of the manual. */
   readonly options?: readonly string[];
-  /** Words for `xenon init` beside the address, the virtual one and the account of the replicas. */
+  /** Arguments for `xenon init` besides the address, the virtual IP and the replication account. */
   readonly init?: readonly string[];
 }
 
@@ -93,7 +92,7 @@ export class OrdinaryLab extends Cluster<OrdinaryNode> implements AsyncDisposabl
       }
       await node.serverBack();
       await node.init(this.address, init);
-      // What was installed a moment ago would not survive a loss of power.
+      // The new files would not survive a power loss without a sync.
       await ordinary.disk.sync();
       await node.startAgent();
     }));

@@ -1,4 +1,7 @@
-/** An ordinary host as a member of a cluster: the server of its unit, and the agent of `xenon init`. */
+/**
+ * A typical host as a cluster member: a server run by its unit, and an agent configured by `xenon
+ * init`.
+ */
 import type { Endpoint } from "../../mysql/client/client.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
@@ -8,7 +11,7 @@ import { Member } from "./hosts_member.ts";
 import { signalOne } from "./hosts_sweep.ts";
 import type { OrdinaryHost } from "./ordinary_host.ts";
 
-/** Where Debian has it. */
+/** Debian's default path. */
 export const socketPath = "/run/mysqld/mysqld.sock";
 const mysqld = /^\/usr\/sbin\/mysqld /;
 const statementMs = 5_000;
@@ -19,9 +22,9 @@ const lastWordsMax = 3_000;
 export class OrdinaryNode extends Member {
   readonly ordinary: OrdinaryHost;
   readonly logPath: string;
-  /** The program that entered the host to run the agent; it ends with it. */
+  /** The process that entered the host to run the agent; it exits with the agent. */
   #agent: AgentProcess | null = null;
-  /** Is it to be started again when it ends by itself? */
+  /** Whether the agent is restarted after it exits. */
   #supervised = false;
 
   constructor(ordinary: OrdinaryHost) {
@@ -34,7 +37,7 @@ export class OrdinaryNode extends Member {
     return this.ordinary.path("/etc/xenon/secret");
   }
 
-  /** Writes the agent's configuration as an operator does who has no more than the manual. */
+  /** Writes the agent's config by following the manual. */
   async init(virtual: string, more: readonly string[]): Promise<void> {
     const { address } = this.host;
     const result = await this.xenon([
@@ -61,12 +64,12 @@ export class OrdinaryNode extends Member {
     await this.ordinary.signal(/(main\.ts|xenon\.js) agent/, signal);
   }
 
-  /** Only the servers that run now: the unit may start another one at once. */
+  /** Signals only the running server; the unit may start another one immediately. */
   async signalServer(signal: Deno.Signal): Promise<void> {
     for (const pid of await this.servers()) signalOne(pid, signal);
   }
 
-  /** Process ids of all servers of this host: there must never be two. */
+  /** The pids of this host's servers. There must never be two. */
   servers(): Promise<readonly number[]> {
     return this.ordinary.processes(mysqld);
   }
@@ -83,7 +86,7 @@ export class OrdinaryNode extends Member {
     await this.ordinary.losePower();
   }
 
-  /** Units that are enabled start at boot, mysql before xenon. */
+  /** Enabled units start at boot, mysql before xenon. */
   async returnPower(): Promise<void> {
     await this.ordinary.returnPower();
     await this.ordinary.must(["systemctl", "start", "--no-block", "mysql"]);
@@ -98,7 +101,7 @@ export class OrdinaryNode extends Member {
     return this.ordinary.run(["xenon", ...words], { deadlineMs });
   }
 
-  /** By the user of the system, as root has no password. */
+  /** Uses socket authentication, because root has no password. */
   root(connectMs: number): Promise<Connection> {
     return Connection.connect({ user: "root", password: "", ...this.localServer, connectMs });
   }
@@ -108,7 +111,7 @@ export class OrdinaryNode extends Member {
       try {
         return Deno.readTextFileSync(path).slice(-lastWordsMax);
       } catch {
-        // It said nothing.
+        // There is no output yet.
         return "";
       }
     });

@@ -1,6 +1,6 @@
 /**
- * A cluster of hosts like those of our users: founded by the commands of the manual, written to, and hit.
- * Nothing acknowledged is lost, no two servers acknowledge, writes come back, and so does the former leader.
+ * Faults under writes on typical hosts that were set up by the manual. No acknowledged write is
+ * lost, no two servers acknowledge commits, writes resume, and the former primary rejoins.
  */
 import assert from "node:assert/strict";
 import { describeResult, succeeded } from "../../lib/process.ts";
@@ -24,7 +24,7 @@ const faults: readonly Fault<OrdinaryNode>[] = [
   {
     ...another,
     name: "mysqld-kill",
-    title: "kill -9 of the leader's mysqld, which its unit starts again at once",
+    title: "kill -9 of the primary's mysqld, which its unit restarts immediately",
     made: "SIGKILL",
     healed: "by the unit",
     lasts: "a moment",
@@ -34,7 +34,7 @@ const faults: readonly Fault<OrdinaryNode>[] = [
   {
     ...another,
     name: "power",
-    title: "the leader's host loses its power",
+    title: "the primary's host loses power",
     made: "its disk loses what was not synced, all is killed, link down",
     healed: "the host boots: /run is empty, units start",
     lasts: "a while",
@@ -43,11 +43,11 @@ const faults: readonly Fault<OrdinaryNode>[] = [
   },
 ];
 
-await testWithHosts("ordinary hosts survive what hits their leader", async (test) => {
+await testWithHosts("typical hosts survive faults of the primary", async (test) => {
   await using lab = await OrdinaryLab.open();
   assert.ok(await lab.whole(wholeMs), await lab.sentences());
   const [{ logPath }] = lab.nodes as [OrdinaryNode];
-  // The package's unit does that, and this laboratory leaves it so: it is the harder case.
+  // The package's unit restarts mysqld. The lab keeps that because it is the harder case.
   assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql automatically .*Restart=no/);
   const ledger = new Ledger();
   for (const fault of faults) {
@@ -59,12 +59,12 @@ await testWithHosts("ordinary hosts survive what hits their leader", async (test
   }
   await test.step("a former primary rewinds with its logs outside the data directory", () =>
     rewinds(lab));
-  await test.step("xenon doctor mends a server that has the package's settings alone", async () => {
+  await test.step("xenon doctor fixes a server that has only the package's settings", async () => {
     const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
     const follower = lab.nodes.find((_, index) => statuses[index]?.role === "FOLLOWER");
     assert.ok(follower !== undefined, await lab.sentences());
     const whole = await doctor(follower);
-    // This laboratory leaves the package's unit as it is, on each host.
+    // The lab leaves the package's unit unchanged on each host.
     assert.deepEqual(whole.findings.map(({ name }) => name), Array(3).fill("unit_starts"));
     const checked = whole.checks.map(({ name }) => name);
     for (const name of ["member_unreached", "clocks_differ", "rewind"]) {
@@ -94,7 +94,7 @@ async function rewinds(lab: OrdinaryLab): Promise<void> {
   assert.ok(found.includes("rewind"), found.join());
 }
 
-/** The block of the manual is taken away, and `--fix` brings back what the server needs of it. */
+/** Removes the manual's settings, and checks that `--fix` restores the required ones. */
 async function mendedByDoctor(node: OrdinaryNode): Promise<void> {
   Deno.removeSync(node.ordinary.path(ownOptionFile));
   await restartServer(node);
@@ -117,7 +117,7 @@ async function restartServer(node: OrdinaryNode): Promise<void> {
   }
 }
 
-/** What each finding about this host is about. */
+/** The subject of each finding on this host. */
 async function complaints(
   node: OrdinaryNode,
   key: "about" | "name" = "about",

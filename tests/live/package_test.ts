@@ -1,8 +1,8 @@
 /**
- * The Debian package on a host with a real systemd, beside a MySQL that is installed as Debian's package has
- * it: installed, configured, hit, upgraded, removed and purged. MySQL's process is the same from end to end.
+ * The Debian package on a host with a real systemd, next to MySQL in Debian's layout: install,
+ * configure, fail, upgrade, remove and purge. The same mysqld process runs throughout.
  *
- * XENON_ROOT names the folder of another system than this machine's, see `make try-deb`.
+ * XENON_ROOT names the root directory of another system to test on; see `make try-deb`.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -40,7 +40,7 @@ WantedBy=multi-user.target
 `;
 
 const missing = whyNoSystemd();
-const name = "the Debian package serves a host from its installation to its purge";
+const name = "the Debian package works from installation to purge";
 
 Deno.test({
   name: missing === null ? name : `${name} (left out: ${missing})`,
@@ -55,18 +55,18 @@ async function serve(test: Deno.TestContext): Promise<void> {
   const server = await mainPid(host, "mysql");
   assert.ok(server > 0);
   const steps: Readonly<Record<string, (host: SystemdHost) => Promise<void>>> = {
-    "installed, it starts nothing": install,
-    "configured, its agent is ready when its unit is, and leads": configure,
-    "one that hangs or dies is started again, one that was stopped is not": supervise,
+    "the installation starts nothing": install,
+    "once configured, the agent is ready with its unit, and is elected": configure,
+    "a hung or dead agent is restarted, and a stopped one is not": supervise,
     "its log is rotated": rotate,
-    "upgraded, another agent runs and takes writes": upgrade,
+    "after an upgrade, a new agent runs and writes succeed": upgrade,
     "the documented rollbacks to 0.2.0 and 0.1.0 work": rollBackAndForth,
-    "all the while MySQL went on": async () => {
+    "MySQL was never restarted": async () => {
       assert.equal(await mainPid(host, "mysql"), server);
     },
-    "when the host stops, the agent ends before its server": stopAll,
-    "removed and purged, it leaves MySQL and what is the user's": remove,
-    ...exists(builtForRedHat) ? { "the package for Red Hat does the same": useRpm } : {},
+    "at shutdown, the agent stops before its server": stopAll,
+    "removal and purge keep MySQL and the user's files": remove,
+    ...exists(builtForRedHat) ? { "the Red Hat package behaves the same": useRpm } : {},
   };
   for (const [name, step] of Object.entries(steps)) {
     const skipped = skippable(name, step === rollBackAndForth ? await whyNoRollback() : null);
@@ -140,7 +140,8 @@ async function rollBackAndForth(host: SystemdHost): Promise<void> {
 }
 
 async function stopAll(host: SystemdHost): Promise<void> {
-  // One order to stop both, as a shutdown gives it; two words to systemctl are two orders.
+  // A shutdown stops both units in one transaction; two arguments to systemctl would be two
+  // transactions.
   const target = "[Unit]\nPropagatesStopTo=mysql.service xenon.service\n";
   Deno.writeTextFileSync(host.path("/etc/systemd/system/all.target"), target);
   await host.must(`systemctl daemon-reload
@@ -171,7 +172,7 @@ async function remove(host: SystemdHost): Promise<void> {
   assert.equal(unexpected, "/var/lib/xenon\n/var/lib/xenon/taken-back");
 }
 
-/** No such system can be had here: its package manager works on this one, which knows nothing of its needs. */
+/** No Red Hat system is available, so rpm runs on this one, without dependency checks. */
 async function useRpm(host: SystemdHost): Promise<void> {
   Deno.copyFileSync(builtForRedHat, host.path("/root/xenon.rpm"));
   await host.must("rpm -i --nodeps /root/xenon.rpm");
@@ -187,16 +188,16 @@ async function useRpm(host: SystemdHost): Promise<void> {
   assert.equal(await host.must("ls -d /usr/lib/xenon /usr/bin/xenon 2>/dev/null || true"), "");
 }
 
-/** As Debian's package does it, with the settings of the manual. */
+/** Installs MySQL in Debian's layout, with the manual's settings. */
 async function installMysql(host: SystemdHost): Promise<void> {
   const files = {
     ...packagedFiles,
     [ownOptionFile]: documentedOptions(1),
     "/usr/lib/systemd/system/mysql.service": mysqlUnit,
   };
-  // An index of every man page of this machine would take minutes.
+  // Indexing all man pages of this machine would take minutes.
   await host.must("rm -f /var/lib/man-db/auto-update");
-  // Images for containers let no package start or stop anything.
+  // Container images forbid packages to start or stop services.
   await host.must("rm -f /usr/sbin/policy-rc.d");
   await host.must("rm -rf /etc/mysql /etc/my.cnf /var/lib/mysql /var/log/mysql");
   await host.must(

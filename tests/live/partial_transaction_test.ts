@@ -25,7 +25,7 @@ Deno.test("killPartialAppliers() kills an applier that waits for the rest of a t
 
   const stopped = stopper.query("STOP REPLICA", { deadlineMs });
   const early = await Promise.race([stopped.then(() => "stopped"), later(1_000, "waiting")]);
-  assert.equal(early, "waiting", "without the half transaction this test shows nothing");
+  assert.equal(early, "waiting", "the test needs a partial transaction");
 
   const ended = await killPartialAppliers(atReplica, {
     version: replica.sandbox.version,
@@ -39,7 +39,7 @@ Deno.test("killPartialAppliers() kills an applier that waits for the rest of a t
   await atReplica.query("START REPLICA", { deadlineMs });
   await caughtUp(atReplica, await executed(atSource));
   const [count] = await atReplica.query("SELECT COUNT(*) AS n FROM t.x", { deadlineMs });
-  assertSafe(Number(count?.n) === sent, `${count?.n} rows are there, ${sent} were sent`);
+  assertSafe(Number(count?.n) === sent, `found ${count?.n} rows, but ${sent} were sent`);
 });
 
 async function replicate(source: Connection, replica: Connection, port: number): Promise<void> {
@@ -73,13 +73,13 @@ async function sendHalf(source: Connection, replica: Connection): Promise<number
     const [row] = await replica.query(sql, { deadlineMs, values: [String(retrieved)] });
     if (Number(row?.whole) === 0) {
       const waits = async () => await openTransactions(replica) > 0 || null;
-      assert.ok(await poll(deadlineMs, waits), "the applier never began what came");
+      assert.ok(await poll(deadlineMs, waits), "the applier never started the transaction");
       return sent;
     }
     await replica.query("START REPLICA IO_THREAD", { deadlineMs });
     await caughtUp(replica, set);
   }
-  assert.fail(`all of ${triesMax} transactions came whole`);
+  assert.fail(`all ${triesMax} transactions arrived completely`);
 }
 
 async function sendAndStop(source: Connection, replica: Connection, from: number): Promise<void> {
@@ -91,7 +91,7 @@ async function sendAndStop(source: Connection, replica: Connection, from: number
   const committed = source.query("COMMIT", { deadlineMs });
   const endsAt = performance.now() + deadlineMs;
   while (Number((await statusOf(replica)).Relay_Log_Space) < before + halfBytes) {
-    assert.ok(performance.now() < endsAt, "the transaction never came");
+    assert.ok(performance.now() < endsAt, "the transaction never arrived");
     await later(1, "");
   }
   await replica.query("STOP REPLICA IO_THREAD", { deadlineMs });

@@ -1,4 +1,6 @@
-/** The password of the replicas is changed as docs/security.md says, on real servers and agents. */
+/**
+ * Changes the replication password as described in docs/security.md, on real servers and agents.
+ */
 import assert from "node:assert/strict";
 import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
@@ -7,7 +9,7 @@ import { openAgents, sentencesOf } from "./agents_lab.ts";
 
 const patienceMs = 60_000;
 
-Deno.test("a change of the replication password outlives every change of leader", async (test) => {
+Deno.test("a new replication password survives every leader change", async (test) => {
   await using lab = await openAgents(patienceMs);
   const former = await lab.leader();
   assert.ok(former !== null);
@@ -26,7 +28,7 @@ Deno.test("a change of the replication password outlives every change of leader"
     await whole(lab);
   });
 
-  await test.step("every node can be handed the leadership", async () => {
+  await test.step("a switchover to each node works", async () => {
     for (const node of [...others, former]) {
       if (await lab.leader() === node) continue;
       const result = await lab.xenon(node, ["raft", "trytoleader"]);

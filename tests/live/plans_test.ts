@@ -167,7 +167,7 @@ async function lookForFence(eyes: Connection, node: Node) {
 async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
   const endsAt = performance.now() + deadlineMs;
   while (!await holds()) {
-    if (performance.now() > endsAt) throw new Error(`Waited in vain until ${what}`);
+    if (performance.now() > endsAt) throw new Error(`Timed out waiting until ${what}`);
     await pause(20);
   }
 }

@@ -1,4 +1,4 @@
-/** Real servers of which one never takes writes, though it alone holds the last ones. */
+/** A server with priority 0 never becomes writable, even if only it has the last writes. */
 import assert from "node:assert/strict";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
@@ -11,7 +11,7 @@ const patienceMs = 60_000;
 const quick = { deadlineMs: 20_000 } as const;
 const writes = 40;
 
-Deno.test("a node with priority 0 hands the last writes on, and never takes any", async (test) => {
+Deno.test("a node with priority 0 passes on the last writes, and never becomes writable", async (test) => {
   const edit = (config: string) =>
     config.includes("node3.log") ? config.replace("[raft]", "[raft]\npriority = 0") : config;
   await using lab = await openAgents(patienceMs, { edit });
@@ -30,8 +30,8 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     assert.equal(await lab.leader(), leader);
   });
 
-  await test.step("it alone has the last writes, the leader's host dies, and the other one leads", async () => {
-    // Frozen, its agent reports nothing of the stopped receiver.
+  await test.step("when only it has the last writes and the primary's host dies, the other node is promoted", async () => {
+    // A frozen agent does not report the stopped receiver.
     other.signalAgent("SIGSTOP");
     await run(other, "STOP REPLICA IO_THREAD");
     for (let number = 1; number <= writes; number++) {
@@ -46,10 +46,10 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
     const next = await lab.waitForLeader(patienceMs);
     assert.equal(next, other, await sentencesOf(lab));
     assertSafe(await rowsOf(other) === writes, "acknowledged writes are lost");
-    assert.equal(await opened.end(), false, "the node with priority 0 was open for writes");
+    assert.equal(await opened.end(), false, "the node with priority 0 was writable");
   });
 
-  await test.step("alone with it, the cluster keeps its writes and tells so", async () => {
+  await test.step("the writes are kept, and the switchover is reported", async () => {
     await leader.agentGone();
     await leader.startAgent();
     assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
@@ -59,7 +59,7 @@ Deno.test("a node with priority 0 hands the last writes on, and never takes any"
   });
 });
 
-/** Looks all the time whether clients could write there. */
+/** Continuously checks whether clients could write to the node. */
 function watchOpened(node: LabNode): { readonly end: () => Promise<boolean> } {
   let [ended, opened] = [false, false];
   const watching = (async () => {

@@ -1,6 +1,6 @@
 /**
- * Hosts as people have them: one MySQL listens as its package says, one host is a copy of another. A founding
- * says so before it changes anything, and after each correction it goes on to the next.
+ * Common host mistakes: one MySQL keeps the package's bind-address, and one host is a clone of
+ * another. A bootstrap reports each before it changes anything.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -20,7 +20,7 @@ const secrets = {
 };
 
 await testWithHosts(
-  "a founding changes nothing until every node reaches every other one",
+  "a bootstrap changes nothing until every node reaches every other one",
   async (test) => {
     const network = await HostNetwork.open(3);
     using folder = new TemporaryFolder();
@@ -47,14 +47,14 @@ await testWithHosts(
       Deno.removeSync(file);
       await restart(copy);
     });
-    await test.step("the line of the packages that lets only the own host in", async () => {
+    await test.step("the package's bind-address admits only local connections", async () => {
       const said = refusal(await add(ids));
       const who = `${first.id} and ${copy.id} cannot log in to MySQL on ${packaged.id}`;
       assert.ok(said.includes(`${who}: connect ECONNREFUSED ${packaged.host.address}:3306`), said);
       const line = 'change "bind-address = 127.0.0.1" to "bind-address = *"';
       assert.ok(said.includes(`${line} in ${packaged.optionFile} on ${packaged.id}`), said);
     });
-    await test.step("no slip founds a cluster of one", async () => {
+    await test.step("a cluster of one node is not created by accident", async () => {
       assert.match(refusal(await add(first.id)), /would become a new cluster of its own.*--alone/);
     });
     await test.step("nothing was changed, and nothing is left behind", async () => {
@@ -65,7 +65,7 @@ await testWithHosts(
       packaged.configureServer("bind_address=*");
       await restart(packaged);
     });
-    await test.step("then they found a cluster", async () => {
+    await test.step("the corrected nodes bootstrap a cluster", async () => {
       const result = await add(ids);
       assert.match(result.stdoutTail, /^Bootstrapped cluster /, describeResult(result));
       const open = await poll(
@@ -73,7 +73,7 @@ await testWithHosts(
         async () =>
           (await Promise.all(lab.nodes.map((node) => node.open()))).includes(true) || null,
       );
-      assert.ok(open, "nobody leads");
+      assert.ok(open, "there is no primary");
       for (const node of lab.nodes) assert.deepEqual(await trialAccounts(node), []);
     });
   },
@@ -93,7 +93,7 @@ async function restart(node: HostNode): Promise<void> {
   await known(node);
 }
 
-/** Waits until the agent knows its server. */
+/** Waits until the agent has polled its server. */
 async function known(node: HostNode): Promise<void> {
   const seen = await poll(upMs, async () => {
     const sentence = (await node.status())?.sentence ?? "MySQL is unknown";

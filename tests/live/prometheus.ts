@@ -1,4 +1,4 @@
-/** A Prometheus of this machine that watches a laboratory, with the alerts that come with the program. */
+/** A local Prometheus that scrapes a lab cluster, with xenon's alert rules. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { findFreePorts } from "../../lab/sandbox.ts";
@@ -11,7 +11,7 @@ const answerMs = 5_000;
 
 export const prometheusIsThere = isThere("prometheus");
 
-/** What one expression came to: the labels of each series with its value. */
+/** The result of an expression: the labels and value of each series. */
 export interface Found {
   readonly metric: Readonly<Record<string, string>>;
   readonly value: number;
@@ -28,7 +28,7 @@ export class Prometheus implements AsyncDisposable {
     this.#address = address;
   }
 
-  /** Scrapes these agents four times a second, as a failover takes less than one. */
+  /** Scrapes these agents four times a second, because a failover takes less than a second. */
   static start(agents: readonly string[]): Prometheus {
     const folder = new TemporaryFolder();
     const [port = 0] = findFreePorts(1);
@@ -57,7 +57,7 @@ export class Prometheus implements AsyncDisposable {
     return new Prometheus(folder, process, address);
   }
 
-  /** Asks until the expression gives something. */
+  /** Queries until the expression returns a result. */
   async waitFor(expression: string): Promise<readonly Found[]> {
     const found = await poll(seenMs, async () => {
       const series = await this.#query(expression).catch(() => []);

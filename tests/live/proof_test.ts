@@ -1,7 +1,7 @@
 /**
- * Faults of the menu once each, under load through the virtual address: nothing acknowledged is lost,
- * one server acknowledges, one host has the address, and all members end with the same table checksums.
- * How long each of them takes is measured by `make proof`.
+ * Injects each fault once, under load through the virtual IP: no acknowledged write is lost, one
+ * server acknowledges commits, one host has the address, and all members end with the same table
+ * checksums. `make proof` measures the durations.
  */
 import { skippable } from "../programs.ts";
 import { faultNamed, menu } from "../proof/menu.ts";
@@ -11,14 +11,14 @@ import { testWithHosts } from "./hosts.ts";
 import { whyNotNow } from "./thorough.ts";
 
 const awayMs = 5_000;
-/** Every copy that is replaced fetches all that was ever written: on a busy machine fewer are enough. */
+/** Every rebuild fetches all data written so far, so a busy machine uses fewer writers. */
 const writeEveryMs = 50;
 
 /** One fault of each kind: process, network, host, disk, planned change, divergence, clock. */
 const inGate = ["mysqld-kill", "isolated", "power", "disk-full", "agent-restart", "extra", "clock"]
   .map(faultNamed);
 
-await testWithHosts("faults of the menu, once each", async (test) => {
+await testWithHosts("each fault, injected once", async (test) => {
   await using proof = new Proof({ awayMs, writeEveryMs });
   for (const fault of menu) {
     const reason = (inGate.includes(fault) ? null : whyNotNow) ?? await whyLeftOut(fault);

@@ -1,4 +1,4 @@
-/** A fence of a server that an operator has set read_only, while a commit of root waits there. */
+/** Fences a server on which an operator set read_only, while a commit by root is waiting. */
 
 import assert from "node:assert/strict";
 import { DatabaseNode } from "./database_node.ts";
@@ -8,7 +8,7 @@ const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
 const endless = { signal: new AbortController().signal, entitled: () => true };
 
-Deno.test("a server that was read_only is fenced by SQL, and nobody hears of a commit that waits", async () => {
+Deno.test("a read_only server is fenced by SQL, and a waiting commit is not confirmed", async () => {
   await using node = new DatabaseNode(await LabServer.start());
   const { database } = node;
   await database.prepare();

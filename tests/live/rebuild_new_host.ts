@@ -61,7 +61,7 @@ export class NewHost implements AsyncDisposable {
     await node.startAgent();
     assert.ok(
       await poll(patienceMs, async () => await node.healthy() ? true : null),
-      "its agent answers",
+      "the agent responds",
     );
     return host;
   }

@@ -201,5 +201,5 @@ async function isLogged(node: LabNode, statement: string): Promise<void> {
     const log = new TextDecoder("latin1").decode(Deno.readFileSync(`${dataFolder}/${newest}`));
     return Promise.resolve(log.includes(statement) || null);
   };
-  assert.ok(await poll(patienceMs, logged), "it does not get into the log");
+  assert.ok(await poll(patienceMs, logged), "the statement never reached the binary log");
 }

@@ -93,7 +93,7 @@ async function usableOn(node: DatabaseNode, user: string): Promise<void> {
   await using root = await node.client();
   const sql = `SELECT COUNT(*) AS n FROM mysql.user WHERE User = '${user}'`;
   const came = async () => Number((await root.query(sql, quick))[0]?.["n"]) > 0 || null;
-  assert.ok(await poll(patienceMs, came), `${user} never came`);
+  assert.ok(await poll(patienceMs, came), `${user} never connected`);
 }
 
 Deno.test("a new member gets its account from a leader that never takes writes", async () => {

@@ -1,6 +1,6 @@
 /**
- * Taking back is interrupted between every two of its steps: the agent is killed there, or its host loses
- * its power and what was not synced. The node follows again each time, and what was taken back is kept.
+ * Interrupts a rewind before each step, by killing the agent or by a power loss that discards
+ * unsynced data. Each time, the node replicates again and the rewound transactions are saved.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -33,16 +33,16 @@ const ends = {
 } as const;
 
 await testWithHosts(
-  "a former leader follows wherever taking back was interrupted",
+  "a former primary rejoins wherever its rewind was interrupted",
   async (test) => {
     await using lab = await HostsLab.open();
     for (const node of lab.nodes) await watchSteps(lab, node);
     let [step, stands] = [1, ""];
     do {
       const names = Object.keys(ends) as (keyof typeof ends)[];
-      // Both ways at every step, or one after the other in half the time.
+      // Both faults at every step, or alternating faults in half the time.
       for (const end of thorough ? names : [names[step % 2] ?? "its agent is killed"]) {
-        await test.step(`${end} in front of step ${step}`, async () => {
+        await test.step(`${end} before step ${step}`, async () => {
           const { former, gtid } = await endWhileCommitting(lab, step);
           stands = await standsAt(lab, former);
           if (stands !== "") await ends[end](former);
@@ -73,7 +73,7 @@ await testWithHosts(
   await whyNoBreaking(),
 );
 
-/** Its agent becomes one that can stand still between two steps. */
+/** Replaces the node's agent with one that can pause between two steps. */
 async function watchSteps(lab: HostsLab, node: HostNode): Promise<void> {
   Deno.mkdirSync(notesOf(lab, node));
   node.agentModule = new URL("./stepwise_agent.ts", import.meta.url).pathname;
@@ -88,7 +88,10 @@ function notesOf(lab: HostsLab, { host }: HostNode): string {
   return `${lab.folder}/${host.name}-steps`;
 }
 
-/** The leader's server dies with a commit that reached nobody; its agent is to stand still at `step`. */
+/**
+ * Kills the primary's server with a commit that no replica received. Its agent will pause at
+ * `step`.
+ */
 async function endWhileCommitting(
   lab: HostsLab,
   step: number,
@@ -99,7 +102,7 @@ async function endWhileCommitting(
   return { former, gtid: await crashWhileCommitting(lab, former) };
 }
 
-/** In front of which step the agent stands still; empty when there is no such step. */
+/** The step before which the agent is paused; empty if there is no such step. */
 async function standsAt(lab: HostsLab, former: HostNode): Promise<string> {
   const path = `${notesOf(lab, former)}/stands`;
   const stands = await poll(patienceMs, async () => {
@@ -111,14 +114,17 @@ async function standsAt(lab: HostsLab, former: HostNode): Promise<string> {
   return stands ?? "";
 }
 
-/** It is a follower without this transaction, of which a copy is kept. */
+/** Asserts that the node is a replica without this transaction, and has saved it. */
 async function followsWithout(lab: HostsLab, former: HostNode, gtid: string): Promise<void> {
   assert.ok(await lab.whole(patienceMs), await lab.sentences());
   const leader = await lab.leader(patienceMs);
   assert.notEqual(leader, former);
   const held = parse(await former.executed());
-  assert.ok(contains(parse(await leader.executed()), held), "nothing that the leader lacks");
-  assert.ok(!contains(held, parse(gtid)), `${gtid} is taken back`);
+  assert.ok(
+    contains(parse(await leader.executed()), held),
+    "the replica has no errant transactions",
+  );
+  assert.ok(!contains(held, parse(gtid)), `${gtid} is rewound`);
   const kept = (await listRewound(former.metaFolder)).find((one) => holds(one.gtids, gtid));
   assert.ok(kept, `${gtid} is kept`);
   const folder = kept.file.replace(/\/[^/]*$/, "");

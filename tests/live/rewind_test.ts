@@ -1,6 +1,6 @@
 /**
- * What a leader wrote and nobody acknowledged is taken back before its server starts again: all kinds of
- * statements, a server that is killed, one that its own agent has to close, and what cannot be undone.
+ * A former primary's unacknowledged transactions are rewound before its server restarts. Covers all
+ * kinds of statements, a killed server, a fenced server, and changes that cannot be undone.
  */
 import assert from "node:assert/strict";
 import { type Lab, poll } from "../../lab/lab.ts";
@@ -30,7 +30,7 @@ const tables = [
   "INSERT INTO shop.emptied VALUES (1), (2)",
 ];
 
-/** One statement a session: each of them waits for an acknowledgement that never comes. */
+/** One statement per session, because each waits for an acknowledgement that never arrives. */
 const unacknowledged = [
   "INSERT INTO shop.plain VALUES (1, REPEAT('x', 3000000))",
   "UPDATE shop.wide SET b = b + 100",
@@ -41,7 +41,7 @@ const unacknowledged = [
   "CREATE DATABASE office",
 ];
 
-Deno.test("what nobody acknowledged is taken back, and the former leader follows", async (test) => {
+Deno.test("unacknowledged transactions are rewound, and the former primary rejoins", async (test) => {
   await using lab = await openAgents(patienceMs);
   const first = await leaderOf(lab);
   {
@@ -56,13 +56,13 @@ Deno.test("what nobody acknowledged is taken back, and the former leader follows
     void sessions;
     await former.signalServer("SIGKILL");
     await followsAgain(lab, former);
-    assert.notEqual(await uuidOf(former), before, "its numbers are never used again");
+    assert.notEqual(await uuidOf(former), before, "its GTIDs are never reused");
     const [kept] = keptOf(lab, former);
     assert.match(await readBinaryLog(kept ?? ""), /CREATE TABLE shop\.made/);
     await sameEverywhere(lab);
   });
 
-  await test.step("after its agent had to close it while commits waited", async () => {
+  await test.step("after a fence while commits were waiting", async () => {
     const former = await leaderOf(lab);
     const folders = keptOf(lab, former).length;
     await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (2, 'y')"]);
@@ -76,9 +76,9 @@ Deno.test("what nobody acknowledged is taken back, and the former leader follows
     await sameEverywhere(lab);
   });
 
-  await test.step("on both, where the next leader dies too", () => twoInARow(lab));
+  await test.step("on both nodes, if the next primary dies too", () => twoInARow(lab));
 
-  await test.step("but not where an engine cannot undo it: then nothing is touched", async () => {
+  await test.step("nothing is changed if an engine cannot undo the transaction", async () => {
     const former = await leaderOf(lab);
     {
       await using root = await former.root(statementMs);
@@ -165,13 +165,13 @@ async function killedStart(sandbox: Sandbox): Promise<void> {
   assert.ok(recovers);
 }
 
-Deno.test("what a stop told clients is not taken back, also where my.cnf keeps warnings out of the log", async () => {
+Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", async () => {
   await using lab = await openAgents(patienceMs, { serverLines: ["log_error_verbosity = 1"] });
   const former = await leaderOf(lab);
   const root = await former.root(statementMs);
   for (const sql of tables) await root.query(sql, quick);
   const [row] = await root.query("SELECT @@log_error_verbosity AS verbosity", quick);
-  assert.equal(Number(row?.["verbosity"]), 2, "its promotion raised it");
+  assert.equal(Number(row?.["verbosity"]), 2, "the promotion raised the verbosity");
   root.destroy();
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'z')"]);
   await former.signalServer("SIGTERM");
@@ -184,7 +184,7 @@ Deno.test("what a stop told clients is not taken back, also where my.cnf keeps w
   assert.equal(keptOf(lab, former).length > 0, sessions.told() === 0, outcome.sentence);
 });
 
-/** The second one dies while the server of the first one starts. */
+/** The second primary dies while the first one's server is starting. */
 async function twoInARow(lab: Lab): Promise<void> {
   const former = await leaderOf(lab);
   const folders = lab.nodes.map((node) => keptOf(lab, node).length);
@@ -211,8 +211,8 @@ async function leaderOf(lab: Lab): Promise<LabNode> {
 }
 
 /**
- * Sessions whose commits wait for ever: no replica gets in any more, as their accounts are locked on this
- * server alone, and those that are in are thrown out.
+ * Sessions whose commits wait forever: the replicas' accounts are locked on this server only, and
+ * their sessions are killed.
  */
 async function waitingCommits(
   node: LabNode,
@@ -235,7 +235,7 @@ async function waitingCommits(
   );
   for (const { id } of dumps) await root.query(`KILL ${id}`, quick);
   for (const [index, sql] of statements.entries()) {
-    // Mostly it is never answered: its server ends.
+    // Usually the server exits before it responds.
     sessions[index]?.query(sql, { deadlineMs: patienceMs }).then(() => told++, () => {});
   }
   const wait = await poll(statementMs, async () => {
@@ -243,7 +243,7 @@ async function waitingCommits(
     const owned = String(row?.["owned"] ?? "").match(/#/g) ?? [];
     return owned.length >= statements.length ? true : null;
   });
-  assert.ok(wait, "all of them wait");
+  assert.ok(wait, "all commits are waiting");
   return {
     told: () => told,
     async [Symbol.asyncDispose]() {
@@ -265,7 +265,7 @@ async function uuidOf(node: LabNode): Promise<string> {
   return String(row?.["uuid"]);
 }
 
-/** Binary logs with what was taken back from this node. */
+/** The binary logs with this node's rewound transactions. */
 function keptOf(lab: Lab, node: LabNode): readonly string[] {
   const meta = `${lab.folder}/meta${lab.nodes.indexOf(node) + 1}`;
   const folders = [...Deno.readDirSync(meta)].filter(({ name }) => name.startsWith("taken-back"));
@@ -305,7 +305,7 @@ async function sameEverywhere(lab: Lab): Promise<void> {
   assert.equal(new Set(seen).size, 1, seen.join("\n"));
 }
 
-Deno.test("the end of a binary log reads as the server that wrote it says", async () => {
+Deno.test("the end of a binary log is parsed as its server reports it", async () => {
   await using server = await LabServer.start();
   await using root = await connectAsRoot(server.sandbox, statementMs);
   const all = async (statements: readonly string[]) => {

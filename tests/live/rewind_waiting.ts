@@ -13,7 +13,7 @@ export async function crashWhileCommitting<Node extends Member>(
   lab: Cluster<Node>,
   former: Node,
 ): Promise<string> {
-  // Nothing that its server sends arrives, and nobody notices that in so short a time.
+  // Drops all packets from its server, too briefly for the agents to notice.
   await lab.network.fault([{ from: former.host.name, fromTcpPort: mysqlPort }]);
   await using root = await former.root(statementMs);
   const client = await former.root(statementMs);
@@ -21,7 +21,7 @@ export async function crashWhileCommitting<Node extends Member>(
     `INSERT INTO ${tableName} (number) SELECT COALESCE(MAX(number), 0) + 1 FROM ${tableName}`,
     { deadlineMs: patienceMs },
   ).catch(() => {
-    // It is never answered: its server ends.
+    // The server exits before it responds.
   });
   const gtid = await poll(statementMs, async () => {
     const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", {

@@ -1,4 +1,4 @@
-/** Idle nodes and the switch of a node, on real servers: who votes, who acknowledges, who leads. */
+/** Idle and disabled nodes on real servers: which nodes vote, acknowledge and lead. */
 import assert from "node:assert/strict";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
@@ -45,14 +45,14 @@ Deno.test("an idle node replicates and never acknowledges until it is made a vot
   await leader.until((status) => status?.members.length === 3);
 });
 
-Deno.test("a disabled node neither votes nor acknowledges, and a leader hands over first", async () => {
+Deno.test("a disabled node neither votes nor acknowledges, and a leader switches over first", async () => {
   await using ward = new Ward();
   const nodes = await Promise.all([ward.start(), ward.start(), ward.start()]);
   const [one, two, three] = nodes;
   await allSeen(nodes);
   await done(one.xenon("cluster", "add", `${two.id},${three.id}`));
   const first = await leading(nodes);
-  // A leader that has just opened has nobody to hand over to before the others replicate from it.
+  // A new primary has no switchover candidate until the others replicate from it.
   for (const node of nodes.filter((node) => node !== first)) {
     await node.until((status) => status?.role === "FOLLOWER" && status.mysql.receiverRunning);
   }
@@ -66,7 +66,7 @@ Deno.test("a disabled node neither votes nor acknowledges, and a leader hands ov
   await second.until((status) => status?.margin.losses === 0 && status.quorum.n === 3);
   await write(second, "CREATE DATABASE without_the_first");
 
-  // Off survives a restart of the agent, and this node stays off when the leader goes.
+  // The node stays disabled across an agent restart and a leader change.
   await first.endAgent();
   await first.startAgent();
   await first.until((status) => status?.role === "IDLE" && status.leader === second.id);
@@ -86,7 +86,7 @@ Deno.test("a disabled node neither votes nor acknowledges, and a leader hands ov
   await lead(first);
 });
 
-/** Takes the leadership over. The others may still be on their way to the leader of a moment ago. */
+/** Switches over to this node. The others may still be connecting to the current primary. */
 async function lead(node: WardNode): Promise<void> {
   const endsAt = performance.now() + leadMs;
   while (true) {
@@ -97,7 +97,7 @@ async function lead(node: WardNode): Promise<void> {
   }
 }
 
-/** Waits for what the node's state file says about transactions of its own. */
+/** Waits until the node's state file has the expected errant transactions. */
 async function errantOf(node: WardNode, wanted: (errant: string) => boolean): Promise<void> {
   await node.until(() => wanted(JSON.parse(node.state()).payload.memory.errant));
 }
@@ -114,14 +114,14 @@ async function refused(command: Promise<ProcessResult>, because: RegExp): Promis
   assert.match(result.stderrTail, because);
 }
 
-/** Every agent has looked at its server. */
+/** Waits until every agent has polled its server. */
 async function allSeen(nodes: readonly WardNode[]): Promise<void> {
   for (const node of nodes) {
     await node.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
   }
 }
 
-/** The node that leads and is open, as all of these see it. */
+/** The writable primary, once all these nodes agree on it. */
 async function leading(nodes: readonly WardNode[]): Promise<WardNode> {
   const [any] = nodes;
   assert.ok(any !== undefined);

@@ -1,4 +1,4 @@
-/** Servers of the series before the newest one, for tests that show what those do. */
+/** Servers of the older MySQL series. */
 import { run, succeeded } from "../../lib/process.ts";
 import { skippable } from "../programs.ts";
 import { whyNotNow } from "./thorough.ts";
@@ -16,8 +16,8 @@ function whyNotInGate(series: readonly Series[]): string | null {
 }
 
 /**
- * Runs a test with the mysqld of each series; where one cannot be had, or `later` says why not now, its name
- * tells that.
+ * Runs a test with the mysqld of each series. If a series is unavailable, or `later` gives a
+ * reason, the test is skipped with that reason in its name.
  */
 export async function testWithSeries(
   name: string,

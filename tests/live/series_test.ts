@@ -1,6 +1,6 @@
 /**
- * The series that most clusters run, each on its own servers and with the settings that its users have:
- * founding, a dead leader, a hand-over, a new copy, a backup and a host made of it, while clients write.
+ * The most common MySQL series with typical settings, under writes: bootstrap, failover,
+ * switchover, rebuild, backup and restore.
  */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
@@ -16,7 +16,7 @@ const commitMs = 10_000;
 /** Servers and agents alone keep two cores busy. */
 const everyMs = 50;
 
-/** As they stand in many a my.cnf. */
+/** Settings that are common in my.cnf. */
 const habits: Readonly<Record<Series, readonly string[]>> = {
   "5.7": [
     "plugin_load=rpl_semi_sync_master=semisync_master.so;rpl_semi_sync_slave=semisync_slave.so",
@@ -46,14 +46,14 @@ for (const series of ["8.0", "8.4", "5.7"] as const) {
     { series: [series] },
     async (test, [mysqld = ""]) => {
       await using ward = await RebuildLab.open({ mysqld, serverLines: habits[series], everyMs });
-      await test.step("survives its leader", () => survive(ward, series));
-      await test.step("commits with the brake of a hand-over on", () => commitBraked(ward));
-      await test.step("hands over", () => handOver(ward));
+      await test.step("fails over", () => survive(ward, series));
+      await test.step("commits under the switchover throttle", () => commitBraked(ward));
+      await test.step("switches over", () => handOver(ward));
       if (series === "5.7") {
-        await test.step("says why it copies no server", () => refuseCopies(ward));
+        await test.step("explains why it cannot rebuild a server", () => refuseCopies(ward));
       } else {
-        await test.step("copies a server", () => rebuild(ward));
-        await test.step("makes a new host of a backup", () => restore(ward));
+        await test.step("rebuilds a server", () => rebuild(ward));
+        await test.step("restores a backup on a new host", () => restore(ward));
       }
       await ward.verdict();
     },
@@ -68,7 +68,7 @@ async function survive(ward: RebuildLab, series: Series): Promise<void> {
   if (series === "5.7") await comeBack(leader);
 }
 
-/** Before 8.0.17 nothing is taken back: a former leader with writes of its own needs another copy. */
+/** There is no rewind before 8.0.17, so a diverged former primary needs a rebuild. */
 async function comeBack(former: LabNode): Promise<void> {
   const role = await poll(patienceMs, async () => {
     const status = await former.status();
@@ -77,7 +77,7 @@ async function comeBack(former: LabNode): Promise<void> {
   if (role === "INVALID") await former.replaceCopy();
 }
 
-/** The agent takes a brake off that no hand-over needs, so the commit follows at once. */
+/** The agent removes a throttle that no switchover needs, so the commit follows immediately. */
 async function commitBraked(ward: RebuildLab): Promise<void> {
   const { leader } = await ward.cast();
   await using root = await leader.root(commitMs);
@@ -89,7 +89,7 @@ async function commitBraked(ward: RebuildLab): Promise<void> {
   assert.equal(databases.length, 1);
 }
 
-/** A busy machine may be told to try again, as its next leader is slow to apply. */
+/** On a busy machine the candidate may apply slowly, and the command then asks to try again. */
 async function handOver(ward: RebuildLab): Promise<void> {
   const { joiner } = await ward.cast();
   let result: ProcessResult | undefined;

@@ -1,4 +1,4 @@
-/** MySQL itself is upgraded in place, node by node as docs/maintenance.md says, while clients write. */
+/** Upgrades MySQL in place under writes, node by node, as described in docs/maintenance.md. */
 import assert from "node:assert/strict";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
@@ -37,14 +37,14 @@ function ownProgram(config: string, program: string): string {
   return config.replace(/^mysqld = .*$/m, `mysqld = "${folder}/mysqld"`);
 }
 
-/** A script, as a server finds its plugins beside its own program. */
+/** A script, because a server finds its plugins relative to its executable. */
 function install(folder: string, program: string): void {
   const path = `${folder}/mysqld`;
   Deno.writeTextFileSync(`${path}.new`, `#!/bin/sh\nexec "${program}" "$@"\n`, { mode: 0o755 });
   Deno.renameSync(`${path}.new`, path);
 }
 
-/** As accounts are where my.cnf of 8.0 says default_authentication_plugin=mysql_native_password. */
+/** The accounts that 8.0 creates with default_authentication_plugin=mysql_native_password. */
 async function useNativePasswords(ward: RebuildLab): Promise<void> {
   const { leader } = await ward.cast();
   const password = Deno.readTextFileSync(`${ward.lab.folder}/replication.password`).trim();
@@ -59,7 +59,7 @@ async function useNativePasswords(ward: RebuildLab): Promise<void> {
   }
 }
 
-/** The followers, then the leader, whose stop hands over. */
+/** The replicas first, then the primary, whose stop causes a switchover. */
 async function upgrade(ward: RebuildLab, program: string): Promise<void> {
   const { leader, joiner: first, other: second } = await ward.cast();
   await upgradeOne(ward, first, program);
@@ -68,7 +68,7 @@ async function upgrade(ward: RebuildLab, program: string): Promise<void> {
   assert.match(early.stderrTail, new RegExp(`older servers would replicate.*upgrade ${second.id}`));
   await upgradeOne(ward, second, program);
   await says(ward, first, null);
-  // Else nobody could write until they have caught up.
+  // Otherwise writes would be blocked until they have caught up.
   for (const node of [first, second]) {
     await ward.until(node, ({ mysql }) => mysql.secondsBehind === "0");
   }
@@ -91,7 +91,7 @@ async function upgradeOne(ward: RebuildLab, node: LabNode, program: string): Pro
   );
 }
 
-/** Waits until that is the only trouble of the node; null: until it has none. */
+/** Waits until this is the node's only warning; with null, until it has none. */
 function says(ward: RebuildLab, node: LabNode, trouble: string | null): Promise<void> {
   return ward.until(
     node,

@@ -54,7 +54,7 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
       return (performance.now() - startedAt) / 50;
     });
     const eachMs = batches.sort((a, b) => a - b)[4] ?? Infinity;
-    assert.ok(eachMs < 2, `one look took ${eachMs} ms`);
+    assert.ok(eachMs < 2, `one check took ${eachMs} ms`);
   });
 
   await test.step("a second start adopts the server that runs", async () => {
@@ -279,7 +279,7 @@ Deno.test("a server in the middle of exec is waited for", async () => {
   for (let tries = 0; tries < 5 && !found; tries++) {
     found = await foundInGap({ program, dataFolder, pidFile: `${folder.path}/pid` });
   }
-  assert.ok(found, "the first look saw no server, and was not the last");
+  assert.ok(found, "the scan was not repeated after it found no server");
 });
 
 async function foundInGap(

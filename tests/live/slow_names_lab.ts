@@ -1,6 +1,6 @@
 /**
- * Two servers that look up the names of their visitors where no name server answers, as MySQL does unless
- * it is told not to. Runs in a network of its own; see slow_names_test.ts.
+ * Two servers that resolve client host names, as MySQL does by default, while DNS does not respond.
+ * Runs in its own network; see slow_names_test.ts.
  */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
@@ -18,7 +18,7 @@ import { cacheFolder, findMysqld } from "./lab.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs };
-/** An agent that comes by the network, whose name is looked up. */
+/** An agent that connects over TCP, so that its host name is resolved. */
 const visitor = [
   "SET GLOBAL super_read_only = OFF",
   "SET sql_log_bin = 0",
@@ -70,7 +70,7 @@ function agentOf(sandbox: Sandbox, bySocket: boolean): MysqlDatabase {
   return servers.use(database);
 }
 
-/** An agent waits for its first login, however long it takes, and then has all that it needs. */
+/** An agent waits for its first login, however long it takes, and then works normally. */
 async function checkLooks(): Promise<void> {
   const agent = agentOf(replica, false);
   const reasons = new Set<string>();
@@ -82,10 +82,10 @@ async function checkLooks(): Promise<void> {
     assert.ok(performance.now() - startedAt < patienceMs, look.because);
   }
   assert.deepEqual([...reasons], ["entering"]);
-  assert.ok(performance.now() - startedAt > 5_000, "the name server was asked");
+  assert.ok(performance.now() - startedAt > 5_000, "DNS was queried");
 }
 
-/** A receiver gets in although it is told to give up silent sources soon, and its source sees it coming. */
+/** A receiver connects despite a short network timeout, and its source sees the pending login. */
 async function checkReceiver(): Promise<void> {
   const [leader, follower] = [agentOf(source, true), agentOf(replica, true)];
   const promotion = {

@@ -1,11 +1,11 @@
-/** Names that nobody can look up make logins slow: an agent and a replica wait for them. */
+/** Agents and replicas wait for logins that an unresponsive DNS server delays. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { skippable, whyMissing, whyNoNamespaces } from "../programs.ts";
 
 const lab = new URL("slow_names_lab.ts", import.meta.url).pathname;
 
-/** A name server that never answers costs a login six seconds here, and ten to thirty elsewhere. */
+/** An unresponsive DNS server delays a login by 6 s here, and by 10 to 30 s with usual settings. */
 const world = `set -e
 ip link set lo up
 for number in 1 2; do ip address add 10.77.0.$number/24 dev lo; done
@@ -16,7 +16,7 @@ exec "$@"`;
 
 Deno.test({
   ...skippable(
-    "logins that wait for a silent name server come through",
+    "logins succeed although DNS does not respond",
     whyNoNamespaces() ?? whyMissing("ip", "iproute2"),
   ),
   fn: async () => {

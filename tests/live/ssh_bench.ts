@@ -1,12 +1,12 @@
 /**
- * Rebuilds a node of a real cluster over ssh, and runs the bare pipeline by hand beside it: both on the
- * same hosts, with the same donor and the same tool, in one run. Writers show what either does to them.
- * The tool is the stand-in of tests/fixtures/xtrabackup, so only the comparison means something.
+ * Compares a rebuild over ssh with the same pipeline run by hand: in one run, on the same hosts,
+ * with the same donor and tool. Writers measure the impact of each. The tool is the stand-in of
+ * tests/fixtures/xtrabackup, so only the comparison is meaningful.
  *
  *   deno run -A tests/live/ssh_bench.ts --gigabytes 2 --runs 2
  *
- * Both count from the first word that is typed to a new server that has everything which the leader had
- * at that moment and replicates from it.
+ * Both are timed from the first command until the new server replicates and has everything that the
+ * primary had at that moment.
  */
 import { parseArgs } from "node:util";
 import {
@@ -72,7 +72,7 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
   const bench = new CopyBench({ ledger, donorExecuted: () => donor.executed(), tell });
   await bench.calm();
   for (let number = 0; number < runs; number++) {
-    // The receiver by hand stands for the joiner: two of them would share one disk.
+    // The manual recipient replaces the joiner, because two recipients would share one disk.
     await command(joiner, ["mysql", "shutdown"]);
     await bench.measure("by hand", () => byHand(hands));
     await command(joiner, ["mysql", "start"]);
@@ -94,7 +94,7 @@ async function fillFrom(leader: HostNode, gigabytes: number): Promise<void> {
   await fill(connection, gigabytes);
 }
 
-/** The pipeline, the preparation, a start and the statements that make it replicate. */
+/** The pipeline, the prepare step, the server start and the replication setup. */
 async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
   const made = await createSandbox({
     mysqld: await findMysqld(),

@@ -1,4 +1,4 @@
-/** What a test and the agent of `stepwise_agent.ts` tell each other. */
+/** Shared by `stepwise_agent.ts` and its test. */
 
-/** Names the folder of both files. */
+/** Names the directory of both control files. */
 export const stepsVariable = "XENON_STEPS";

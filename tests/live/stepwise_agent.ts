@@ -1,12 +1,12 @@
 /**
- * xenon as main.ts runs it, for a test that must end the agent or its host between two steps of taking
- * back: in front of the step whose number is in the file `stop` the process stands still, and says in
- * the file `stands` which one it is. Both are in the folder of `stepsVariable`.
+ * Runs xenon like main.ts, for a test that kills the agent or its host between two rewind steps.
+ * The process pauses before the step whose number is in the file `stop`, and writes that step's
+ * name to the file `stands`. Both files are in the directory that `stepsVariable` names.
  */
 import { stepsVariable } from "./stepwise.ts";
 
 const notes = Deno.env.get(stepsVariable);
-/** Folders that are synced with what is in them. */
+/** Directories that are synced together with their contents. */
 const places = new Set<string>();
 let active = false;
 let steps = 0;
@@ -29,7 +29,7 @@ function read(path: string): string {
   }
 }
 
-/** Is this file one that taking back changes? */
+/** Whether a rewind changes this file. */
 function matters(path: string): boolean {
   return active && (places.has(path) || /\/(taken-back|auto\.cnf$|binlog\.\d+$)/.test(path));
 }
@@ -87,7 +87,7 @@ function watched(
       await truncate(length);
     },
     async sync() {
-      // Which of the kept files is synced first makes no difference.
+      // The order in which the saved files are synced does not matter.
       if (!keptSync.test(last) || !keptSync.test(`sync ${name}`)) step(`sync ${name}`);
       await sync();
       if (!cuts) return;

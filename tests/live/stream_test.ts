@@ -135,7 +135,7 @@ class Lab implements AsyncDisposable {
         workFolder,
       }, limits);
     } finally {
-      assert.ok(await removeSoon(workFolder), "nobody writes there any more");
+      assert.ok(await removeSoon(workFolder), "nothing writes there any more");
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * A host whose first process is a real systemd: in namespaces and a control group of its own, on a layer of
- * its own above a system that stays as it is.
+ * A host whose first process is a real systemd. It has its own namespaces and control group, and an
+ * overlay that leaves the underlying system unchanged.
  *
  *     await using host = await SystemdHost.open("/", null);
  *     await host.must("systemctl start mysql");
@@ -15,12 +15,12 @@ const bootMs = 60_000;
 const commandMs = 120_000;
 const goneMs = 30_000;
 
-/** Its address, on a cable that leads nowhere. */
+/** The host's address, on an unconnected interface. */
 export const address = "10.99.0.1";
 
 /**
- * $1 is a folder for its own files, $2 its control group, $3 the system, $4 a folder with a usr that is laid
- * over the system's, or nothing.
+ * $1 is a directory for its files, $2 its control group, $3 the system root, and $4 an optional
+ * directory whose usr is overlaid on the system's.
  */
 const bootScript = `set -e
 echo $$ >"$2/cgroup.procs"
@@ -59,12 +59,12 @@ exec chroot . sh -c 'umount -l /.old
 exec env -i container=laboratory PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
   /lib/systemd/systemd --unit=basic.target --log-target=null --show-status=no'`;
 
-/** Why there can be none on this machine; null when there can. */
+/** Why this machine cannot run such a host; null if it can. */
 export function whyNoSystemd(): string | null {
   const missing = whyNoNamespaces() ?? whyMissing("systemctl", "systemd") ??
     whyMissing("ip", "iproute2") ?? whyMissing("logrotate");
   if (missing !== null) return missing;
-  if (controlGroups() === null) return "no control groups of version 2 are mounted here";
+  if (controlGroups() === null) return "cgroup v2 is not mounted here";
   const systems = Deno.readTextFileSync("/proc/filesystems");
   return /\boverlay$/m.test(systems) ? null : "this kernel has no overlay file systems";
 }
@@ -86,7 +86,7 @@ export class SystemdHost implements AsyncDisposable {
     this.#boot = boot;
   }
 
-  /** Boots on the system in a folder, with programs that were unpacked elsewhere. */
+  /** Boots the system in a directory, with programs that were unpacked elsewhere. */
   static async open(system: string, unpacked: string | null): Promise<SystemdHost> {
     const folder = new TemporaryFolder();
     const group = `${controlGroups()}/${newRunName()}-systemd`;
@@ -108,10 +108,10 @@ export class SystemdHost implements AsyncDisposable {
     try {
       this.#boot.kill("SIGKILL");
     } catch {
-      // It has ended by itself.
+      // It has already exited.
     }
     await this.#boot.status;
-    // A group can go when the last process of it is gone.
+    // A control group can be removed once its last process has exited.
     await poll(goneMs, async () => {
       const words = ["find", this.#group, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";"];
       await run(words, { deadlineMs: goneMs });
@@ -120,7 +120,7 @@ export class SystemdHost implements AsyncDisposable {
     this.#folder[Symbol.dispose]();
   }
 
-  /** Runs a line of the shell as root of this host. */
+  /** Runs a shell command as root on this host. */
   run(line: string): Promise<ProcessResult> {
     const spaces = ["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd"];
     const env = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C.UTF-8"];
@@ -137,19 +137,19 @@ export class SystemdHost implements AsyncDisposable {
     return run(command, { deadlineMs: commandMs });
   }
 
-  /** The same, which has to succeed; gives what it printed. */
+  /** Like `run`, but the command must succeed. Returns its output. */
   async must(line: string): Promise<string> {
     const result = await this.run(line);
     if (succeeded(result)) return result.stdoutTail.trim();
     throw new Error(`${line}: ${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`);
   }
 
-  /** The same file seen from outside. */
+  /** The path of a file as seen from outside the host. */
   path(path: string): string {
     return `/proc/${this.#first}/root${path}`;
   }
 
-  /** The first process is systemd once the steps before it are done; then it answers. */
+  /** Waits until the first process has become systemd and responds. */
   async #look(): Promise<true | null> {
     const children = `/proc/${this.#boot.pid}/task/${this.#boot.pid}/children`;
     const first = Number((await Deno.readTextFile(children).catch(() => "")).trim());

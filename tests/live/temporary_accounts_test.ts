@@ -33,7 +33,7 @@ Deno.test("temporary accounts", async (test) => {
     assert.deepEqual(await accounts(), []);
     assert.deepEqual(await ask("SELECT @@GLOBAL.gtid_executed AS `is`"), executed);
     assert.deepEqual(await ask("SELECT @@GLOBAL.super_read_only AS `is`"), ["1"]);
-    assert.ok(!(await looks()).includes(false), "the agent would take its server for open");
+    assert.ok(!(await looks()).includes(false), "the agent would consider its server writable");
   });
   await test.step("an account left by a killed agent is dropped by the next one", async () => {
     const user = await first.trials.admit({ member: false });

@@ -90,5 +90,8 @@ async function delayBecomes(node: HostNode, micros: number): Promise<void> {
 }
 
 async function until(what: string, seen: () => boolean | Promise<boolean>): Promise<void> {
-  assert.ok(await poll(deadlineMs, async () => await seen() || null), `${what} did not come`);
+  assert.ok(
+    await poll(deadlineMs, async () => await seen() || null),
+    `Timed out waiting for ${what}`,
+  );
 }

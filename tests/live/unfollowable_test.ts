@@ -55,7 +55,7 @@ Deno.test("a winner that too few can follow yields to a member with a longer bin
   await assertSameData([long, ...behind]);
 });
 
-/** As an expiry of the binary logs does it. */
+/** Has the same effect as binary log expiry. */
 async function purge(node: LabNode): Promise<void> {
   const logs = await sql(node, "FLUSH LOCAL BINARY LOGS", "SHOW BINARY LOGS");
   await sql(node, `PURGE BINARY LOGS TO '${logs.at(-1)?.["Log_name"]}'`);

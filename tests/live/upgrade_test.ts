@@ -1,6 +1,6 @@
 /**
- * A cluster of each released version is upgraded host by host while clients write: the followers,
- * a failover between old and new agents, and the leader last.
+ * Upgrades a cluster of each released version host by host, under writes: the followers, a failover
+ * between old and new agents, and the leader last.
  */
 import assert from "node:assert/strict";
 import { type Lab, poll } from "../../lab/lab.ts";
@@ -14,14 +14,14 @@ import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
 import { program, TemporaryFolder } from "./lab.ts";
 import { createApiClient } from "../../agent/api/client.ts";
 
-/** What its users have on their hosts must go on with every later version. */
+/** Installations of these releases must keep working with every later version. */
 const releases = {
   "0.1.0": "4012f69513f9454259482b0fd72c1c1e83eef3fe",
   "0.2.0": "16c213c7f018a028438e5de5b503e042b3e9a4fc",
 };
 const root = new URL("../../", import.meta.url).pathname;
 const gitMs = 30_000;
-/** A busy machine is slow; how fast a hand-over is, is the bench's business. */
+/** Generous for a busy machine; switchover speed is measured in bench/. */
 const patienceMs = 60_000;
 
 for (const [version, commit] of Object.entries(releases)) {
@@ -56,13 +56,13 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
   const [first, second] = lab.nodes.filter((node) => node !== leader);
   assert.ok(first !== undefined && second !== undefined);
 
-  await test.step("a follower, which disturbs nobody", async () => {
+  await test.step("a follower is upgraded without disruption", async () => {
     await replaceAgent(lab, first, program);
     assert.equal(await openLeader(lab), leader);
     await writesGoOn(ledger);
   });
 
-  await test.step("the way back and forth again", async () => {
+  await test.step("a rollback and a second upgrade", async () => {
     for (const one of [old, program]) await replaceAgent(lab, first, one);
     assert.equal(await openLeader(lab), leader);
     await writesGoOn(ledger);
@@ -75,7 +75,7 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
     await mended(lab, leader);
   });
 
-  await test.step("the others, whoever leads last", async () => {
+  await test.step("the other nodes, with the leader last", async () => {
     const leading = await openLeader(lab);
     const rest = [second, leader].filter((node) => node !== leading);
     for (const node of rest) await replaceAgent(lab, node, program);
@@ -84,7 +84,7 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
     await writesGoOn(ledger);
   });
 
-  await test.step("all are new, members are the same, and nothing is lost", async () => {
+  await test.step("all agents are upgraded, the members are unchanged, and nothing is lost", async () => {
     await workload.stop();
     assert.deepEqual(await listOf(lab), before);
     await assertNothingLost(lab, ledger);
@@ -135,7 +135,7 @@ async function replaceAgent(
   assert.equal((await node.serverProcess())?.incarnation, server?.incarnation);
 }
 
-/** A former leader may hold commits that nobody acknowledged: then it gets a new copy here. */
+/** A former primary may have unacknowledged commits, and is then rebuilt. */
 async function mended(lab: Lab, former: LabNode): Promise<void> {
   const role = await poll(patienceMs, async () => {
     const status = await former.status();
@@ -160,7 +160,7 @@ async function writesGoOn(ledger: Ledger): Promise<void> {
   assert.ok(grown, "writes are acknowledged again");
 }
 
-/** What every node knows of the cluster: its UUID, the number of the list, the voters. */
+/** Each node's view of the cluster: its UUID, the member list version and the voters. */
 async function listOf(lab: Lab) {
   return await Promise.all(lab.nodes.map(async (node) => {
     // On a busy machine one answer may be late.

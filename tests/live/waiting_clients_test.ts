@@ -1,4 +1,4 @@
-/** Clients of the virtual address that only wait for an answer hear of a planned hand-over. */
+/** A switchover disconnects clients of the virtual IP that are waiting for a response. */
 import assert from "node:assert/strict";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
@@ -9,7 +9,7 @@ import { mysqlPort } from "./hosts_member.ts";
 
 const patienceMs = 60_000;
 const soonMs = 1_000;
-/** Far longer than the hand-over takes. */
+/** Far longer than the switchover takes. */
 const slow = { sql: "SELECT SLEEP(600)", deadlineMs: patienceMs };
 
 /** How a statement ended, and when. */
@@ -23,7 +23,7 @@ async function endOfSlow(connection: Connection): Promise<End> {
   return { error, at: performance.now() };
 }
 
-await testWithHosts("a hand-over ends the waiting of clients of the virtual address", async (t) => {
+await testWithHosts("a switchover disconnects waiting clients of the virtual IP", async (t) => {
   await using lab = await HostsLab.open();
   assert.ok(await lab.whole(patienceMs), await lab.sentences());
   const before = await lab.leader(patienceMs);
@@ -42,13 +42,13 @@ await testWithHosts("a hand-over ends the waiting of clients of the virtual addr
   const movedAt = performance.now();
   assert.ok(succeeded(result), describeResult(result));
 
-  await t.step("who waits for an answer is told that there will be none", async () => {
+  await t.step("a client that waits for a response gets an error", async () => {
     for (const { error, at } of await Promise.all(ends)) {
       assert.ok(error instanceof DatabaseError && error.kind === "lost", String(error));
-      assert.ok(at - movedAt < soonMs, `told ${at - movedAt} ms after the hand-over`);
+      assert.ok(at - movedAt < soonMs, `disconnected ${at - movedAt} ms after the switchover`);
     }
   });
-  await t.step("an idle one hears it with its next statement", async () => {
+  await t.step("an idle client gets an error with its next statement", async () => {
     const startedAt = performance.now();
     await assert.rejects(
       idle.query("SELECT 1", { deadlineMs: patienceMs }),
@@ -56,7 +56,7 @@ await testWithHosts("a hand-over ends the waiting of clients of the virtual addr
     );
     assert.ok(performance.now() - startedAt < soonMs);
   });
-  await t.step("one that came through the host's own address goes on", async () => {
+  await t.step("a client of the host's own address is unaffected", async () => {
     assert.equal(directEnded, false);
     direct.destroy();
     await directEnd;

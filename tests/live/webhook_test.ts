@@ -1,4 +1,4 @@
-/** Changes of leadership of real servers, as a receiver hears of them. */
+/** Webhook notifications for leadership changes on real servers. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { WebhookEvent } from "../../agent/webhooks/webhook_event.ts";
@@ -7,7 +7,7 @@ import { openAgents, sentencesOf } from "./agents_lab.ts";
 const leadMs = 60_000;
 const toldMs = 30_000;
 
-Deno.test("a receiver hears of each change once, also of one that it missed at first", async (t) => {
+Deno.test("a receiver gets each change once, including one whose first delivery failed", async (t) => {
   const heard: WebhookEvent[] = [];
   let works = true;
   await using server = Deno.serve(
@@ -29,14 +29,14 @@ Deno.test("a receiver hears of each change once, also of one that it missed at f
   const first = await lab.waitForLeader(leadMs);
   assert.ok(first !== null, await sentencesOf(lab));
 
-  await t.step("the founding, and a trial of every node", async () => {
+  await t.step("the bootstrap, and a test notification from every node", async () => {
     assert.equal((await changed(first.id))?.cause.name, "founding");
     const { stdoutTail } = await lab.xenon(first, ["webhook", "test", "--all"]);
     assert.equal(stdoutTail.match(/ posted to http:\/\/127\.0\.0\.1:\d+$/gm)?.length, 3);
     assert.equal(heard.filter(({ type }) => type === "test").length, 3);
   });
 
-  await t.step("a failover, told by a leader whose agent was restarted meanwhile", async () => {
+  await t.step("a failover, posted by a leader whose agent restarted meanwhile", async () => {
     works = false;
     await first.signalServer("SIGKILL");
     const next = await lab.waitForLeader(leadMs, [first]);

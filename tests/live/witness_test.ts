@@ -1,4 +1,4 @@
-/** Two servers get a witness while clients write, lose their leader, and change the witness for another one. */
+/** Two servers get a witness under writes, fail over, and replace the witness. */
 import assert from "node:assert/strict";
 import { Ledger } from "../../lab/ledger.ts";
 import { Locator } from "../../lab/locator.ts";
@@ -13,7 +13,7 @@ const deadlineMs = 10_000;
 const returnMs = 60_000;
 const account = { user: "writer", password: "password of the writers" };
 
-Deno.test("a witness joins two servers under writes, and one of them may be lost then", async () => {
+Deno.test("a witness joins two servers under writes, and they then survive the loss of one", async () => {
   await using ward = new Ward();
   const [one, two, witness, other] = await Promise.all([
     ward.start(),
@@ -38,7 +38,7 @@ Deno.test("a witness joins two servers under writes, and one of them may be lost
   await second.until((status) => status?.role === "LEADER" && status.promotion === "");
   await acknowledged(ledger, performance.now());
 
-  // Its host is gone for good.
+  // Its host is permanently lost.
   await witness.endAgent();
   const replaced = await say(second, "add", other.id, "--wait");
   assert.match(replaced, new RegExp(`${witness.id} is no longer the witness, and leaves`));
@@ -54,7 +54,7 @@ Deno.test("a witness joins two servers under writes, and one of them may be lost
   await second.until((status) => status?.quorum.n === 2 && status.members.length === 2);
 });
 
-/** One command writes it into the file of each, and keeps the rest of that. */
+/** One command writes the setting to each node's config file, and keeps the rest of the file. */
 async function settingForAll(nodes: readonly [WardNode, ...WardNode[]]): Promise<void> {
   const texts = () => nodes.map((node) => Deno.readTextFileSync(node.configPath));
   const before = texts();
@@ -76,14 +76,14 @@ async function settingForAll(nodes: readonly [WardNode, ...WardNode[]]): Promise
   assert.match(refused.stderrTail, /nothing was changed/);
 }
 
-/** Runs `xenon cluster ...` there. */
+/** Runs `xenon cluster ...` on the node. */
 async function say(node: WardNode, ...words: readonly string[]): Promise<string> {
   const result = await node.xenon("cluster", ...words);
   assert.deepEqual(result.ended, { how: "exit", code: 0 }, describeResult(result));
   return result.stdoutTail;
 }
 
-/** The leader comes first. */
+/** Returns the leader first. */
 async function founded(one: WardNode, two: WardNode): Promise<readonly [WardNode, WardNode]> {
   await say(one, "add", two.id, "--wait");
   const status = await two.until((status) => (status?.leader ?? "") !== "");
@@ -111,7 +111,7 @@ async function acknowledged(ledger: Ledger, afterAt: number): Promise<void> {
   }
 }
 
-/** What clients were told, and the leader does not have. */
+/** Acknowledged writes that the primary lacks. */
 async function lost(leader: WardNode, ledger: Ledger): Promise<readonly number[]> {
   await using connection = await connectAsRoot(leader.sandbox, deadlineMs);
   const rows = await connection.query(`SELECT number FROM ${tableName}`, { deadlineMs });
