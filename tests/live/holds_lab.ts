@@ -48,7 +48,7 @@ export async function acknowledges(node: LabNode): Promise<boolean> {
 
 let nextNumber = 1;
 
-/** Commits `count` rows, one per transaction. */
+/** Commits this many rows, one per transaction. */
 export async function write(primary: LabNode, rows: number): Promise<void> {
   const insert = () => `INSERT INTO ${tableName} VALUES (${nextNumber++})`;
   await sql(primary, ...Array.from({ length: rows }, insert));

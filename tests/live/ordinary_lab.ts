@@ -3,7 +3,7 @@
  * simplified: mysqld resolves host names, is started by its unit without arguments, and reads the
  * package's option files and the manual's settings; root exists only for localhost.
  *
- *     await using lab = await OrdinaryLab.open();            // bootstrapped, with a table to write to
+ *     await using lab = await OrdinaryLab.open();            // bootstrapped, with a table
  *     await using lab = await OrdinaryLab.open({ form: false });   // agents run, no cluster yet
  *     await lab.nodes[0].xenon(["cluster", "status"], 10_000);
  *     await lab.nodes[0].ordinary.must(["mysql", "-e", "SHOW REPLICA STATUS"]);
