@@ -130,7 +130,7 @@ function misplacedVip(
   );
 }
 
-/** MySQL counts an acknowledgement whoever sends it, and a failover sees only the members. */
+/** MySQL counts acknowledgements from any replica, but a failover sees only the members. */
 function foreignAcks({ primary, k }: StartPlan): readonly string[] {
   return primary.unmanaged.filter(({ semiSync }) => semiSync && k > 0).map(({ host, user }) =>
     `the unmanaged replica at ${host} (account ${user}) uses semi-sync, so a write that only it ` +

@@ -1,4 +1,4 @@
-/** The GTID set that is safe to archive: what the leader has committed, and no failover can take back. */
+/** The GTID set that is safe to archive: what the leader has committed, and no failover can rewind. */
 import { quorum } from "../../raft/quorum.ts";
 import { acceptsWrites, type State } from "../../raft/state.ts";
 import { gtidPositions } from "../positions.ts";

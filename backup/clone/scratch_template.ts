@@ -20,7 +20,9 @@ const copyMs = 60_000;
 /** The agent's state is on the same disk, so the template is kept only if this much is free. */
 const spareBytes = 1024 ** 3;
 
-/** Keeps one initialised data folder, so that the next scratch server starts from a copy of it. */
+/**
+ * Caches one initialised data directory, so that the next scratch server starts from a copy of it.
+ */
 export class ScratchTemplate {
   readonly #options: TemplateOptions;
   /** Holds the one cached template. */

@@ -175,7 +175,7 @@ export interface DurabilityFacts {
   readonly flushLogAtTrxCommit: number;
   readonly relayLogRecovery: boolean;
   readonly syncRelayLog: number;
-  /** Null where the version has no such variable. */
+  /** Null if the version has no such variable. */
   readonly skipReplicaStart: boolean | null;
 }
 

@@ -1,4 +1,4 @@
-/** Three agents that answer from fixed facts over real sockets, for tests of the program as a whole. */
+/** Three fake agents with fixed responses on real sockets, for black-box tests of the program. */
 import { type Listener, serveHttp } from "../../agent/http/server.ts";
 import { Secret } from "../../agent/config/secret.ts";
 import { encodeState } from "../../agent/state/codec.ts";
@@ -18,11 +18,11 @@ export interface Agents {
   readonly folder: string;
   /** Path of the first agent's config. */
   readonly config: string;
-  /** Ends an agent; from then on its port accepts connections and says nothing. */
+  /** Stops an agent. Its port then accepts connections and never responds. */
   freeze(member: string): Promise<void>;
 }
 
-/** Three agents that answer from fixed facts. */
+/** Three agents with fixed responses. */
 export async function withAgents(
   test: (agents: Agents) => Promise<void>,
   { secrets = [secretText, secretText, secretText] }: { readonly secrets?: readonly string[] } = {},
@@ -94,19 +94,19 @@ function factsOf(id: string, members: readonly string[]): NodeStatus {
   return statusOf(id, { role, members, voters: members, leader: members.at(-1) ?? "" });
 }
 
-/** As much of an agent's state file as commands read. */
+/** The parts of an agent's state file that commands read. */
 function stateOf(ids: readonly string[]): string {
   const members = ids.map((id) => ({ id, member: id, kind: "voter" }));
   return encodeState({ durable: { membership: { cluster: "one", epoch: 1, members } } });
 }
 
-/** A secret file as an agent takes it. */
+/** Writes a secret file that an agent accepts. */
 export async function writeSecret(path: string, text: string): Promise<void> {
   await Deno.writeTextFile(path, `${text}\n`);
   await Deno.chmod(path, 0o600);
 }
 
-/** Runs the program; the texts are all that it printed. */
+/** Runs the program and returns all its output. */
 export async function xenon(words: readonly string[], folder = "/") {
   const output = await new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--quiet", main, ...words],

@@ -1,6 +1,6 @@
 /**
- * A cluster for tests with behaviour instead of expectations: nodes answer, refuse or hang, and
- * time passes only when a hanging call runs into its deadline.
+ * A fake cluster whose nodes respond, refuse or hang. Time advances only when a hanging call
+ * reaches its deadline.
  */
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import type { Answer, Cluster, Question } from "../../cmd/ports.ts";
@@ -13,7 +13,7 @@ export type FakeNode =
   | {
     readonly kind: "up";
     readonly status: NodeStatus;
-    /** What it answers to other methods; without an entry it says that it did what was asked. */
+    /** Responses to other methods. A method without an entry reports success. */
     readonly answers?: Readonly<Record<string, unknown>>;
   }
   | {
@@ -29,7 +29,7 @@ export type FakeNode =
 export interface FakeCluster extends Cluster {
   /** Every call in the order it was made. */
   readonly calls: readonly (Question & { readonly endpoint: string })[];
-  /** Lets calls that wait reach their deadlines, round after round, until none waits. */
+  /** Advances time to the deadlines of waiting calls until none is left. */
   finish<Result>(command: Promise<Result>): Promise<{ result: Result; elapsedMs: number }>;
 }
 
@@ -78,14 +78,14 @@ export function createFakeCluster(nodes: Readonly<Record<string, FakeNode>>): Fa
   return { local: Object.keys(nodes)[0] ?? "", calls, call, finish };
 }
 
-/** The three agents of the operator guide, all well: .155 leads in view 182. */
+/** The three healthy agents of the operator guide: .155 leads in view 182. */
 export const guideNodes: readonly string[] = [
   "192.168.0.109:8801",
   "192.168.0.154:8801",
   "192.168.0.155:8801",
 ];
 
-/** The status of one of the guide's nodes, well in every respect but what the changes say. */
+/** The status of one of the guide's nodes, healthy except for the given changes. */
 export function statusOf(id: string, changes: Partial<NodeStatus> = {}): NodeStatus {
   const leader = "192.168.0.155:8801";
   const leads = id === leader;

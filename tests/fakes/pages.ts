@@ -1,4 +1,4 @@
-/** Pages for tests: keeps what was shown, until so many were. */
+/** Fake pages that record what is shown, up to a given number. */
 import type { Pages } from "../../cmd/ports.ts";
 
 export interface FakePages extends Pages {

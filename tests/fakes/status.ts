@@ -1,8 +1,8 @@
-/** What a healthy follower says of itself, for tests that answer in its place. */
+/** The status of a healthy follower, for fake agents. */
 import { Counters } from "../../agent/status/counters.ts";
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 
-/** On the wire; `mysql` changes what it says of its server. */
+/** In wire format; `mysql` overrides fields of the server's status. */
 export function fakeStatus(id: string, mysql: Partial<NodeStatus["mysql"]> = {}) {
   return {
     version: 1,

@@ -83,7 +83,7 @@ async function installOwnProgram(directory: string) {
   );
   const basedir = String(row["basedir"]);
   const words = argumentsOf((await server.sandbox.server.identify())?.pid ?? 0);
-  // An unpacked server runs through its own loader, whose words come first.
+  // An unpacked server runs through its own loader, whose arguments come first.
   const at = words.findIndex((word) => word.endsWith("/mysqld"));
   Deno.copyFileSync(words[at] ?? "", `${directory}/mysqld`);
   const command = [...words.slice(0, at), `${directory}/mysqld`].map((word) => `'${word}'`);

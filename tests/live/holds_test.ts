@@ -25,7 +25,7 @@ Deno.test("the agent leaves replication threads as an operator set them", async 
   const steps = [
     ["a backup script stops the applier, and starts it again", stoppedApplier],
     ["a receiver that was stopped while the agent was down stays stopped", stoppedReceiver],
-    ["a hold stops the applier, and ends by itself", timedHold],
+    ["a hold stops the applier, and expires", timedHold],
     ["a clean restart of MySQL is not taken for an operator's stop", cleanRestart],
     ["writes go on while both replicas are stopped, one under a backup lock", bothStopped],
     ["an UNTIL before a DROP survives restarts, a switchover and a failover", rescue],

@@ -91,7 +91,7 @@ function disk(kind: "full" | "read-only"): Pick<
 > {
   return {
     made: kind === "full" ? "a file takes all space" : "the kernel's trigger_fs_error",
-    healed: kind === "full" ? "the file is removed" : "the host reboots, the disk is mended",
+    healed: kind === "full" ? "the file is removed" : "the host reboots, and the disk is repaired",
     hosts: 3,
     needs: "disk",
     lasts: "a while",

@@ -31,7 +31,7 @@ export async function withPatientSessions(
   await pause(busyMs);
   await work();
   for (const error of await Promise.all(ends)) {
-    assert.notEqual(error.kind, "timeout", "sessions hear that they ended");
+    assert.notEqual(error.kind, "timeout", "killed sessions get an error, not a timeout");
   }
 }
 

@@ -129,7 +129,7 @@ export class Checkers implements Observer {
     if (revoted) went(`the vote of term ${after.term} changed`);
     const [list, former] = [after.membership, before.membership];
     if (former !== null && (list === null || isNewer(former, list))) went("the list became older");
-    if (after.resigned < before.resigned) went("a resignation was taken back");
+    if (after.resigned < before.resigned) went("a resignation was reverted");
     this.#foundedOnce(after.membership);
     // After catching up with a later leader, a node drops the promised transactions that this
     // leader lacked.
@@ -153,7 +153,7 @@ export class Checkers implements Observer {
       if (cluster === membership.cluster) continue;
       const both = ids.find((id) => others.includes(id));
       if (both === undefined) continue;
-      const sentence = `${both} is a founding member of ${cluster} and of ${membership.cluster}`;
+      const sentence = `${both} is an initial member of ${cluster} and of ${membership.cluster}`;
       throw new Violation("oneCluster", sentence);
     }
   }

@@ -84,7 +84,7 @@ function demandWitness(members: readonly Member[], agents: readonly SimAgent[]):
     throw new Violation("liveness", `the witness ${waiting.id} never got its vote`);
   }
   if (members.filter(({ kind }) => kind === "witness").length > 1) {
-    throw new Violation("liveness", "there are two witnesses for good");
+    throw new Violation("liveness", "two witnesses remain permanently");
   }
 }
 

@@ -84,7 +84,7 @@ export async function saidTo(
   };
 }
 
-/** A closed server as it was installed: neither half of semi-sync is there, and nobody is followed. */
+/** A newly installed read-only server, without semi-sync plugins or a replication source. */
 function newServer(version: Version, { semiSyncWords }: Dialect): ServerFacts {
   const { semiSyncSource } = followerWith({});
   return followerWith({
@@ -116,7 +116,7 @@ function ownWords(dialect: Dialect): readonly string[] {
   return [...plain, ...persistClosed, changeSource(dialect, source)];
 }
 
-/** What `xenon doctor --fix` says. */
+/** The statements of `xenon doctor --fix`. */
 function persisted(version: Version): readonly string[] {
   const line = { name: "sync_binlog", value: "1" };
   const place = {
@@ -130,7 +130,7 @@ function persisted(version: Version): readonly string[] {
   return autoFix?.kind === "statement" ? [autoFix.sql] : [];
 }
 
-/** The statements within sentences for an operator. */
+/** The statements that are quoted in messages. */
 function grantsIn(sentences: readonly string[]): readonly string[] {
   return sentences.flatMap((sentence) => /"(GRANT .*)"$/.exec(sentence)?.[1] ?? []);
 }
