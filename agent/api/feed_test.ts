@@ -28,6 +28,15 @@ function scene() {
   const methods = () => ({
     "node.status": () => Promise.resolve(statuses.get(self)),
     "jobs.list": () => Promise.resolve({ jobs: [] }),
+    "node.settings": () =>
+      Promise.resolve({
+        settings: [{
+          section: "raft",
+          key: "leader-start-command",
+          value: "dns -p hunter2",
+          origin: "file",
+        }],
+      }),
   });
   const members = () => ({ members: guideNodes, voters: guideNodes });
   const onFault = (error: unknown) => assert.fail(String(error));
@@ -73,6 +82,15 @@ Deno.test("concurrent requests share one round of calls", async () => {
   const { calls, feed } = scene();
   await Promise.all(Array.from({ length: 10 }, () => feed.current()));
   assert.equal(calls.filter((method) => method === "node.status").length, 2);
+});
+
+Deno.test("the API hides hook commands, which may contain a password", async () => {
+  const answer = await scene().cluster.call(self, {
+    method: "node.settings",
+    params: {},
+    deadlineMs: 1_000,
+  });
+  assert.match(JSON.stringify(answer), /"leader-start-command","value":"\(hidden\)"/);
 });
 
 Deno.test("API clients cannot occupy the connections that heartbeats need", async () => {

@@ -9,7 +9,7 @@ import {
   type Question,
 } from "../cluster/agents.ts";
 import type { Peers } from "../ports.ts";
-import { accessOf } from "../rpc/methods.ts";
+import { accessOf, decodeResult } from "../rpc/methods.ts";
 import { createSlots } from "../rpc/slots.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 
@@ -38,8 +38,10 @@ export function createMembers(options: MembersOptions): Cluster {
   const limit = (perKeyMax: number) => createSlots({ max: Infinity, perKeyMax });
   const slots = { reads: limit(readsPerMemberMax), changes: limit(changesPerMemberMax) };
   const inFlight = new Map<string, Promise<Answer>>();
-  const send = (id: string, question: Question) =>
-    id === self ? callSelf(options, question) : remote.call(id, question);
+  async function send(id: string, question: Question): Promise<Answer> {
+    const answer = await (id === self ? callSelf(options, question) : remote.call(id, question));
+    return question.method === "node.settings" ? hideCommands(answer) : answer;
+  }
   function limited(id: string, question: Question, kind: keyof typeof slots): Promise<Answer> {
     const release = slots[kind].take(id);
     if (release !== null) return send(id, question).finally(release);
@@ -63,6 +65,17 @@ export function createMembers(options: MembersOptions): Cluster {
       return withDeadline(options.clock, { id, ...question }, answer);
     },
   };
+}
+
+/** An operator's hook command may contain a password, which a token must not reveal. */
+function hideCommands(answer: Answer): Answer {
+  if (answer.kind !== "answered") return answer;
+  const decoded = decodeResult("node.settings", answer.result);
+  if ("because" in decoded) return { kind: "refused", because: decoded.because };
+  const settings = decoded.ok.settings.map((setting) =>
+    setting.key.endsWith("-command") && setting.value ? { ...setting, value: "(hidden)" } : setting
+  );
+  return { kind: "answered", result: { settings } };
 }
 
 function callSelf(

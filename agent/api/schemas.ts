@@ -35,7 +35,7 @@ const warningSchema = v.object({
   node: nodeId,
   name: text,
   message: text,
-  fix: about("The command or change that resolves it", v.nullable(text)),
+  fix: about("The command that resolves it; null if the message has the remedy", v.nullable(text)),
 });
 
 const jobSchema = v.object({ node: nodeId, ...jobSummarySchema.entries });

@@ -14,7 +14,7 @@ import {
   type Route,
 } from "../http/route.ts";
 import type { Grant } from "../dashboard/sessions.ts";
-import { accessOf, isMethod, type Result } from "../rpc/methods.ts";
+import { isChange, isMethod, type Result } from "../rpc/methods.ts";
 import { actions } from "./actions.ts";
 import type { ApiContext, Handlers } from "./context.ts";
 import { streamEvents } from "./events.ts";
@@ -139,7 +139,7 @@ async function relay(
   if (!members.includes(node)) throw new HttpError(404, `"${node}" is not a member of the cluster`);
   const run = () =>
     cluster.call(node, { method, params, deadlineMs: Math.min(deadlineMs, relayMsMax) });
-  if (!accessOf(method).changes) return await run();
+  if (!isChange(method, params)) return await run();
   const details = `on ${node} ${auditDetails(method, params)}`.trim();
   const errorOf = (answer: Answer) => answer.kind === "answered" ? null : answer.because;
   return await audited(call, { action: method, details, run, errorOf });

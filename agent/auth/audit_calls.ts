@@ -1,7 +1,7 @@
 /** Which RPC calls go to the audit log, and which of their parameters may appear there. */
 import type { CallerHooks, FinishedCall } from "../rpc/callers.ts";
 import { isRecord } from "../rpc/json.ts";
-import { accessOf, isMethod, type MethodName } from "../rpc/methods.ts";
+import { accessOf, isChange, isMethod, type MethodName } from "../rpc/methods.ts";
 import type { AuditLog } from "./audit_log.ts";
 
 /** For methods whose other parameters may contain a secret. */
@@ -36,7 +36,7 @@ export function auditHooks(
     },
     onCall(finished) {
       const { call: { method, params, from }, remote, error } = finished;
-      if (!isMethod(method) || !accessOf(method).changes) return;
+      if (!isMethod(method) || !isChange(method, params)) return;
       // Replicas repeat this call for as long as they have errant transactions; the primary logs each commit.
       if (method === "errant.commit" && from !== null && isRecord(params) && params.automatic) {
         return;

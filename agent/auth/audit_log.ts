@@ -66,7 +66,8 @@ export class AuditLog {
       count: 1,
       at: date(),
     });
-    log.write("info", describeEntry(entry), {});
+    // Viewers can read the agent's log, so the parameters are left out there.
+    log.write("info", describeEntry({ ...entry, details: "" }), {});
     return atMost(waitMsMax, clock, this.#append("changes", entry));
   }
 

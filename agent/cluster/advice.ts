@@ -78,12 +78,12 @@ function adviceForStatus(status: NodeStatus): readonly Omit<Advice, "node">[] {
     const found = byReason[name];
     return found === undefined ? [] : [{ name, ...found }];
   });
-  const warnings = troubles.map(({ name, sentence, fix }) => {
+  const warnings = troubles.map(({ name, sentence }) => {
     // Clients get errors before the server stalls enough for a failover.
     const meanwhile = name === "disk_nearly_full" && role === "LEADER"
       ? "; until then, move the primary: xenon cluster switchover"
       : "";
-    return { name, sentence: oneLine(sentence) + meanwhile, ...fix && { fix } };
+    return { name, sentence: oneLine(sentence) + meanwhile };
   });
   if (remedies.length + warnings.length > 0 || witness === id || role === "WITNESS") {
     return [...remedies, ...warnings];

@@ -19,6 +19,7 @@ import * as auth from "../auth/wire_auth.ts";
 import { sampleSchema } from "../status/samples.ts";
 import { nodeStatusSchema } from "../status/wire_status.ts";
 import * as tls from "../tls/wire_tls.ts";
+import { isRecord } from "./json.ts";
 import * as cluster from "./wire_cluster.ts";
 import * as jobs from "./wire_jobs.ts";
 import * as mysql from "./wire_mysql.ts";
@@ -201,6 +202,12 @@ export function isMethod(name: string): name is MethodName {
 /** A method that is missing from the table needs the cluster secret and is audited. */
 export function accessOf(name: string): MethodAccess {
   return isMethod(name) ? methods[name] : { role: "admin", changes: true, confidential: true };
+}
+
+/** A checksum with a lock changes no data, but blocks writes to the table. */
+export function isChange(method: string, params: unknown): boolean {
+  return accessOf(method).changes ||
+    (method === "errant.checksum" && isRecord(params) && params.lock === true);
 }
 
 /** The call as the transport takes it. */

@@ -37,7 +37,7 @@ const openKeys = [
     "uptimeSeconds",
     "counters",
   ] as const,
-  ...["ageMs", "agentVersion", "promotion"] as const,
+  ...["ageMs", "agentVersion", "promotion", "repository"] as const,
   // Their messages are built from numbers and node ids only.
   ...["margin", "away", "cooldown"] as const,
 ];

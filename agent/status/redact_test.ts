@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { redactStatus } from "./redact.ts";
-import { decodeNodeStatus } from "./wire_status.ts";
+import { decodeNodeStatus, nodeStatusSchema } from "./wire_status.ts";
 
 const [id = "", other = ""] = guideNodes;
 const text = "Duplicate entry 'ann@example.com' in /srv/mysql";
@@ -21,6 +21,7 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     troubles: [{ name: "applier_failed", sentence: text }],
     pause: { number: 1, leftMs: 1, until: "", reason: text },
     cooldown: null,
+    repository: { at: 1, lagSeconds: 0, lastBackupAt: null, lastDrill: null },
     switchover: { at: "", to: null, refused: text },
     readers: [{ user: text, host: "10.0.0.9", serverUuid: "", connected: true }],
     backup: { state: "NONE", lastError: text, last: { endedAt: "", sentence: text } },
@@ -32,6 +33,7 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
   const keys = (value: unknown) => JSON.stringify(value).match(/"\w+":/g)?.sort();
   assert.deepEqual(keys(open), keys(status));
   assert.equal(decodeNodeStatus(open).kind, "decoded");
+  assert.deepEqual(Object.keys(open).sort(), Object.keys(nodeStatusSchema.entries).sort());
   assert.deepEqual([open.reasons[0]?.node, open.reasons[0]?.count, open.settings[1]?.value], [
     other,
     2,

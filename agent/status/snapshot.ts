@@ -91,11 +91,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     unfit: unfitOf(config, state),
     switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
     errant: context.memory.errant,
-    troubles: context.troubles.map(({ name, sentence, fix }) => ({
-      name,
-      sentence,
-      ...fix && { fix },
-    })),
+    troubles: context.troubles.map(({ name, sentence }) => ({ name, sentence })),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
     ...context.repository && { repository: context.repository },
     mysqld: {
