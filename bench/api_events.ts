@@ -1,6 +1,6 @@
 /**
- * Measures the API's event stream: the CPU use of the serving agent with 0, 1 and 10 subscribers, and
- * how long after a new primary becomes writable the stream shows it.
+ * Measures the API's event stream: the CPU use of the serving agent with 0, 1 and 10 subscribers, the
+ * time from a mysqld crash to a writable primary with 0 and 10, and how much later the stream shows it.
  *
  *     deno run -A bench/api_events.ts [--failovers 10] [--seconds 30]
  */
@@ -43,11 +43,22 @@ for (const subscribers of [0, 1, 10]) {
   const { processorPercent } = useOf([before, readMeter(replica.agentPid ?? 0)]);
   print(`${subscribers} subscribers: ${processorPercent.toFixed(1)}% of a core`);
 }
-const delays: number[] = [];
-while (delays.length < Number(options.failovers)) {
-  delays.push(await failOver(delays.length % 2 === 1));
+const [alone, watched, delays]: [number[], number[], number[]] = [[], [], []];
+while (watched.length < Number(options.failovers)) {
+  alone.push((await failOver(0, false)).failoverMs);
+  const { failoverMs, delayMs } = await failOver(10, false);
+  watched.push(failoverMs);
+  delays.push(delayMs);
 }
-print(`delay of a failover with 10 subscribers: median ${median(delays)} ms (${delays.join(" ")})`);
+delays.push((await failOver(10, true)).delayMs);
+const results = {
+  "failover with 0 subscribers": alone,
+  "failover with 10 subscribers": watched,
+  "delay of the stream, the last one with a frozen agent": delays,
+};
+for (const [name, ms] of Object.entries(results)) {
+  print(`${name}: median ${median(ms)} ms (${ms.join(" ")})`);
+}
 
 async function roles() {
   const primary = await lab.waitWhole(healthyMs) ? await lab.leader() : null;
@@ -75,16 +86,17 @@ function subscribe(
 }
 
 /** With `frozen` the old primary's agent hangs, as if its host had failed. */
-async function failOver(frozen: boolean): Promise<number> {
+async function failOver(subscribers: number, frozen: boolean) {
   const { primary, replica } = await roles();
   let shownAt = Infinity;
-  await using _streams = subscribe(replica, 10, ({ primary: id, verdict }) => {
+  await using _streams = subscribe(replica, subscribers, ({ primary: id, verdict }) => {
     if (id !== primary.id && verdict.name === "writes_open") {
       shownAt = Math.min(shownAt, performance.now());
     }
   });
   await pause(2_000);
   if (frozen) primary.signalAgent("SIGSTOP");
+  const killedAt = performance.now();
   await primary.signalServer("SIGKILL");
   const others = lab.nodes.filter((node) => node !== primary);
   const endsAt = performance.now() + healthyMs;
@@ -93,9 +105,12 @@ async function failOver(frozen: boolean): Promise<number> {
     await pause(20);
   }
   const writableAt = performance.now();
-  while (waiting() && shownAt === Infinity) await pause(20);
+  while (waiting() && subscribers > 0 && shownAt === Infinity) await pause(20);
   if (frozen) primary.signalAgent("SIGCONT");
-  return Math.round(shownAt - writableAt);
+  return {
+    failoverMs: Math.round(writableAt - killedAt),
+    delayMs: Math.round(shownAt - writableAt),
+  };
 }
 
 function print(line: string): void {

@@ -57,7 +57,7 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
     return ended;
   } finally {
     await view[Symbol.asyncDispose]();
-    if (kept) printKeptCluster(lab, { view, program });
+    if (kept) await printKeptCluster(lab, { view, program });
     else await close(lab);
     interrupt.stopListening();
   }
@@ -175,7 +175,10 @@ function reportResult(
   return good ? exitCodes.ok : exitCodes.failed;
 }
 
-function printKeptCluster(lab: Lab, output: { view: LiveView; program: readonly string[] }): void {
+async function printKeptCluster(
+  lab: Lab,
+  output: { view: LiveView; program: readonly string[] },
+): Promise<void> {
   const { view, program } = output;
   const [node] = lab.nodes;
   if (node === undefined) return;
@@ -185,6 +188,10 @@ function printKeptCluster(lab: Lab, output: { view: LiveView; program: readonly 
     view.say(`  config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
   }
   view.say(`Status:  ${xenon} --config ${node.configPath} cluster status`);
+  const link = (await lab.xenon(node, ["ui"])).stdoutTail.trim();
+  view.say(
+    `Dashboard:  ${link} (works once; ${xenon} --config ${node.configPath} ui prints another)`,
+  );
   view.say(`The root password is in ${lab.folder}/root.password`);
   view.say(`To stop it:  pkill -9 -f ${lab.folder}; rm -r ${lab.folder}`);
 }
