@@ -7,6 +7,7 @@ import {
   drainSql,
   isApplication,
   type KeptAccounts,
+  mayBeApplication,
   mayOweReply,
   quietWaitMs,
   type RunningSession,
@@ -72,6 +73,7 @@ export async function closeSessions(
     parts.check();
     await killTogether(parts, left.filter(({ command }) => command === "Sleep"));
     left = left.filter(({ command }) => command !== "Sleep" && command !== "Killed");
+    left = await byLogin(parts, left);
     const late = grace.over;
     if (left.length > 0 && late) left = await killReads(parts, left);
     const [busy] = left;
@@ -119,7 +121,21 @@ function applications(parts: DrainParts, list: unknown): readonly RunningSession
   const idleSeconds = (row: Row) => Number(text(row, "Time", "0"));
   return rowsOf(list).toSorted((one, other) => idleSeconds(one) - idleSeconds(other))
     .map((row) => ({ ...sessionOf(row), info: text(row, "Info", "") }))
-    .filter((session) => isApplication(session, kept));
+    .filter((session) => mayBeApplication(session, kept));
+}
+
+/** The applications among these busy sessions, judged by the account that they logged in with. */
+async function byLogin(
+  parts: DrainParts,
+  busy: readonly RunningSession[],
+): Promise<readonly RunningSession[]> {
+  const kept = parts.kept();
+  if (busy.every((session) => isApplication(session, kept))) return busy;
+  const logins = (await optionalRows(parts, drainSql.logins)).map(sessionOf);
+  return busy.map((session) => {
+    const { user, host } = logins.find(({ id }) => id === session.id) ?? session;
+    return { ...session, user, host };
+  }).filter((session) => isApplication(session, kept));
 }
 
 /** One round trip instead of one for each session. */

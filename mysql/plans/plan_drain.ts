@@ -31,6 +31,15 @@ export function isApplication(session: Session, kept: KeptAccounts): boolean {
 }
 
 /**
+ * While a session runs a stored program, the process list shows the program's definer as its user. A
+ * busy session that appears to be kept may therefore be an application; `drainSql.logins` tells.
+ */
+export function mayBeApplication(session: Session, kept: KeptAccounts): boolean {
+  const unknown = session.command !== "Sleep" && !isSystem(session);
+  return isApplication(unknown ? { ...session, user: "?" } : session, kept);
+}
+
+/**
  * A busy server is never without a transaction, so a moment without one is awaited only this long
  * after the transactions that were open at the start have ended.
  */
@@ -87,6 +96,8 @@ export const drainSql = {
     "x.trx_id AS trx FROM information_schema.PROCESSLIST p " +
     "LEFT JOIN information_schema.INNODB_TRX x ON x.trx_mysql_thread_id = p.ID " +
     "WHERE p.COMMAND <> 'Sleep' OR x.trx_id IS NOT NULL",
+  logins: `SELECT ${sessionColumns} FROM performance_schema.threads t ` +
+    "WHERE t.PROCESSLIST_ID IS NOT NULL AND t.PROCESSLIST_USER IS NOT NULL",
   /** Unlike the process list, this has the statement that the client sent, such as a CALL. */
   statements: "SELECT t.PROCESSLIST_ID AS Id, s.SQL_TEXT AS Info, s.OBJECT_TYPE AS program " +
     "FROM performance_schema.threads t JOIN performance_schema.events_statements_current s " +

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { isApplication, mayOweReply } from "./plan_drain.ts";
+import { isApplication, mayBeApplication, mayOweReply } from "./plan_drain.ts";
 
 const session = { id: 7, user: "app", host: "10.0.0.9:4711", command: "Query", info: "" };
 
@@ -25,6 +25,10 @@ Deno.test("only xenon's own sessions, binary log readers and listed users are ke
   for (const one of spared) {
     assert.ok(!isApplication({ ...session, ...one }, kept), JSON.stringify(one));
   }
+  const definer = { ...session, user: "root", host: "localhost" };
+  assert.ok(mayBeApplication(definer, kept));
+  assert.ok(!mayBeApplication({ ...definer, command: "Sleep" }, kept));
+  assert.ok(!mayBeApplication({ ...definer, id: 1 }, kept));
 });
 
 Deno.test("a busy session is killed only if it is certain to be reading", () => {
