@@ -180,7 +180,7 @@ async function brokenReplica({ lab, page, home }: Scene) {
     replica.signalAgent("SIGCONT");
   }
   await source.query(insert, limit);
-  await page.getByText("Applier stopped").waitFor();
+  await page.getByText("Applier stopped", { exact: true }).waitFor();
   await heading(page, "Needs attention");
   await assertAccessible(page, "incident");
   await tab(page, replica.id);
