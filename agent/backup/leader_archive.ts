@@ -49,7 +49,10 @@ export class LeaderArchive implements AsyncDisposable {
   /** Counts changes by other processes; `overview` is current if it has seen them all. */
   #changes = { made: 1, seen: 0 };
   overview: Overview | null;
+  /** Why the repository cannot be used. */
   error: string | null = null;
+  /** Why the binary log cannot be read. */
+  logError: string | null = null;
 
   constructor(options: LeaderArchiveOptions) {
     this.#options = options;
@@ -98,11 +101,12 @@ export class LeaderArchive implements AsyncDisposable {
       const result = await this.#usableWorker().call("archive", round, options);
       this.error = null;
       if (result === null) return true;
-      const { behind, ...overview } = result;
+      const { behind, logError, ...overview } = result;
+      this.logError = logError;
       this.overview = overview;
       this.#changes.seen = made;
       if (refresh) this.#refreshedAt = startedAt;
-      if (!behind) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
+      if (!behind && logError === null) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
       this.#maintainIfDue(overview);
       return behind;
     } catch (error) {

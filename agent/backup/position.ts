@@ -9,8 +9,11 @@ export function leaderPosition(state: State): LeaderPosition | null {
   const { membership, term } = state.durable;
   if (!acceptsWrites(state) || membership === null) return null;
   const { cluster, override } = membership;
-  // Without semi-sync there is no verified record. A failover that loses writes then starts a new history.
-  const committed = quorum(membership).k === 0 ? state.server.held : state.durable.committed;
+  // The record stands still without lossless semi-sync, as with two voters or after an operator disabled it.
+  // Clients see those commits anyway, and a failover that loses them starts a new history.
+  const { k } = quorum(membership);
+  const recorded = k > 0 && (state.server.waitsFor ?? 0) >= k;
+  const committed = recorded ? state.durable.committed : state.server.held;
   // The record of an earlier term may include transactions that a forced failover gave up.
   if (committed === undefined || gtidPositions.markerTerm(committed, cluster) < term) return null;
   return { cluster, term, forcedTerm: override?.term ?? 0, committed };

@@ -52,6 +52,8 @@ export class Scheduler {
   readonly #done = new Map<RepositoryJobKind, number>();
   readonly #failedNodes = new Set<string>();
   #gapSince: number | null = null;
+  /** Gaps that keep recurring must not cause one backup after another. */
+  #gapClosedAt = -Infinity;
   #starting = false;
 
   constructor(options: SchedulerOptions) {
@@ -130,7 +132,8 @@ export class Scheduler {
       const last = overview.lastDrill?.endedAt ?? overview.backups[0]?.takenAt ?? now;
       return newest === undefined ? null : dueRun(schedule, Math.max(last, done), now);
     }
-    const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs;
+    const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs &&
+      now - this.#gapClosedAt >= retryMsMax;
     if (newest === undefined || newest.damaged || gap) return now;
     return dueRun(schedule, Math.max(done, ...own.map(({ name }) => timeOfName(name))), now);
   }
@@ -181,7 +184,7 @@ export class Scheduler {
     }
     if (job?.state === "done") {
       this.#failures.delete(kind);
-      this.#gapSince = null;
+      if (kind === "backup" && this.#gapSince !== null) this.#gapClosedAt = now;
     } else this.#fail(kind, node, job?.sentence ?? "its agent stopped answering");
     this.#options.ended();
   }

@@ -127,6 +127,9 @@ Deno.test("an empty history and a lasting gap start a backup outside the schedul
   const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"], gap: "some" });
   assert.deepEqual(await cluster.pass(25), []);
   assert.equal((await cluster.pass(25)).length, 1);
+  cluster.end("done");
+  assert.equal((await cluster.pass(3_000)).length, 1);
+  assert.equal((await cluster.pass(1_000)).length, 2);
 });
 
 Deno.test("a drill that is due waits for the backup, and runs once", async () => {

@@ -127,7 +127,7 @@ export class BackupService implements AsyncDisposable {
     const repository = {
       location,
       lagSeconds,
-      error: archive.error,
+      error: archive.error ?? archive.logError,
       ...scheduler.status(archive.overview),
     };
     return { repository, committed: position.committed, accessError: this.#unconfigured.error };

@@ -3,6 +3,7 @@ import { Archiver, type ArchiveRound, type LocalLog } from "../../backup/archive
 import { removeRestore } from "../../backup/recovery/restore_state.ts";
 import { type RestoreHost, runRestore } from "../../backup/recovery/run_restore.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
+import { ServerFailure } from "../../backup/recovery/temporary_server.ts";
 import { uploadBackup } from "../../backup/repository/backups.ts";
 import { maintain } from "../../backup/repository/expire.ts";
 import { type Drill, keys } from "../../backup/repository/records.ts";
@@ -65,7 +66,9 @@ export class WorkerTasks {
       this.#archiver = null;
       throw error;
     });
-    return result === null ? null : { ...overviewOf(id, result, round), behind: result.behind };
+    return result === null
+      ? null
+      : { ...overviewOf(id, result, round), behind: result.behind, logError: result.logError };
   }
 
   async fill(
@@ -103,15 +106,19 @@ export class WorkerTasks {
   async drill(task: DrillTask): Promise<Drill> {
     const repository = await this.#open(task.repository, true);
     const startedAt = performance.now();
-    const outcome = await this.#restoreLatest(repository, task).then(
-      (message) => ({ ok: true, message }),
-      (error) => ({ ok: false, message: messageOf(error).slice(0, 1_000) }),
+    let failure: unknown = null;
+    const message = await this.#restoreLatest(repository, task).catch((error) =>
+      messageOf(failure = error).slice(0, 1_000)
     );
     const seconds = Math.round((performance.now() - startedAt) / 100) / 10;
     await removeRestore(task.directory);
     this.#signal.throwIfAborted();
-    const drill = { endedAt: Date.now(), node: task.node, seconds, ...outcome };
-    await repository.write(keys.drill(task.name), drill);
+    const drill = { endedAt: Date.now(), node: task.node, seconds, ok: failure === null, message };
+    // The catalog is not encrypted, so the server's log stays in the job.
+    const stored = failure instanceof ServerFailure
+      ? `${failure.summary}; see xenon jobs there`
+      : message;
+    await repository.write(keys.drill(task.name), { ...drill, message: stored });
     return drill;
   }
 

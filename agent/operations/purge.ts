@@ -150,7 +150,11 @@ export class BinlogPurger {
     if (reports.some(({ copying }) => copying)) this.#copiedAt = this.#options.clock.now();
     const logs = await administration.binaryLogs();
     const { expired, removable: unheld, forSpace } = await this.#retention(logs);
-    const { archived, released } = releasable(logs, this.#options.archiveHold?.() ?? null);
+    const { archived, released } = releasable(
+      logs,
+      this.#options.archiveHold?.() ?? null,
+      own.purged,
+    );
     // Free disk space matters more than a complete archive.
     const removable = Math.min(unheld, Math.max(released, forSpace));
     if (removable === 0 && Math.min(unheld, logs.length - 2) > 0) {

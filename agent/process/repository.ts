@@ -2,6 +2,7 @@
 import type { LocalLog } from "../../backup/archive/archiver.ts";
 import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { leaderPosition } from "../backup/position.ts";
 import { repositoryJobs } from "../backup/repository_jobs.ts";
 import { BackupService } from "../backup/service.ts";
@@ -54,11 +55,17 @@ function localLogReader({ node }: JobParts, ask: Ask): () => Promise<LocalLog> {
     }
     // The files are listed last, so they hold everything that was executed.
     const directory = text(known.row, "base").replace(/[^/]*$/, "");
-    const entries = (await Deno.readTextFile(text(known.row, "list"))).split("\n").filter(Boolean);
-    return {
-      paths: entries.map((entry) => `${directory}${entry.split("/").at(-1)}`),
-      executed,
-      purged,
-    };
+    try {
+      const entries = (await Deno.readTextFile(text(known.row, "list"))).split("\n").filter(
+        Boolean,
+      );
+      return {
+        paths: entries.map((entry) => `${directory}${entry.split("/").at(-1)}`),
+        executed,
+        purged,
+      };
+    } catch (error) {
+      return { paths: [], executed, purged, error: messageOf(error) };
+    }
   };
 }

@@ -5,6 +5,7 @@
 import {
   compare,
   count,
+  emptySet,
   formatLine,
   type GtidSet,
   intersect,
@@ -25,6 +26,7 @@ import {
 import { CatalogReader } from "../repository/catalog_reader.ts";
 import { type History, keys, padded, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { messageOf } from "../../lib/message_of.ts";
 import { chooseHistory } from "./choose_history.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
 
@@ -33,6 +35,8 @@ export interface LocalLog {
   readonly paths: readonly string[];
   readonly executed: string;
   readonly purged: string;
+  /** Why the files cannot be listed. */
+  readonly error?: string;
 }
 
 export interface ArchiveRound {
@@ -54,6 +58,8 @@ export interface RoundResult {
   readonly unavailable: GtidSet;
   /** The round ran out of time, and the next one should start at once. */
   readonly behind: boolean;
+  /** Why the local binary log cannot be read. The repository is usable, so backups continue. */
+  readonly logError: string | null;
 }
 
 const piecesPerSegment = 200;
@@ -88,20 +94,24 @@ export class Archiver {
     const covered = coveredBy(lineageOf(catalog(), history));
     const wanted = subtract(committed, covered);
     const { log } = round;
-    const { done, behind } = await this.#archive({
+    const { done, behind, logError = null } = await this.#archive({
       history: history.number,
       committed,
       wanted,
       log,
     });
     // A transaction that the server is still committing is neither executed nor lost.
-    const left = intersect(subtract(wanted, done), parse(behind ? log.purged : log.executed));
+    const left = intersect(
+      subtract(wanted, done),
+      parse(behind || logError !== null ? log.purged : log.executed),
+    );
     return {
       catalog: catalog(),
       history,
       covered: union(covered, done),
       unavailable: left,
       behind,
+      logError,
     };
   }
 
@@ -162,7 +172,8 @@ export class Archiver {
       readonly wanted: GtidSet;
       readonly log: LocalLog;
     },
-  ): Promise<{ readonly done: GtidSet; readonly behind: boolean }> {
+  ): Promise<{ readonly done: GtidSet; readonly behind: boolean; readonly logError?: string }> {
+    if (log.error !== undefined) return { done: emptySet, behind: false, logError: log.error };
     const available = subtract(intersect(wanted, parse(log.executed)), parse(log.purged));
     const catalog = this.#catalog!;
     const line = catalog.histories.find(({ number }) => number === history);
@@ -171,7 +182,12 @@ export class Archiver {
     const endsAt = performance.now() + roundMs;
     let left = available;
     while (performance.now() < endsAt) {
-      const cut = this.#cutter.next(log.paths, left);
+      let cut: Cut | null;
+      try {
+        cut = this.#cutter.next(log.paths, left);
+      } catch (error) {
+        return { done: subtract(available, left), behind: false, logError: messageOf(error) };
+      }
       if (cut === null) return { done: subtract(available, left), behind: false };
       // A rebuilt server's first file does not list the transactions of its copy as previous ones.
       const before = intersect(union(cut.before, parse(log.purged)), recorded);

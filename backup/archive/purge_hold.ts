@@ -1,5 +1,5 @@
 /** Keeps binary logs on the server until they are archived, up to a limit in bytes. */
-import { contains, parse } from "../../mysql/gtid.ts";
+import { contains, parse, subtract } from "../../mysql/gtid.ts";
 import type { BinaryLog } from "../../mysql/plans/plan_purge.ts";
 
 export interface ArchiveHold {
@@ -15,14 +15,21 @@ export interface Releasable {
   readonly released: number;
 }
 
-/** Without a repository, `hold` is null and nothing is held. */
-export function releasable(logs: readonly BinaryLog[], hold: ArchiveHold | null): Releasable {
+/** `purged` is the server's gtid_purged. Without a repository, `hold` is null and nothing is held. */
+export function releasable(
+  logs: readonly BinaryLog[],
+  hold: ArchiveHold | null,
+  purged = "",
+): Releasable {
   if (hold === null) return { archived: logs.length, released: logs.length };
   const covered = parse(hold.covered ?? "");
   let archived = 0;
-  // The content of a file is known from the set of previous GTIDs in the next one.
+  // A file holds what the next one adds to its previous GTIDs. An older gap must not hold later files.
+  let earlier = parse(purged);
   for (const { previous } of logs.slice(1)) {
-    if (previous === null || hold.covered === null || !contains(covered, parse(previous))) break;
+    if (previous === null || hold.covered === null) break;
+    if (!contains(covered, subtract(parse(previous), earlier))) break;
+    earlier = parse(previous);
     archived++;
   }
   let released = archived;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { upTo } from "../repository/fake_catalog.ts";
+import { upTo, uuid } from "../repository/fake_catalog.ts";
 import { releasable } from "./purge_hold.ts";
 
 const logs = [0, 10, 20, 30].map((last) => ({ name: `${last}`, bytes: 100, previous: upTo(last) }));
@@ -24,4 +24,9 @@ Deno.test("beyond the limit, the oldest files are released unarchived", () => {
 
 Deno.test("without a repository nothing is held", () => {
   assert.deepEqual(releasable(logs, null), { archived: 4, released: 4 });
+});
+
+Deno.test("a gap that was purged long ago holds no later file", () => {
+  const hold = { covered: `${uuid}:1-3:8-30`, bytesMax: 1_000 };
+  assert.deepEqual(releasable(logs.slice(1), hold, upTo(10)), { archived: 2, released: 2 });
 });

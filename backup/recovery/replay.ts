@@ -28,12 +28,17 @@ export interface ReplayOptions {
   readonly plan: Pick<Plan, "gtids" | "segments">;
   readonly server: TemporaryServer;
   readonly signal: AbortSignal;
+  /** The bytes that must stay free on the disk. */
+  readonly reserve?: number;
   /** Receives the bytes of binary log that are applied. */
   readonly progress: (bytesDone: number) => void;
 }
 
 const limits = { deadlineMs: 600_000 };
 const pollMs = 50;
+/** A member on the same file system must never run out of space because of a restore. */
+export const reservedBytes = 2 ** 30;
+const diskEveryMs = 500;
 /** An idle applier that still lacks transactions after so many polls has skipped them. */
 const idlePollsMax = 40;
 
@@ -86,8 +91,11 @@ class Applier {
   readonly #server: TemporaryServer;
   readonly #signal: AbortSignal;
   readonly #dialect: Dialect;
+  readonly #reservedBytes: number;
+  #diskCheckedAt = -Infinity;
 
-  constructor(connection: Connection, { server, signal }: ReplayOptions) {
+  constructor(connection: Connection, { server, signal, reserve = reservedBytes }: ReplayOptions) {
+    this.#reservedBytes = reserve;
     this.#connection = connection;
     this.#server = server;
     this.#signal = signal;
@@ -128,15 +136,14 @@ class Applier {
     const { showReplicaStatus, columns } = this.#dialect;
     for (let idlePolls = 0, before = -1n;; await pause(pollMs)) {
       this.#signal.throwIfAborted();
+      await this.#checkDisk();
       const [status = {}] = await this.#connection.query(showReplicaStatus, limits);
       const missing = subtract(gtids, await executedOn(this.#connection));
       const left = count(missing);
       progress(1 - Number(left) / Number(count(gtids)));
       if (isEmpty(missing)) return;
       if (text(status, columns.applierRunning) !== "Yes") {
-        throw new Error(
-          `The replay stopped before ${formatLine(missing)}: ${this.#server.errors()}`,
-        );
+        throw this.#server.failure(`The replay stopped before ${formatLine(missing)}`);
       }
       idlePolls = left === before && await this.#isIdle() ? idlePolls + 1 : 0;
       before = left;
@@ -144,6 +151,16 @@ class Applier {
         throw new Error(`The replay ended without applying ${formatLine(missing)}`);
       }
     }
+  }
+
+  async #checkDisk(): Promise<void> {
+    if (performance.now() - this.#diskCheckedAt < diskEveryMs) return;
+    this.#diskCheckedAt = performance.now();
+    const { directory } = this.#server;
+    if (await realDirectories.freeBytes(directory) >= this.#reservedBytes) return;
+    throw new Error(
+      `The replay was stopped because the disk of ${directory} is nearly full: free some space`,
+    );
   }
 
   async #isIdle(): Promise<boolean> {

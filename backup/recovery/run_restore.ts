@@ -16,7 +16,7 @@ import { downloadBackup } from "../repository/backups.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
 import { batchBytesMax } from "./relay_batches.ts";
-import { executedOn, replay } from "./replay.ts";
+import { executedOn, replay, reservedBytes } from "./replay.ts";
 import {
   lockDirectory,
   readState,
@@ -58,7 +58,6 @@ interface Run extends RestoreOptions {
 }
 
 const limits = { deadlineMs: 600_000 };
-const spareBytes = 256 * 2 ** 20;
 
 /** Returns the option file for clients of the temporary server, or null for a data directory. */
 export async function runRestore(options: RestoreOptions): Promise<string | null> {
@@ -93,6 +92,8 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   }
   await connection.query(`DROP USER ${restoreAccount}@localhost`, limits);
   await server.stop();
+  // MySQL may have been initialised there in the meantime.
+  await assertEmpty(run);
   await prepareFirstStart(run, server);
   await writeState(run.work, { ...state, phase: "moving" });
   return await moveIntoPlace(run);
@@ -110,24 +111,28 @@ function describeRequest({ request, result }: Run): string {
 
 /** The interrupted restore that this run continues. Refuses a directory that holds anything else. */
 async function resumable(run: Run): Promise<RestoreState | null> {
-  const { directory, repository, result } = run;
-  const state = await readState(run.work);
+  const { directory, repository } = run;
+  const found = await readState(run.work);
   // A restore that failed during its download has nothing worth keeping.
-  if (state !== null && state.phase !== "downloading") {
-    const same = state.repository === repository.id && state.request === describeRequest(run);
-    if (same && state.phase !== "done") return state;
+  const state = found?.phase === "downloading" ? null : found;
+  const same = state?.repository === repository.id && state.request === describeRequest(run);
+  if (state !== null && (!same || state.phase === "done")) {
     throw new Error(
       `${directory} holds another restore (${state.request}): remove it with ` +
         `"xenon restore --stop --dir ${directory}", or use another directory`,
     );
   }
+  if (state?.phase !== "moving") await assertEmpty(run);
+  return state;
+}
+
+async function assertEmpty({ directory, result }: Run): Promise<void> {
   const entries = (await realDirectories.list(directory) ?? [])
     .filter((name) => name !== workName && name !== "lost+found");
-  if (entries.length === 0) return null;
+  if (entries.length === 0) return;
+  const shown = entries.slice(0, 3).join(", ");
   throw new Error(
-    `${directory} is not empty (${
-      entries.slice(0, 3).join(", ")
-    }) and a restore never replaces files: ` +
+    `${directory} is not empty (${shown}) and a restore never replaces files: ` +
       (result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
   );
 }
@@ -150,7 +155,7 @@ async function checkHost(
   state: RestoreState | null,
 ): Promise<void> {
   const { host, directory, result } = run;
-  const needed = backup.bytes + logBytes + Math.min(logBytes, 2 * batchBytesMax) + spareBytes;
+  const needed = backup.bytes + logBytes + Math.min(logBytes, 2 * batchBytesMax) + reservedBytes;
   if (state === null) await realDirectories.removeTree(run.work);
   const free = await realDirectories.freeBytes(directory);
   const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;

@@ -41,6 +41,13 @@ const connectMs = 5_000;
 const pollMs = 50;
 const killedMs = 30_000;
 
+/** The message quotes the server's log, which may hold row data. The summary does not. */
+export class ServerFailure extends Error {
+  constructor(readonly summary: string, log: string) {
+    super(`${summary}: ${log}`);
+  }
+}
+
 export class TemporaryServer {
   readonly version: Version;
   readonly directory: string;
@@ -109,15 +116,16 @@ export class TemporaryServer {
     await stopServerIn(this.directory);
     // The server removes its pid file as the last step.
     if (await realDirectories.realPath(`${this.directory}/mysqld.pid`) === null) return;
-    throw new Error(`The temporary server crashed: ${this.errors()}`);
+    throw this.failure("The temporary server crashed");
   }
 
-  /** The last errors in its log. */
-  errors(): string {
+  /** An error that quotes the last errors in its log. */
+  failure(summary: string): ServerFailure {
     const path = `${this.directory}/error.log`;
     const lines = Deno.readTextFileSync(path).trimEnd().split("\n");
     const errors = lines.filter((line) => line.includes("[ERROR]"));
-    return `${(errors.length > 0 ? errors : lines).slice(-3).join(" ").slice(-600)} (see ${path})`;
+    const quoted = (errors.length > 0 ? errors : lines).slice(-3).join(" ").slice(-600);
+    return new ServerFailure(summary, `${quoted} (see ${path})`);
   }
 
   /** Crash recovery may take any time, so only the server's exit or the signal ends the wait. */
@@ -132,7 +140,7 @@ export class TemporaryServer {
       }
       await pause(pollMs);
     }
-    throw new Error(`The temporary server did not start: ${this.errors()}`);
+    throw this.failure("The temporary server did not start");
   }
 }
 

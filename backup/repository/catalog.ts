@@ -183,10 +183,8 @@ export function rangesOf({ history, backups, segments }: Lineage): readonly Rang
     const inherited = backup.history !== history.number;
     const from = inherited ? beginningOf(history, segments) : backup.takenAt;
     const previous = ranges.at(-1);
-    if (previous !== undefined && contains(previous.gtids, backup.gtids)) {
-      ranges[ranges.length - 1] = { ...previous, to: Math.max(previous.to, from) };
-      continue;
-    }
+    // A later backup does not extend a range: commits during its copy may not be archived.
+    if (previous !== undefined && contains(previous.gtids, backup.gtids)) continue;
     const chain = chainFrom(backup.gtids, intactOf(segments));
     if (inherited && !contains(chain.gtids, parse(history.start))) continue;
     const own = chain.segments.filter((segment) => segment.history === history.number);

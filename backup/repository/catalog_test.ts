@@ -59,3 +59,8 @@ Deno.test("a new history builds on its parent only up to the fork", () => {
   );
   assert.deepEqual([ranges(all, 1), ranges(all, 2)], [["3-9"], ["19-25"]]);
 });
+
+Deno.test("a range ends with the last archived commit, however late a backup ends", () => {
+  const backups = [backup(3), backup(5, { takenAt: 9 * day })];
+  assert.deepEqual(ranges(catalog({ backups, segments: [segment(2, 5)] })), ["3-5"]);
+});

@@ -302,6 +302,7 @@ async function replayNothing(
     replay({ ...common, plan: { ...planned, segments: [] } }),
     /differs from the plan/,
   );
+  await assert.rejects(replay({ ...common, plan: planned, reserve: Infinity }), /nearly full/);
   await stopServerIn(directory);
 }
 
@@ -333,8 +334,26 @@ async function resumeReplay(
   const expected = await tableChecksums(server.sandbox);
   // --latest keeps the meaning that it had in the first run.
   await write(server, repository, 1);
+  await Deno.writeTextFile(`${directory}/ibdata1`, "");
+  await assert.rejects(lab.run(options), /is not empty \(ibdata1\)/);
+  await Deno.remove(`${directory}/ibdata1`);
   lines.length = 0;
   const clientFile = await lab.run({ ...options, reporter });
   assert.match(lines.join("\n"), /^Continuing the interrupted restore\nReplaying/);
   assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
 }
+
+Deno.test("an unreadable binary log is an error of its own, and not a gap", async () => {
+  await using lab = new RecoveryLab(await findMysqld());
+  const [server, repository] = await Promise.all([lab.server(), lab.repository()]);
+  await server.sql(...createTable);
+  await server.archive(repository);
+  await server.sql(...inserts(1));
+  const paths = [`${lab.directory}/binlog.000001`];
+  await Deno.writeFile(paths[0]!, Uint8Array.of(0xfd, 0x62, 0x69, 0x6e));
+  const log = { ...await server.localLog(), paths };
+  const round = { cluster: labCluster, forcedTerm: 0, damage: noDamage, refresh: true };
+  const result = await new Archiver(repository).round({ ...round, committed: log.executed, log });
+  assert.match(result?.logError ?? "", /is encrypted .* binlog_encryption = OFF/);
+  assert.ok(isEmpty(result!.unavailable));
+});
