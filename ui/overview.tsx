@@ -5,7 +5,7 @@ import { dateTime, duration, sentence } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
-import { Card, Command, Fact, State } from "./widgets.tsx";
+import { Card, Command, Fact, NodeName, State } from "./widgets.tsx";
 
 export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
   const actions = cluster.cluster !== null && (
@@ -31,7 +31,11 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
   const failures = tolerance?.failures ?? 0;
   return (
     <dl class="facts">
-      <Fact label="Primary" value={primary ?? "None"} note={`Election term ${term}`} />
+      <Fact
+        label="Primary"
+        value={primary === null ? "None" : <NodeName id={primary} />}
+        note={`Election term ${term}`}
+      />
       <Fact
         label="Failure tolerance"
         value={tolerance === null

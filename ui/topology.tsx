@@ -1,7 +1,7 @@
 /** The replication tree: the virtual IP, the primary, and everything that reads from it. */
 import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { describeLink, describeMember, type Link, type Member } from "./summary.ts";
-import { State } from "./widgets.tsx";
+import { NodeName, State } from "./widgets.tsx";
 
 export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
   const { vip, members } = cluster;
@@ -38,14 +38,17 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
             <Edge
               link={{
                 tone: connected ? "neutral" : "warn",
-                text: connected ? `Reads from ${source}` : "Disconnected",
+                text: connected ? "Connected" : "Disconnected",
                 broken: !connected,
               }}
             />
             <div class="node unmanaged">
+              <span class="role">Unmanaged replica</span>
               <span class="name">{host}</span>
-              <span>Unmanaged replica</span>
-              <span class="note muted">Account {user}</span>
+              <span class="note muted">
+                Account {user}
+                {source !== cluster.primary && `, reads from ${source}`}
+              </span>
             </div>
           </li>
         ))}
@@ -73,10 +76,10 @@ function MemberCard(
   ];
   return (
     <div class={`node ${tone} ${id === cluster.primary ? "primary" : ""}`}>
-      <div class="row spread">
-        <a class="name" href={`#/node/${id}`}>{id}</a>
-        <span class="badge">{role}</span>
-      </div>
+      <span class="role">{role}</span>
+      <a class="name" href={`#/node/${id}`}>
+        <NodeName id={id} />
+      </a>
       <State tone={tone}>{state}</State>
       <span class="note muted">{notes.filter(Boolean).join(", ")}</span>
     </div>

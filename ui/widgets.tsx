@@ -142,3 +142,14 @@ export function Loaded<Result>(
     </div>
   );
 }
+
+/** A member's "host:port", which may wrap before the port. */
+export function NodeName({ id }: { readonly id: string }) {
+  const colon = id.lastIndexOf(":");
+  return (
+    <>
+      {id.slice(0, colon)}
+      <span class="port">{id.slice(colon)}</span>
+    </>
+  );
+}

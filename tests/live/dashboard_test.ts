@@ -183,7 +183,7 @@ async function brokenReplica({ lab, page, home }: Scene) {
   await page.getByText("Applier stopped", { exact: true }).waitFor();
   await heading(page, "Needs attention");
   await assertAccessible(page, "incident");
-  await tab(page, replica.id);
+  await page.locator(".node a", { hasText: replica.id }).click();
   await page.locator("pre", { hasText: hostile }).first().waitFor();
   await heading(page, "GTID sets");
   assert.equal(await page.locator("img").count(), 0);
