@@ -51,6 +51,8 @@ const enteringMsMax = 60_000;
 const dataEveryMs = 1_000;
 /** A killed server's sockets can stay open for over 100 ms, but /proc shows its death at once. */
 const processCheckEveryMs = 20;
+/** No failover waits for the death of a replica. */
+const replicaCheckEveryMs = 200;
 /** How often to search for mysqld while it is not running. */
 const searchEveryMs = 100;
 
@@ -96,7 +98,10 @@ export class Watch {
       find: task(() => this.#findProcess(), null),
       poll: task(() => this.#poll(), options.pollEveryMs),
       data: task(() => this.#checkData(), dataEveryMs),
-      process: task(() => this.#checkProcess(), processCheckEveryMs),
+      process: task(
+        () => this.#checkProcess(),
+        () => options.following() ? replicaCheckEveryMs : processCheckEveryMs,
+      ),
     };
   }
 
