@@ -1,5 +1,5 @@
 /** Entry point: the only module that reads the command line and exits the process. */
-import { runHere } from "./cmd/real/here.ts";
+import { runCommandLine } from "./cmd/real/command_line.ts";
 import manifest from "./deno.json" with { type: "json" };
 
-Deno.exit(await runHere(Deno.args, manifest.version));
+Deno.exit(await runCommandLine(Deno.args, manifest.version));

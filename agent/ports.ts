@@ -116,7 +116,7 @@ export interface Logins {
 /** The local MySQL server. Every call has a deadline, and errors have messages for operators. */
 export interface Database {
   /** Polls over dedicated connections, so a busy work queue does not delay it. */
-  look(deadlineMs: number): Promise<ServerSnapshot>;
+  poll(deadlineMs: number): Promise<ServerSnapshot>;
   /**
    * Waits up to `untilMs` to receive the GTID set `until`, stops the receiver, and fences the
    * server if it is writable. Returns the executed and received GTID set, read afterwards.
@@ -133,11 +133,11 @@ export interface Database {
    * Demotes gracefully and returns the executed GTID set. On failure it makes the server writable
    * again, or reports that it could not.
    */
-  close(deadlineMs: number, scope: Scope, drain: Drain): Promise<string>;
+  demote(deadlineMs: number, scope: Scope, drain: Drain): Promise<string>;
   /** Closes the sessions that have tried to write on the read-only server, and returns them. */
   closeRejectedWriters(): Promise<readonly { readonly user: string; readonly host: string }[]>;
   /** Delays commits so that replicas can catch up; 0 removes the delay. */
-  brake(micros: number, facts: ServerFacts): Promise<void>;
+  throttleCommits(micros: number, facts: ServerFacts): Promise<void>;
   /** After a demotion, disables semi-sync while the candidate is still connected. Never rejects. */
   release(): Promise<void>;
   /**
@@ -167,7 +167,7 @@ export interface Database {
    * settings. A server that commits without acknowledgements and cannot be repaired is made
    * read-only.
    */
-  settle(
+  reconcilePrimary(
     wish: {
       readonly clusterUuid: string;
       readonly term: number;
@@ -180,10 +180,10 @@ export interface Database {
   ): Promise<{
     readonly settled: boolean;
     readonly because: string | null;
-    readonly mended?: string;
+    readonly corrected?: string;
   }>;
   /** Sets the semi-sync wait count for a membership change, and verifies it with a commit. */
-  arrange(wish: WaitCountChange, scope: Scope): Promise<void>;
+  setWaitCount(wish: WaitCountChange, scope: Scope): Promise<void>;
   /**
    * Runs once per mysqld process: kills the sessions of earlier agents. On a replica it also
    * installs the plugins and sets the server to start read-only.
@@ -193,18 +193,18 @@ export interface Database {
    * Commits an empty transaction on a new connection, which releases commits whose acknowledgement
    * was lost. Does nothing if enough such transactions are already waiting.
    */
-  nudge(deadlineMs: number): Promise<void>;
+  commitNoop(deadlineMs: number): Promise<void>;
   /**
    * If all connections are in use, raises max_connections by `more` until the next restart and
    * returns the new limit. Otherwise returns null.
    */
-  makeRoom(more: number): Promise<number | null>;
+  raiseConnectionLimit(more: number): Promise<number | null>;
   /** Waits a few seconds for running operations to finish. */
   finish(): Promise<void>;
   /**
    * Calls `stop` between two operations, and closes the connections that would delay the shutdown.
    */
-  letGo(stop: () => Promise<void>): Promise<void>;
+  stopBetweenOperations(stop: () => Promise<void>): Promise<void>;
   /** Closes all connections. */
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -230,7 +230,7 @@ export interface Server {
    */
   stranger?(): string | null;
   /** Synchronous and well under a millisecond, so it can run every 20 ms. */
-  glance(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
+  checkProcess(identity: ServerIdentity): "running" | "stopped" | "uninterruptible" | "dead";
   /** Whether the process is a systemd unit's main process `pid`, or a descendant of it. */
   belongsTo?(identity: ServerIdentity, pid: number): boolean;
   bootId?(): string;
@@ -281,8 +281,8 @@ export interface TemporaryAccountsPort {
    */
   admit(wish: { readonly member: boolean; readonly existing: boolean }): Promise<string | null>;
   dismiss(user: string): Promise<void>;
-  door(): Promise<ListenAddress>;
-  visit(server: ProbedServer, deadlineMs: number): Promise<LoginProbeResult>;
+  listenAddress(): Promise<ListenAddress>;
+  probeLogin(server: ProbedServer, deadlineMs: number): Promise<LoginProbeResult>;
 }
 
 /** How the agent's jobs affect the node. */

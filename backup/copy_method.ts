@@ -34,7 +34,7 @@ export interface CopyRequest {
   /** Absolute path of the copy. Its parent exists; the method creates it. */
   readonly target: string;
   /** An existing directory for temporary files, removed afterwards. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
   /** The OS user of the server that will run on the copy. */
   readonly owner: { readonly uid: number; readonly gid: number };
   readonly limits: CopyLimits;

@@ -5,7 +5,7 @@ import { type Copying, EarlyCopy, untilReady } from "./early_copy.ts";
 const wish: CopyRequest = {
   donor: { id: "b:1", mysql: { host: "b", port: 3306 }, version: "8.0.36", dataBytes: null },
   target: "/data/copy",
-  workFolder: "/data/work",
+  workDirectory: "/data/work",
   owner: { uid: 1, gid: 1 },
   limits: { parallel: 1, iopsMax: 1, useMemory: "1GB" },
 };

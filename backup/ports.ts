@@ -171,7 +171,7 @@ export interface Ticker {
 
 export interface IsolationRequest {
   /** Exists, and is removed with the job. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
   readonly owner: Owner;
   /** True if the real server will run on the copy and must be able to decrypt it. */
   readonly sharesKeys: boolean;

@@ -16,7 +16,7 @@ export interface StartOnce {
   readonly options: readonly string[];
   readonly dataFolder: string;
   /** An existing directory for the server's temporary files. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
   /** The server runs as this user if the agent is root. */
   readonly uid: number;
   readonly memoryBytes: number;
@@ -35,11 +35,11 @@ const shownCharactersMax = 1_000;
 
 /** Rejects with the end of the error log if the server does not start. */
 export async function startOnce(options: StartOnce): Promise<Started> {
-  const { dataFolder, workFolder } = options;
-  const initFile = `${workFolder}/questions.sql`;
+  const { dataFolder, workDirectory } = options;
+  const initFile = `${workDirectory}/questions.sql`;
   const version = await versionOf(options.mysqld);
   const queries = ["SELECT @@GLOBAL.gtid_executed", ...dictionaryQueries(version)];
-  const resultFile = (index: number) => `${workFolder}/answer-${index}`;
+  const resultFile = (index: number) => `${workDirectory}/answer-${index}`;
   // Without escapes, the line breaks of a GTID set stay as they are.
   const lines = queries.map((sql, index) =>
     `${sql} INTO OUTFILE ${quoteString(resultFile(index))} FIELDS ESCAPED BY '';\n`
@@ -52,7 +52,7 @@ export async function startOnce(options: StartOnce): Promise<Started> {
   });
   options.signal?.throwIfAborted();
   if (!succeeded(result)) {
-    const why = `${describeResult(result)}\n${lastLines(`${workFolder}/error.log`)}`;
+    const why = `${describeResult(result)}\n${lastLines(`${workDirectory}/error.log`)}`;
     throw new Error(`Cannot start MySQL on the copy in "${dataFolder}": ${why}`);
   }
   // Drop the generated server_uuid, so that every server restored from this copy gets its own.
@@ -69,16 +69,16 @@ function commandOf(
   initFile: string,
   version: Version,
 ): readonly string[] {
-  const { mysqld, dataFolder, workFolder, uid, memoryBytes } = options;
+  const { mysqld, dataFolder, workDirectory, uid, memoryBytes } = options;
   return [
     mysqld,
     "--no-defaults",
     ...(Deno.uid() === 0 ? [`--user=${uid}`] : []),
     `--datadir=${dataFolder}`,
     `--init-file=${initFile}`,
-    `--socket=${workFolder}/s`,
-    `--pid-file=${workFolder}/pid`,
-    `--log-error=${workFolder}/error.log`,
+    `--socket=${workDirectory}/s`,
+    `--pid-file=${workDirectory}/pid`,
+    `--log-error=${workDirectory}/error.log`,
     "--secure-file-priv=",
     "--skip-networking",
     "--loose-mysqlx=0",
@@ -86,7 +86,7 @@ function commandOf(
     "--enforce-gtid-consistency=ON",
     // No binary log of this run may end up in the backup.
     "--skip-log-bin",
-    `--relay-log=${workFolder}/relay`,
+    `--relay-log=${workDirectory}/relay`,
     ...readOnlyStartOptions(version),
     "--event-scheduler=OFF",
     "--loose-auto-generate-certs=OFF",

@@ -5,7 +5,7 @@
  *     deno run -A bench/api_events.ts [--failovers 10] [--seconds 30]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
@@ -27,7 +27,7 @@ const healthyMs = 120_000;
 const world = createWorld("bench");
 await using lab = new Lab({
   mysqld: await findMysqld(undefined, world),
-  cacheFolder: templateFolder(world),
+  cacheDirectory: templateDirectory(world),
   program: options.program.split(" "),
   timing: "default",
   say() {},
@@ -61,7 +61,7 @@ for (const [name, ms] of Object.entries(results)) {
 }
 
 async function roles() {
-  const primary = await lab.waitWhole(healthyMs) ? await lab.leader() : null;
+  const primary = await lab.waitHealthy(healthyMs) ? await lab.leader() : null;
   const replica = lab.nodes.find((node) => node !== primary);
   if (primary === null || replica === undefined) throw new Error("The cluster is not healthy");
   return { primary, replica };

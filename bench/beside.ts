@@ -7,7 +7,7 @@
  * `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
 import { tableName, Workload } from "../lab/workload.ts";
 import { createWorld } from "../cmd/real/world.ts";
@@ -88,7 +88,7 @@ async function main(words: readonly string[]): Promise<void> {
     Array.from({ length: Number(values.runs) }, () => name)
   );
   const ours = await withXenon(order, { mysqld, load });
-  const theirs = await withGroup(order, { mysqld, load, cacheFolder: templateFolder(world) });
+  const theirs = await withGroup(order, { mysqld, load, cacheDirectory: templateDirectory(world) });
   const { major, minor, patch } = await versionOf(mysqld);
   print(
     `Conditions: ${new Date().toISOString().slice(0, 10)}, MySQL ${major}.${minor}.${patch}, ` +
@@ -122,7 +122,7 @@ async function withXenon(
 
 async function withGroup(
   order: readonly string[],
-  options: { readonly mysqld: string; readonly cacheFolder: string; readonly load: Load },
+  options: { readonly mysqld: string; readonly cacheDirectory: string; readonly load: Load },
 ): Promise<readonly Found[]> {
   await using lab = await GroupLab.open(options);
   const ledger = new Ledger();

@@ -121,7 +121,7 @@ export function copiedIn(output: string): number | null {
 }
 
 /** Time until the rebuilt replica had caught up. Removing the old data comes after that. */
-export function inStepAfter(lines: readonly TimedLine[]): number | undefined {
+export function caughtUpAfter(lines: readonly TimedLine[]): number | undefined {
   const until = lines.find(({ sentence }) => sentence.startsWith("Caught up"));
   return until?.seconds;
 }
@@ -145,7 +145,7 @@ export function timeline(logPath: string): readonly TimedLine[] {
 }
 
 /** Prefixes each line with the time since the previous one. */
-export function shownTimeline(lines: readonly TimedLine[]): readonly string[] {
+export function formatTimeline(lines: readonly TimedLine[]): readonly string[] {
   return lines.map(({ sentence, seconds }, index) => {
     const since = seconds - (lines[index - 1]?.seconds ?? 0);
     return `${since.toFixed(2).padStart(8)} s  ${sentence}`;

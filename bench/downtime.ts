@@ -11,9 +11,9 @@
  *       [--case NAME]... [--timeline]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { failOver, watchReturn } from "../lab/failover.ts";
+import { failOver, waitForRejoin } from "../lab/failover.ts";
 import { Lab } from "../lab/lab.ts";
 import { Ledger, median } from "../lab/ledger.ts";
 import { Locator } from "../lab/locator.ts";
@@ -65,7 +65,7 @@ async function main(args: readonly string[]): Promise<void> {
   const world = createWorld("bench");
   await using lab = new Lab({
     mysqld: await findMysqld(undefined, world),
-    cacheFolder: templateFolder(world),
+    cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     timing: "default",
     editServer: withDefaultApplier,
@@ -100,7 +100,7 @@ async function configure(lab: Lab, name: string, { budgetMs }: Plan): Promise<vo
   }));
   if (name === "unsized") await setWorkers(lab, { from: 16, to: 4 });
   else await setWorkers(lab, { from: 4, to: 16 }, "AND SET_USER IS NOT NULL");
-  if (!await lab.waitWhole(deadlineMs)) throw new Error("The cluster did not become healthy");
+  if (!await lab.waitHealthy(deadlineMs)) throw new Error("The cluster did not become healthy");
 }
 
 /** Only the `unsized` case sets the variable by hand; the next case undoes that. */
@@ -153,7 +153,7 @@ async function measure(lab: Lab, ledger: Ledger, plan: Plan): Promise<Result> {
   for (const { at, node, sentence } of plan.timeline ? readLogs(lab.nodes, faultAt) : []) {
     if (at - faultAt <= outageMs) print(`${at - faultAt} ms, ${node}: ${sentence}`);
   }
-  if (await watchReturn(lab, former, () => {}) !== "following") await former.replaceCopy();
+  if (await waitForRejoin(lab, former, () => {}) !== "following") await former.resetDataDirectory();
   return { downtimeMs: Math.round(outageMs), applyMs, rate: Math.round(rate) };
 }
 

@@ -17,7 +17,7 @@ import {
   startSandbox,
 } from "../lab/sandbox.ts";
 import { pause } from "../lib/real_clock.ts";
-import { papersTable } from "./heavy_load.ts";
+import { largeRowsTable } from "./heavy_load.ts";
 
 const memberCount = 3;
 const startMs = 60_000;
@@ -28,7 +28,7 @@ const askEveryMs = 10;
 
 export interface GroupOptions {
   readonly mysqld: string;
-  readonly cacheFolder: string;
+  readonly cacheDirectory: string;
 }
 
 /** A single-primary group with a test table. */
@@ -97,7 +97,7 @@ export class GroupLab implements AsyncDisposable {
     Deno.removeSync(this.#folder, { recursive: true });
   }
 
-  async #open({ mysqld, cacheFolder }: GroupOptions): Promise<void> {
+  async #open({ mysqld, cacheDirectory }: GroupOptions): Promise<void> {
     const ports = findFreePorts(2 * memberCount);
     const seeds = ports.slice(memberCount).map((port) => `127.0.0.1:${port}`);
     const group = crypto.randomUUID();
@@ -105,7 +105,7 @@ export class GroupLab implements AsyncDisposable {
       const member = await createSandbox({
         mysqld,
         folder: `${this.#folder}/${index + 1}`,
-        cacheFolder,
+        cacheDirectory,
         serverId: index + 1,
         port: ports[index] ?? 0,
         extraLines: groupLines(group, address, seeds),
@@ -135,7 +135,7 @@ export class GroupLab implements AsyncDisposable {
     await tell(primary, [
       `CREATE DATABASE ${tableName.replace(/\..*/, "")}`,
       `CREATE TABLE ${tableName} (number BIGINT NOT NULL PRIMARY KEY)`,
-      papersTable,
+      largeRowsTable,
       `CREATE USER ${user} IDENTIFIED BY '${password}'`,
       `GRANT SELECT, INSERT ON xenon_demo.* TO ${user}`,
     ]);

@@ -8,11 +8,11 @@ import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import { pause } from "../lib/real_clock.ts";
 
-export const papersName = "xenon_demo.papers";
+export const largeRowsTableName = "xenon_demo.papers";
 
 /** The caller creates this table along with its others. */
-export const papersTable =
-  `CREATE TABLE ${papersName} (number BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, body LONGBLOB)`;
+export const largeRowsTable =
+  `CREATE TABLE ${largeRowsTableName} (number BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, body LONGBLOB)`;
 
 const connectMs = 200;
 const statementMs = 2_000;
@@ -71,13 +71,16 @@ export class HeavyLoad implements AsyncDisposable {
     await using connection = await Connection.connect({ ...account, host, port, connectMs });
     const limit = { deadlineMs: statementMs };
     await connection.query(
-      `INSERT INTO ${papersName} (body) VALUES (REPEAT('x', ${megabyte}))`,
+      `INSERT INTO ${largeRowsTableName} (body) VALUES (REPEAT('x', ${megabyte}))`,
       limit,
     );
     if (!long) return;
     await connection.query("BEGIN", limit);
     for (let row = 0; row < longRows; row++) {
-      await connection.query(`INSERT INTO ${papersName} (body) VALUES ('a small one')`, limit);
+      await connection.query(
+        `INSERT INTO ${largeRowsTableName} (body) VALUES ('a small one')`,
+        limit,
+      );
     }
     await connection.query("COMMIT", limit);
   }

@@ -5,7 +5,7 @@
  *     deno run -A bench/idle.ts [--commit 4012f69] [--program dist/xenon] [--voters 3,9] [--seconds 60]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
 import { median } from "../lab/ledger.ts";
@@ -92,14 +92,14 @@ async function measure(
   const world = createWorld("bench");
   await using lab = new Lab({
     mysqld: await findMysqld(undefined, world),
-    cacheFolder: templateFolder(world),
+    cacheDirectory: templateDirectory(world),
     program: [program.path],
     timing: "default",
     voters,
     say: () => {},
   });
   await lab.open();
-  if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster did not become healthy");
+  if (!await lab.waitHealthy(wholeMs)) throw new Error("The cluster did not become healthy");
   await pause(settleMs);
   for (let round = 0; round < roundsMax; round++) {
     const leader = await lab.waitForLeader(wholeMs);

@@ -18,7 +18,7 @@ import {
   startSandbox,
 } from "../lab/sandbox.ts";
 import type { Timed } from "./copy_bench.ts";
-import { executedOver, followByHand } from "./manual_replica.ts";
+import { executedOver, replicateManually } from "./manual_replica.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const startMs = 120_000;
@@ -26,7 +26,7 @@ const cloneMs = 3_600_000;
 const statementMs = 10_000;
 const goneMs = 60_000;
 
-export interface Hands {
+export interface ManualRebuildOptions {
   /** Directory for the recipient's temporary files. */
   readonly folder: string;
   readonly donor: LabNode;
@@ -34,12 +34,12 @@ export interface Hands {
 }
 
 /** Clones the donor into a temporary server, which is started before the timing begins. */
-export async function byHand(hands: Hands): Promise<Timed> {
+export async function rebuildManually(hands: ManualRebuildOptions): Promise<Timed> {
   const [port = 0] = findFreePorts(1);
   const receiver = await createSandbox({
     mysqld: hands.donor.sandbox.mysqld,
     folder: `${hands.folder}/by-hand-${crypto.randomUUID()}`,
-    cacheFolder: `${root}.cache/sandbox`,
+    cacheDirectory: `${root}.cache/sandbox`,
     serverId: 99,
     port,
   });
@@ -51,7 +51,10 @@ export async function byHand(hands: Hands): Promise<Timed> {
   }
 }
 
-async function cloneInto(receiver: Sandbox, { donor, leader }: Hands): Promise<Timed> {
+async function cloneInto(
+  receiver: Sandbox,
+  { donor, leader }: ManualRebuildOptions,
+): Promise<Timed> {
   await openForWrites(receiver);
   const { rootPassword } = donor.sandbox;
   const { server } = receiver;
@@ -72,7 +75,7 @@ async function cloneInto(receiver: Sandbox, { donor, leader }: Hands): Promise<T
   if (process !== null) await server.waitGone(process, goneMs);
   const copied = { ...receiver, rootPassword };
   await startSandbox(copied, { deadlineMs: startMs });
-  await followByHand(copied, { source: leader.mysql, wanted, purged: null });
+  await replicateManually(copied, { source: leader.mysql, wanted, purged: null });
   return { seconds: (performance.now() - startedAt) / 1_000, copySeconds };
 }
 

@@ -15,7 +15,7 @@ export interface Following {
 }
 
 /** Starts replication from the primary as root, and waits until the replica has caught up. */
-export async function followByHand(copied: Sandbox, following: Following): Promise<void> {
+export async function replicateManually(copied: Sandbox, following: Following): Promise<void> {
   const { source, wanted, purged } = following;
   const [host = "", port = ""] = source.split(":");
   await openForWrites(copied);

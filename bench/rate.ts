@@ -5,7 +5,7 @@
  *     deno run -A bench/rate.ts [--writers 8] [--seconds 10] [--runs 5]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger, median } from "../lab/ledger.ts";
@@ -47,7 +47,7 @@ async function main(words: readonly string[]): Promise<void> {
   const world = createWorld("bench");
   await using lab = new Lab({
     mysqld: await findMysqld(undefined, world),
-    cacheFolder: templateFolder(world),
+    cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     timing: "default",
     say: print,
@@ -61,7 +61,7 @@ async function main(words: readonly string[]): Promise<void> {
     for (const node of lab.nodes) node.signalAgent("SIGSTOP");
     const byHand = await rateOf(lab, leader, load);
     for (const node of lab.nodes) node.signalAgent("SIGCONT");
-    if (!await lab.waitWhole(wholeMs)) throw new Error("The cluster did not become healthy");
+    if (!await lab.waitHealthy(wholeMs)) throw new Error("The cluster did not become healthy");
     const after = await rateOf(lab, leader, load);
     // Measure before and after, to cancel out drift in disk speed.
     const withAgents = (before + after) / 2;
@@ -77,7 +77,7 @@ async function main(words: readonly string[]): Promise<void> {
 
 /** Returns the primary, which from now on stays writable even if the agents are frozen. */
 async function paused(lab: Lab): Promise<LabNode> {
-  const whole = await lab.waitWhole(wholeMs);
+  const whole = await lab.waitHealthy(wholeMs);
   const leader = await lab.leader();
   if (!whole || leader === null) throw new Error("The cluster did not become healthy");
   const result = await lab.xenon(leader, ["cluster", "pause"]);

@@ -9,7 +9,7 @@
  * server. Removing the old data directory counts only towards the total time.
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
@@ -18,16 +18,16 @@ import { Locator } from "../lab/locator.ts";
 import { Workload } from "../lab/workload.ts";
 import { describeResult, type ProcessResult, succeeded } from "../lib/process.ts";
 import {
+  caughtUpAfter,
   copiedIn,
   CopyBench,
   fill,
-  inStepAfter,
-  shownTimeline,
+  formatTimeline,
   type Timed,
   timeline,
 } from "./copy_bench.ts";
 import { executedOver } from "./manual_replica.ts";
-import { byHand } from "./manual_rebuild.ts";
+import { rebuildManually } from "./manual_rebuild.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 const patienceMs = 300_000;
@@ -45,7 +45,7 @@ const { values } = parseArgs({
 const world = createWorld("bench");
 const lab = new Lab({
   mysqld: await findMysqld(undefined, world),
-  cacheFolder: templateFolder(world),
+  cacheDirectory: templateDirectory(world),
   program: [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`],
   timing: "default",
   say: tell,
@@ -77,7 +77,7 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
   await bench.calm();
   for (let run = 0; run < runs; run++) {
     await stopped(joiner, async () => {
-      await bench.measure("by hand", () => byHand({ folder: lab.folder, donor, leader }));
+      await bench.measure("by hand", () => rebuildManually({ folder: lab.folder, donor, leader }));
     });
     await bench.measure("rebuildme", () => rebuild(joiner, donor));
     await whole();
@@ -105,8 +105,8 @@ async function rebuild(joiner: LabNode, donor: LabNode): Promise<Timed> {
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, `--method=${values.method}`];
   const result = await command(joiner, [...words, "--force"]);
   const lines = timeline(joiner.logPath);
-  shownTimeline(lines).forEach(tell);
-  return { seconds: inStepAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
+  formatTimeline(lines).forEach(tell);
+  return { seconds: caughtUpAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
 }
 
 async function command(node: LabNode, words: readonly string[]): Promise<ProcessResult> {
@@ -116,7 +116,7 @@ async function command(node: LabNode, words: readonly string[]): Promise<Process
 }
 
 async function whole(): Promise<void> {
-  if (!await lab.waitWhole(patienceMs)) throw new Error("The cluster did not become healthy");
+  if (!await lab.waitHealthy(patienceMs)) throw new Error("The cluster did not become healthy");
 }
 
 function need<T>(value: T | null, why: string): Promise<T> {

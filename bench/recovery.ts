@@ -8,7 +8,7 @@ import { parseArgs } from "node:util";
 import { compareReplay } from "./recovery_replay.ts";
 import { compareTransfer } from "./recovery_transfer.ts";
 import { withRepository } from "../cmd/demo/recovery_act.ts";
-import { findMysqld, programOf, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, programOf, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import { Lab, poll } from "../lab/lab.ts";
 import { Ledger, median } from "../lab/ledger.ts";
@@ -32,7 +32,10 @@ const runs = Number(options.runs);
 const patienceMs = 180_000;
 
 if (parts.includes("replay")) {
-  const server = { mysqld: await findMysqld(undefined, world), cacheFolder: templateFolder(world) };
+  const server = {
+    mysqld: await findMysqld(undefined, world),
+    cacheDirectory: templateDirectory(world),
+  };
   const pairs = await compareReplay(server, Number(options.transactions), runs);
   report(
     `replay of ${options.transactions} transactions, against mysqlbinlog | mysql (target 2.5)`,
@@ -60,7 +63,7 @@ function report(what: string, pairs: readonly (readonly [number, number])[]): vo
 async function compareRate(): Promise<void> {
   await using lab = new Lab({
     mysqld: await findMysqld(undefined, world),
-    cacheFolder: templateFolder(world),
+    cacheDirectory: templateDirectory(world),
     program: programOf(world),
     timing: "guide",
     say: () => {},

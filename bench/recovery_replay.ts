@@ -24,7 +24,7 @@ END`;
 
 /** Returns the seconds of xenon and of the pipeline for each run. xenon's include reading the repository. */
 export async function compareReplay(
-  options: { readonly mysqld: string; readonly cacheFolder: string },
+  options: { readonly mysqld: string; readonly cacheDirectory: string },
   transactions: number,
   runs: number,
 ): Promise<readonly (readonly [number, number])[]> {

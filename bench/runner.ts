@@ -11,7 +11,7 @@ import { type Phase, phasesOf, readLogs } from "../lab/timeline.ts";
 import { verifyWrites } from "../lab/verdict.ts";
 import { Workload } from "../lab/workload.ts";
 import type { Fault } from "./fault_list.ts";
-import { HeavyLoad, papersTable } from "./heavy_load.ts";
+import { HeavyLoad, largeRowsTable } from "./heavy_load.ts";
 import { type Place, Watchers } from "./watchers.ts";
 import { messageOf } from "../lib/message_of.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -96,7 +96,7 @@ export class LabRunner implements AsyncDisposable {
     if (leader === null) throw new Error("Cannot start the run: the cluster has no primary");
     await lab.warm();
     const seen = await this.#watch(fault, { lab, leader });
-    const whole = await lab.waitWhole(healMs);
+    const whole = await lab.waitHealthy(healMs);
     const verdict = await verifyWrites(lab, this.#ledger);
     const behind = verdict.behind.map((server) => `; ${server} did not catch up`).join("");
     const rejoined = `${await describeReturn(leader, whole)}${behind}`;
@@ -167,13 +167,13 @@ export class LabRunner implements AsyncDisposable {
   }
 
   async #healthyLab(): Promise<Lab> {
-    if (this.#lab !== null && await this.#lab.waitWhole(healMs)) return this.#lab;
+    if (this.#lab !== null && await this.#lab.waitHealthy(healMs)) return this.#lab;
     await this.close();
     this.#ledger = new Ledger();
     const { mysqld, timing, say, program } = this.#options;
     this.#lab = new Lab({
       mysqld,
-      cacheFolder: `${root}.cache/templates`,
+      cacheDirectory: `${root}.cache/templates`,
       program: program === undefined
         ? [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`]
         : [Deno.realPathSync(program)],
@@ -183,8 +183,8 @@ export class LabRunner implements AsyncDisposable {
     await this.#lab.open();
     const leader = await this.#lab.waitForLeader(leaderMs);
     await using connection = await leader?.root(calmMs);
-    await connection?.query(papersTable, { deadlineMs: calmMs });
-    if (await this.#lab.waitWhole(healMs)) return this.#lab;
+    await connection?.query(largeRowsTable, { deadlineMs: calmMs });
+    if (await this.#lab.waitHealthy(healMs)) return this.#lab;
     throw new Error("Cannot start the run: the new cluster did not become healthy");
   }
 

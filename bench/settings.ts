@@ -6,7 +6,7 @@
  *     deno run -A bench/settings.ts [--writers 8] [--seconds 20] [--runs 3] [--case NAME]...
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { median } from "../lab/ledger.ts";
 import { createWorld } from "../cmd/real/world.ts";
 import type { Connection } from "../mysql/client/client.ts";
@@ -25,7 +25,7 @@ import { pause } from "../lib/real_clock.ts";
 const statementMs = 60_000;
 const connectMs = 5_000;
 const startMs = 60_000;
-const lookEveryMs = 20;
+const pollEveryMs = 20;
 /** Pause between a writer's rows. */
 const everyMs = 5;
 
@@ -104,7 +104,7 @@ async function openLab(resources: AsyncDisposableStack): Promise<Lab> {
     const server = await createSandbox({
       mysqld,
       folder: `${folder}/${index + 1}`,
-      cacheFolder: templateFolder(world),
+      cacheDirectory: templateDirectory(world),
       serverId: index + 1,
       port,
     });
@@ -168,7 +168,7 @@ async function measure(
       const { unreceived, unapplied } = await behindOf(one, wanted);
       if (unreceived === 0) receivedMs ??= since();
       if (unapplied === 0) return { receivedMs: receivedMs ?? since(), appliedMs: since() };
-      await pause(lookEveryMs);
+      await pause(pollEveryMs);
     }
   }));
   return {

@@ -6,9 +6,9 @@
  *     deno run -A bench/variants.ts [--variants 3,500,5000,tls] [--failovers 10] [--seconds 60]
  */
 import { parseArgs } from "node:util";
-import { findMysqld, templateFolder } from "../cmd/demo/find_mysqld.ts";
+import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
-import { failOver, watchReturn } from "../lab/failover.ts";
+import { failOver, waitForRejoin } from "../lab/failover.ts";
 import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
 import { Ledger, median } from "../lab/ledger.ts";
@@ -36,7 +36,7 @@ let first: readonly number[] | undefined;
 for (const variant of options.variants.split(",")) {
   await using lab = await createLab(variant);
   await lab.open();
-  if (!await lab.waitWhole(healthyMs)) throw new Error("The cluster did not become healthy");
+  if (!await lab.waitHealthy(healthyMs)) throw new Error("The cluster did not become healthy");
   await pause(1_000 * Number(options.settle));
   const cpu = await idleCpu(lab);
   const downtimes = await failoverDowntimes(lab);
@@ -52,7 +52,7 @@ async function createLab(variant: string): Promise<Lab> {
   const world = createWorld("bench");
   return new Lab({
     mysqld: await findMysqld(undefined, world),
-    cacheFolder: templateFolder(world),
+    cacheDirectory: templateDirectory(world),
     program: [Deno.realPathSync(options.program)],
     timing: "default",
     say,
@@ -99,8 +99,8 @@ async function failoverDowntimes(lab: Lab): Promise<readonly number[]> {
     const { former, leader, outageMs } = await failOver({ lab, ledger, say, fault, what: "kill" });
     if (leader === null) throw new Error("No new primary was elected");
     downtimes.push(outageMs);
-    await watchReturn(lab, former, say);
-    if (!await lab.waitWhole(healthyMs)) throw new Error("The old primary did not rejoin");
+    await waitForRejoin(lab, former, say);
+    if (!await lab.waitHealthy(healthyMs)) throw new Error("The old primary did not rejoin");
   }
   return downtimes;
 }

@@ -94,7 +94,7 @@ export function parseReason(text: string): string {
 }
 
 /** Returns a parser for integers in an inclusive range. */
-export function wholeNumber(min: number, max: number): (text: string) => number {
+export function integerBetween(min: number, max: number): (text: string) => number {
   return (text) => {
     const number = /^\d+$/.test(text) ? Number(text) : NaN;
     if (!(number >= min && number <= max)) {

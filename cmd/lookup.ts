@@ -33,10 +33,10 @@ export async function lookForConfig(world: World, flag: string | undefined): Pro
   const named = flag ?? (world.env("XENON_CONFIG") || undefined);
   if (named !== undefined) {
     const by = flag === undefined ? "XENON_CONFIG" : "--config";
-    const found = await readNamed(world, resolvePath(world.workingFolder, named), by);
+    const found = await readNamed(world, resolvePath(world.workingDirectory, named), by);
     return { found, looked: [] };
   }
-  const directories = [world.workingFolder, directoryOf(world.executable)];
+  const directories = [world.workingDirectory, directoryOf(world.executable)];
   const pointers = directories.filter((directory) => directory !== "").map((directory) =>
     resolvePath(directory, pointerName)
   );
@@ -105,7 +105,7 @@ function directoryOf(path: string): string {
 }
 
 /** The error for an invalid config. Pass `details` unless the problems were already printed. */
-export function wrongConfig(
+export function invalidConfigError(
   path: string,
   problems: number,
   details: readonly string[] = [],

@@ -2,7 +2,7 @@
 import type { Outcome } from "./exit.ts";
 import { printFacts } from "./output/facts.ts";
 import { findConfig } from "./lookup.ts";
-import type { Surroundings } from "./ports.ts";
+import type { CommandContext } from "./ports.ts";
 import type { CommonOptions, FactsForm } from "./options.ts";
 import {
   commonOf,
@@ -38,7 +38,7 @@ export function addPerf(tree: Tree, found: Found<PerfCommand>): void {
     });
 }
 
-export async function runPerf(command: PerfCommand, around: Surroundings): Promise<Outcome> {
+export async function runPerf(command: PerfCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
   const { program, pid, text } = await programs.takeStacks(
     await findConfig(world, command.common.config),

@@ -16,7 +16,7 @@ import type { RemoteAccess } from "./calls/remote.ts";
 export type { Answer, Cluster, FileFindings, FoundConfig, KnownMembers, Question };
 
 /** Everything that a command's runner receives. */
-export interface Surroundings {
+export interface CommandContext {
   readonly world: World;
   readonly programs: Programs;
 }
@@ -34,7 +34,7 @@ export interface Programs {
   /** Checks the files that a config refers to, as the agent does at startup. */
   checkFiles(found: FoundConfig): Promise<FileFindings>;
   /** Opens the local agent's state. The agent must be stopped. */
-  openIdleState(found: FoundConfig): Promise<IdleState>;
+  openIdleState(found: FoundConfig): Promise<StoppedAgentState>;
   /** Atomically writes a file with mode 0600. Overwrites only if `replace` is set. */
   writePrivate(path: string, text: string, how: { readonly replace: boolean }): Promise<void>;
   /** Terminal output for streaming progress. */
@@ -50,12 +50,12 @@ export interface Programs {
   /** Runs a command that works on the backup repository itself. */
   runRepositoryCommand(
     command: BackupCommand | RestoreCommand,
-    around: Surroundings,
+    around: CommandContext,
   ): Promise<Outcome>;
 }
 
 /** The state of a stopped agent. The agent cannot start until this is disposed of. */
-export interface IdleState extends Disposable {
+export interface StoppedAgentState extends Disposable {
   readonly cluster: string | null;
   readonly members: readonly string[];
   /** Moves the state aside, so that the agent starts as a new node. Returns the saved path. */
@@ -106,13 +106,13 @@ export interface Setup {
   /** Generates a random cluster secret. */
   newSecret(): string;
   /** The local mysqld that listens on this socket or port, or null. */
-  findServer(place: MysqlPlace): Promise<FoundServer | null>;
+  findServer(place: MysqlLocation): Promise<FoundServer | null>;
   /** Tests a login without changing anything. */
-  visit(place: MysqlPlace, account: MysqlLogin): Promise<Welcome>;
+  tryLogin(place: MysqlLocation, account: MysqlLogin): Promise<LoginResult>;
 }
 
 /** The socket takes precedence over the port. */
-export interface MysqlPlace {
+export interface MysqlLocation {
   readonly socket: string | null;
   readonly port: number;
 }
@@ -122,7 +122,7 @@ export interface MysqlLogin {
   readonly password: string;
 }
 
-export type Welcome =
+export type LoginResult =
   /** `lacks` has one message per setting that must change before the server can join. */
   | { readonly kind: "in"; readonly lacks: readonly string[] }
   /** MySQL's error text, which names the account that it matched. */
@@ -159,7 +159,7 @@ export type SecretSource =
 
 /** The process a command runs in. */
 export interface World {
-  readonly workingFolder: string;
+  readonly workingDirectory: string;
   /** Absolute path of the xenon executable, empty when started from source. */
   readonly executable: string;
   readonly version: string;

@@ -4,7 +4,7 @@ import type { Command } from "./command.ts";
 import { type ExitCode, exitCodes, explain, failure, type Outcome, success } from "./exit.ts";
 import { findConfig } from "./lookup.ts";
 import { runPerf } from "./perf.ts";
-import type { Surroundings } from "./ports.ts";
+import type { CommandContext } from "./ports.ts";
 import { buildTree, parseArguments } from "./program.ts";
 import { runVersion } from "./version.ts";
 import { runXenon } from "./xenon.ts";
@@ -31,7 +31,7 @@ import { runAudit } from "./audit/run.ts";
 const completeWord = "__complete";
 
 /** Never rejects: errors become an outcome with an exit code. */
-export async function run(words: readonly string[], around: Surroundings): Promise<Outcome> {
+export async function run(words: readonly string[], around: CommandContext): Promise<Outcome> {
   try {
     if (words[0] === completeWord) {
       return await completeArguments(
@@ -49,7 +49,7 @@ export async function run(words: readonly string[], around: Surroundings): Promi
   }
 }
 
-async function runCommand(command: Command, around: Surroundings): Promise<Outcome> {
+async function runCommand(command: Command, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
   switch (command.group) {
     case "version":

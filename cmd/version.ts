@@ -4,7 +4,7 @@ import { printFacts } from "./output/facts.ts";
 import { gather } from "./calls/gather.ts";
 import { tableOf, versionColumns } from "./cluster/node_tables.ts";
 import { factsDeadlineMs, openCluster } from "./calls/open.ts";
-import type { Surroundings } from "./ports.ts";
+import type { CommandContext } from "./ports.ts";
 import type { CommonOptions, FactsForm } from "./options.ts";
 import { commonOf, examples, type Found, outputOption, type Tree } from "./arguments.ts";
 
@@ -29,7 +29,10 @@ export function addVersion(tree: Tree, found: Found<VersionCommand>): void {
     );
 }
 
-export async function runVersion(command: VersionCommand, around: Surroundings): Promise<Outcome> {
+export async function runVersion(
+  command: VersionCommand,
+  around: CommandContext,
+): Promise<Outcome> {
   const { world } = around;
   if (command.kind === "own") return success(`xenon ${world.version}\n`);
   const cluster = await openCluster(command.common, around);

@@ -2,7 +2,7 @@
 import { type Outcome, success } from "./exit.ts";
 import { refusedBy, unreachableAgent } from "./calls/gather.ts";
 import { openCluster } from "./calls/open.ts";
-import type { Surroundings } from "./ports.ts";
+import type { CommandContext } from "./ports.ts";
 import type { CommonOptions } from "./options.ts";
 import { commonOf, examples, type Found, type Tree } from "./arguments.ts";
 import { callAgent } from "../agent/cluster/agents.ts";
@@ -29,7 +29,7 @@ export function addXenon(tree: Tree, found: Found<XenonCommand>): void {
 const defaultPingMs = 1000;
 
 /** Prints nothing if the local agent responds. */
-export async function runXenon({ common }: XenonCommand, around: Surroundings): Promise<Outcome> {
+export async function runXenon({ common }: XenonCommand, around: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const deadlineMs = common.timeoutMs ?? defaultPingMs;
   const answer = await callAgent(cluster, cluster.local, {

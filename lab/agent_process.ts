@@ -42,10 +42,10 @@ export class AgentProcess {
     const endsAt = performance.now() + deadlineMs;
     while (readStat(this.pid)?.startTime === this.#startTime) {
       if (performance.now() >= endsAt) return false;
-      await pause(lookEveryMs);
+      await pause(pollEveryMs);
     }
     return true;
   }
 }
 
-const lookEveryMs = 10;
+const pollEveryMs = 10;

@@ -43,7 +43,7 @@ export class ArchivedServer implements AsyncDisposable {
 
   /** `prepare` may replace the data directory before the first start. */
   static async start(
-    options: Pick<CreateSandbox, "mysqld" | "cacheFolder" | "serverId" | "extraLines">,
+    options: Pick<CreateSandbox, "mysqld" | "cacheDirectory" | "serverId" | "extraLines">,
     prepare?: (dataDirectory: string) => Promise<void>,
   ): Promise<ArchivedServer> {
     const folder = Deno.makeTempDirSync({ prefix: "xenon-lab-" });

@@ -77,7 +77,7 @@ const rejoinMs = 40_000;
 const appliedMs = 12_000;
 
 /** Waits until the old primary is a replica, or reports why it cannot become one. */
-export async function watchReturn(
+export async function waitForRejoin(
   lab: Lab,
   former: LabNode,
   say: (sentence: string) => void,
@@ -101,7 +101,7 @@ export async function watchReturn(
   }
   say(`${former.id} restarted: ${found.sentence}`);
   if (found.kind === "following") {
-    await lab.waitWhole(rejoinMs);
+    await lab.waitHealthy(rejoinMs);
     await lab.waitApplied(appliedMs);
   }
   return found.kind;

@@ -14,7 +14,7 @@ import { pause } from "../lib/real_clock.ts";
 export interface LabOptions {
   readonly mysqld: string;
   /** Cache of initialized data directories, shared between labs. */
-  readonly cacheFolder: string;
+  readonly cacheDirectory: string;
   /** The command line that starts xenon, without arguments. */
   readonly program: readonly string[];
   readonly timing: Timing;
@@ -103,7 +103,7 @@ export class Lab implements AsyncDisposable {
    * Waits until there is a primary, all other nodes replicate from it, and it counts them all as
    * healthy. A rebuilt replica gets its full vote only after it has caught up.
    */
-  async waitWhole(deadlineMs: number): Promise<boolean> {
+  async waitHealthy(deadlineMs: number): Promise<boolean> {
     const whole = await poll(deadlineMs, async () => {
       const statuses = await Promise.all(this.nodes.map((node) => node.status()));
       const leading = statuses.filter((status) => status?.role === "LEADER");

@@ -16,7 +16,7 @@ export interface LabNodeOptions {
   readonly agentPort: number;
   readonly mysqlPort: number;
   readonly mysqld: string;
-  readonly cacheFolder: string;
+  readonly cacheDirectory: string;
   readonly timing: Timing;
   readonly rootPassword: string;
   /** The command line that starts xenon, without arguments. */
@@ -74,12 +74,12 @@ export class LabNode extends AgentClient {
 
   /** Creates an empty data directory and the option file. */
   async createServer(): Promise<void> {
-    const { number, folder, mysqld, cacheFolder, mysqlPort, serverLines = [] } = this.#options;
+    const { number, folder, mysqld, cacheDirectory, mysqlPort, serverLines = [] } = this.#options;
     const copy = this.#copies++;
     const made = await createSandbox({
       mysqld,
       folder: `${folder}/mysql${number}${copy === 0 ? "" : `-${copy}`}`,
-      cacheFolder,
+      cacheDirectory,
       // A replica skips events with its own server_id, but a rebuilt node needs its old writes too.
       serverId: number + serverIdStep * copy,
       port: mysqlPort,
@@ -141,7 +141,7 @@ export class LabNode extends AgentClient {
   }
 
   /** Replaces the data directory with an empty one. The server then replicates from the start. */
-  async replaceCopy(): Promise<void> {
+  async resetDataDirectory(): Promise<void> {
     await this.end();
     await this.createServer();
     await this.startServer();
@@ -157,11 +157,11 @@ export class LabNode extends AgentClient {
 
   #writeConfig(): void {
     const { folder, number, mysqlPort, mysqld, timing, edit } = this.#options;
-    const metaFolder = `${folder}/meta${number}`;
-    Deno.mkdirSync(metaFolder, { recursive: true, mode: 0o700 });
+    const stateDirectory = `${folder}/meta${number}`;
+    Deno.mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
     const text = nodeConfigText({
       id: this.id,
-      metaFolder,
+      stateDirectory,
       mysqlPort,
       mysqld,
       defaultsFile: this.sandbox.myCnfPath,

@@ -3,7 +3,7 @@
 export interface NodeConfig {
   /** `host:port` of the agent. */
   readonly id: string;
-  readonly metaFolder: string;
+  readonly stateDirectory: string;
   readonly mysqlPort: number;
   readonly mysqld: string;
   readonly defaultsFile: string;
@@ -27,7 +27,7 @@ export function nodeConfigText(config: NodeConfig): string {
     "[server]",
     `endpoint = ${text(config.id)}`,
     "[raft]",
-    `meta-datadir = ${text(config.metaFolder)}`,
+    `meta-datadir = ${text(config.stateDirectory)}`,
     ...timing,
     // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",

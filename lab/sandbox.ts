@@ -9,7 +9,7 @@ import { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { redoLogLine, sandboxOptionFile } from "./sandbox_options.ts";
-import { look, MysqlServer, versionOf } from "../mysql/server/server.ts";
+import { checkProcess, MysqlServer, versionOf } from "../mysql/server/server.ts";
 import type { ServerProcess } from "../mysql/server/server_process.ts";
 import type { Version } from "../mysql/version.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -20,7 +20,7 @@ export interface CreateSandbox {
   /** The server's directory, which must not exist yet. */
   readonly folder: string;
   /** Cache of initialized templates. */
-  readonly cacheFolder: string;
+  readonly cacheDirectory: string;
   readonly serverId: number;
   readonly port: number;
   /** Default: 127.0.0.1. */
@@ -104,7 +104,7 @@ export async function startSandbox(
   const endsAt = performance.now() + limits.deadlineMs;
   const process = await sandbox.server.start();
   while (!await answers(sandbox)) {
-    const dead = look(process) === "dead";
+    const dead = checkProcess(process) === "dead";
     if (dead || performance.now() >= endsAt) {
       if (dead) await sandbox.server.waitGone(process, goneMs);
       const why = dead ? "it exited" : `it did not respond within ${limits.deadlineMs} ms`;
@@ -177,8 +177,8 @@ interface InitialiseOptions extends CreateSandbox {
 
 /** Returns the template for this version and password, creating it under a lock if needed. */
 async function initialise(options: InitialiseOptions): Promise<string> {
-  Deno.mkdirSync(options.cacheFolder, { recursive: true });
-  const cache = Deno.realPathSync(options.cacheFolder);
+  Deno.mkdirSync(options.cacheDirectory, { recursive: true });
+  const cache = Deno.realPathSync(options.cacheDirectory);
   const template = `${cache}/${await templateName(options)}`;
   using lock = Deno.openSync(`${cache}/template.lock`, { write: true, create: true });
   // The kernel releases the lock when its holder dies, so a killed run cannot block others.

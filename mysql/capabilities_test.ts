@@ -20,7 +20,7 @@ Deno.test("has() respects the releases that add and remove a feature", () => {
 
 function statementsOf(dialect: Dialect): readonly string[] {
   const source = { host: "b", port: 3306, user: "repl", password: "p" };
-  const { version: _, persistClosed, ...rest } = dialect;
+  const { version: _, persistReadOnly: persistClosed, ...rest } = dialect;
   const plain = Object.values(rest).filter((value) => typeof value === "string");
   return [...plain, ...persistClosed, changeSource(dialect, source)];
 }

@@ -76,7 +76,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #events: EventScheduler;
   readonly #executor: Executor;
   readonly #request = new DemoteRequest();
-  /** The last facts that `look` returned to the agent. */
+  /** The last facts that `poll` returned to the agent. */
   #lastPoll: ServerFacts | null = null;
   #throttled = false;
   /** Applications may have connected to this server as the primary. */
@@ -132,7 +132,7 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /** Polls the server; about 4 ms when it is idle. Never rejects. */
-  async look(deadlineMs: number): Promise<PollResult> {
+  async poll(deadlineMs: number): Promise<PollResult> {
     const late = () => latePoll(deadlineMs);
     const parts = { sessions: this.#sessions, log: this.#executor.log };
     const poll = { ...parts, begunAt: performance.now(), entered: isLoggingIn(parts) };
@@ -208,7 +208,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * Demotes the primary for a switchover and returns `gtid_executed`. On failure it is writable
    * again.
    */
-  async close(deadlineMs: number, scope: Leadership, drain = noDrain): Promise<string> {
+  async demote(deadlineMs: number, scope: Leadership, drain = noDrain): Promise<string> {
     const parts = { ...this.#drainParts(), sessions: this.#sessions, request: this.#request };
     const work = (_: StatementRunner, signal: AbortSignal) =>
       demote({ ...scope, ...parts, deadlineMs, drain, signal });
@@ -250,7 +250,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * Reconciles the primary once: settings, replication accounts, stale source settings and missing
    * term markers. Fences a server that keeps committing without acknowledgements.
    */
-  async settle(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+  async reconcilePrimary(goal: PrimaryGoal, facts: ServerFacts): Promise<Round> {
     this.#isPrimary = goal.staysClosed !== true;
     const fresh = this.#executor.isFresh(facts);
     const known = this.#accounts.knows(goal.replicas);
@@ -274,7 +274,7 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Sets the semi-sync wait count, optionally revokes a replica, and verifies both with a commit.
    */
-  async arrange(request: WaitCountChange, scope: Leadership): Promise<void> {
+  async setWaitCount(request: WaitCountChange, scope: Leadership): Promise<void> {
     const patience: CommitTimeout = { kind: "unbounded", progress: () => {} };
     await this.#executor.change("set the wait count", { patience, scope }, async (runner) => {
       const facts = await this.#executor.readFacts("work");
@@ -285,7 +285,10 @@ export class MysqlDatabase implements AsyncDisposable {
   }
 
   /** Sets the commit delay to one of `throttleSteps`; 0 removes the throttle. */
-  async brake(micros: number, facts: Pick<ServerFacts, "commitDelayMicros">): Promise<void> {
+  async throttleCommits(
+    micros: number,
+    facts: Pick<ServerFacts, "commitDelayMicros">,
+  ): Promise<void> {
     this.#throttled ||= micros > 0;
     await this.#executor.change(
       "throttle commits",
@@ -316,14 +319,14 @@ export class MysqlDatabase implements AsyncDisposable {
    * Commits an empty transaction on a new connection. It bypasses the queue, because the commit
    * that it releases may be the one that blocks the queue.
    */
-  nudge(deadlineMs: number): Promise<void> {
+  commitNoop(deadlineMs: number): Promise<void> {
     const runner = (signal: AbortSignal) => this.#executor.runner({ signal });
     const parts = { sessions: this.#sessions, log: this.#executor.log, runner };
     return commitNoop({ ...parts, unfenced: this.#unfenced.signal }, deadlineMs);
   }
 
   /** Raises max_connections by `more` if the limit is reached. The change is not persisted. */
-  makeRoom(more: number): Promise<number | null> {
+  raiseConnectionLimit(more: number): Promise<number | null> {
     return raiseConnections(this.#sessions, { more, deadlineMs: this.#settings.statementMs });
   }
 
@@ -335,14 +338,15 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Calls `stop` between two operations, then closes the connections that would delay the shutdown.
    */
-  letGo(stop: () => Promise<void>): Promise<void> {
-    return this.#executor.queue.run("stop", () => stop().then(() => this.#sessions.letGo()));
+  stopBetweenOperations(stop: () => Promise<void>): Promise<void> {
+    return this.#executor.queue.run("stop", () => stop().then(() => this.#sessions.closeAll()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     // An agent that switches over in order to exit does not poll again, so throttling is removed
     // here.
-    const unthrottle = async () => await this.brake(0, await this.#executor.readFacts("look"));
+    const unthrottle = async () =>
+      await this.throttleCommits(0, await this.#executor.readFacts("look"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
     await this.finish();
     this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));

@@ -28,7 +28,7 @@ export interface DatabaseSettings {
   readonly connectMs: number;
   /** Timeout for a statement that normally takes a millisecond. */
   readonly statementMs: number;
-  /** Timeout for a fence that `freeze` or `settle` starts. */
+  /** Timeout for a fence that `freeze` or `reconcilePrimary` starts. */
   readonly fenceMs: number;
   /** What a fence does with commits that wait for an acknowledgement; "released" by default. */
   readonly waiting?: Waiting;
@@ -112,7 +112,7 @@ export interface Round {
   readonly settled: boolean;
   readonly because: string | null;
   /** A log message if an external change to the primary was reverted. */
-  readonly mended?: string;
+  readonly corrected?: string;
 }
 
 /** Ties an operation to one leadership term. */

@@ -96,7 +96,7 @@ function* requiredVariables(facts: ServerFacts): Iterable<SettingMismatch> {
 function* otherRequirements(facts: ServerFacts): Iterable<SettingMismatch> {
   if (facts.serverId === 0) yield manual("server_id is 0", "set a unique server_id in my.cnf");
   const lacking = privilegesLacking(facts.privileges);
-  if (lacking !== null) yield manual(lacking.because, lacking.cure);
+  if (lacking !== null) yield manual(lacking.because, lacking.remedy);
   yield* filtered(facts);
   const channels = facts.otherChannels.map((name) => `"${name}"`).join(", ");
   if (channels === "") return;

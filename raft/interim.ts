@@ -67,7 +67,7 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
     return [{ ...state, why: { name: "successor_awaited", because, causes } }, []];
   }
   const op = state.op + 1;
-  const giveUpAt = at + config.handoverMs;
+  const giveUpAt = at + config.transferMs;
   const rest = { repointed: [], giveUpAt, closeOp: op, takeover: null } as const;
   const sentence = `switching over to ${candidate}`;
   return [{ ...state, op, why: null, handover: { candidate, stage: "closing", ...rest } }, [

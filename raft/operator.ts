@@ -57,7 +57,7 @@ function disable(config: Config, state: State, event: OperatorRequest): Step {
   const pendingRequest = {
     kind: "disable",
     request,
-    giveUpAt: at + 2 * config.handoverMs,
+    giveUpAt: at + 2 * config.transferMs,
   } as const;
   return beginTransfer(config, { ...state, pendingRequest }, {
     candidate: found.id,
@@ -117,7 +117,7 @@ function stand(config: Config, state: State, event: OperatorRequest): Step {
   if (state.pendingRequest !== null) return refuse(state, request, { name: "request_pending" });
   // Without a leader, the others may need this node's data; see interim.ts.
   if (readOnly !== null && state.leader !== null) return refuse(state, request, readOnly);
-  const pendingRequest = { kind: "stand", request, giveUpAt: at + 2 * config.handoverMs } as const;
+  const pendingRequest = { kind: "stand", request, giveUpAt: at + 2 * config.transferMs } as const;
   const requesting: Follower = { ...state, pendingRequest };
   if (state.leader === null) return campaign(config, requesting, { at, ask: true });
   const takeover = { kind: "takeover", term: state.leader.term } as const;
@@ -133,7 +133,7 @@ function leave(config: Config, state: State, event: OperatorRequest & { kind: "l
   if (event.serverStays && keepsLeading(state)) {
     return [state, [{ kind: "answer", request, refused: null }]];
   }
-  const pendingRequest = { kind: "leave", request, giveUpAt: at + config.handoverMs } as const;
+  const pendingRequest = { kind: "leave", request, giveUpAt: at + config.transferMs } as const;
   const refused = { name: "agent_stopping" } as const;
   const [free, cancelled] = state.pendingRequest === null
     ? [state, []] as const

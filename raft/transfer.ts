@@ -40,7 +40,7 @@ export function beginTransfer(
     // Replicas are repointed early only if the candidate is caught up, so that commits are still
     // acknowledged.
     repointed: ready(config, state, candidate) ? repointable(config, state, { candidate, at }) : [],
-    giveUpAt: at + config.handoverMs,
+    giveUpAt: at + config.transferMs,
     closeOp: 0,
     takeover,
   };
@@ -217,7 +217,7 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   const late = isLate(config, handover, at);
   if (late ? isFarBehind(config, state, candidate) : unapplied > unappliedMax) return [state, []];
   // It takes this long to see whether a transaction that has just started is a large one.
-  const begunAt = handover.giveUpAt - config.handoverMs;
+  const begunAt = handover.giveUpAt - config.transferMs;
   if (unapplied > 0 && at < begunAt + applyingMsMax) return [state, []];
   if (appliesLong(state, candidate) && !(late && isStopping(state))) return [state, []];
   // Repointing early only saves time; the primary gets its acknowledgements without those replicas.
@@ -233,7 +233,7 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
 
 /** After half of the timeout, conditions that only shorten the downtime are dropped. */
 function isLate(config: Config, { giveUpAt }: LeaderTransfer, at: Millis): boolean {
-  return at >= giveUpAt - config.handoverMs / 2;
+  return at >= giveUpAt - config.transferMs / 2;
 }
 
 /**

@@ -131,7 +131,7 @@ export interface Config {
    */
   readonly leaseMs: Millis;
   /** A switchover that takes longer is aborted, and the old leader continues. */
-  readonly handoverMs: Millis;
+  readonly transferMs: Millis;
   /** A switchover is refused if the target needs longer than this to apply its backlog. */
   readonly lagMsMax: Millis;
   readonly witness: boolean;

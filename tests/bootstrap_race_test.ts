@@ -6,7 +6,7 @@ import type { State } from "../raft/state.ts";
 import { start, step } from "../raft/step.ts";
 import { freshDurable, type NodeId } from "../raft/types.ts";
 import { addMembers } from "../agent/members/formation.ts";
-import type { FormationOptions, Formed, NodeInfo } from "../agent/members/node_info.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "../agent/members/node_info.ts";
 import { decodeEnvelope, encodeEnvelope } from "../agent/rpc/wire_raft.ts";
 
 const silent = { failed: { kind: "timeout", because: "no answer" } } as const;
@@ -27,7 +27,7 @@ class Nodes {
     return state;
   }
 
-  form(self: string, others: readonly string[]): Promise<Formed> {
+  form(self: string, others: readonly string[]): Promise<AddResult> {
     return addMembers(this.#options(self), others);
   }
 

@@ -10,7 +10,7 @@ export function configOf(name: string, changes: Partial<Config> = {}): Config {
     heartbeatMs: 100,
     electionMs: 1_000,
     leaseMs: 700,
-    handoverMs: 2_000,
+    transferMs: 2_000,
     lagMsMax: 3_000,
     witness: false,
     priority: 100,

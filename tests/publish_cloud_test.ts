@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { recipes } from "./live/dns_server.ts";
-import { TemporaryFolder } from "./live/lab.ts";
+import { TemporaryDirectory } from "./live/lab.ts";
 
 const standIn = `#!/bin/bash
 words=" $* "
@@ -40,7 +40,7 @@ const cases = [
   ["hetzner --floating-ip f --server db2 --token-file token", "id-db2"],
 ] as const;
 
-class Cloud extends TemporaryFolder {
+class Cloud extends TemporaryDirectory {
   constructor(target: string) {
     super();
     const write = (name: string, text: string) =>

@@ -10,7 +10,7 @@ import { createAuthority, issueCertificate, type KeyPair } from "../agent/tls/au
 import { checkTls } from "../agent/tls/files.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { after } from "../lib/real_clock.ts";
-import { TemporaryFolder } from "./live/lab.ts";
+import { TemporaryDirectory } from "./live/lab.ts";
 
 const secret = new Secret("the same on every node");
 const [ca, foreignCa] = [await createAuthority(10), await createAuthority(10)];
@@ -91,7 +91,7 @@ Deno.test("a stopped agent is detected as refused with TLS too", async () => {
 });
 
 Deno.test("an RSA certificate from OpenSSL works, with an intermediate CA", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const script =
     `set -e; new="openssl req -x509 -nodes -days 2 -newkey"; ec="ec -pkeyopt ec_paramgen_curve:P-384"
     $new $ec -subj /O=Example/CN=root -keyout root.key -out root.pem

@@ -229,10 +229,10 @@ function toMessage(words: Words, state: State): Message {
         ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };
-      return { kind: "heartbeat", ...said, logEnd: null, handover: null, ...pauseWord(words) };
+      return { kind: "heartbeat", ...said, logEnd: null, handover: null, ...pauseNotice(words) };
     }
     case "preVote":
-      return { kind: "preVote", term, membership, held, unapplied, ...pauseWord(words) };
+      return { kind: "preVote", term, membership, held, unapplied, ...pauseNotice(words) };
     case "vote": {
       const consented = words.given.has("consented");
       return { kind: "vote", term, consented, membership, held, errant, lastLeader: null, source };
@@ -255,7 +255,7 @@ function toMessage(words: Words, state: State): Message {
 }
 
 /** `pause=2/5000`: pause number 2, with 5000 ms left. */
-function pauseWord(words: Words): { readonly pause?: PauseNotice } {
+function pauseNotice(words: Words): { readonly pause?: PauseNotice } {
   const [number, leftMs] = text(words, "pause", "").split("/").map(Number);
   return number && leftMs !== undefined ? { pause: { number, leftMs, reason: "" } } : {};
 }

@@ -113,7 +113,7 @@ export const impureFiles: readonly string[] = [
   "mysql/accounts/replica_accounts.ts",
   "mysql/accounts/revoke_replica.ts",
   "mysql/accounts/temporary_accounts.ts",
-  "mysql/binary_log/end.ts",
+  "mysql/binary_log/position.ts",
   "mysql/binary_log/files.ts",
   "mysql/client/client.ts",
   "mysql/client/client_wire.ts",

@@ -6,7 +6,7 @@ import { messageOf } from "../../lib/message_of.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { parseEndpoint } from "../config/endpoint.ts";
 import { type BootstrapConflict, storeList } from "../members/bootstrap_steps.ts";
-import type { FormationOptions, Formed, NodeInfo } from "../members/node_info.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "../members/node_info.ts";
 import { extraTransactions } from "./choose_primary.ts";
 import { NotCaughtUp, readTopology, runStep, untilCaughtUp, verifyTables } from "./node_calls.ts";
 import type { StartPlan } from "./start_plan.ts";
@@ -15,8 +15,8 @@ export async function adopt(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   plan: StartPlan,
-): Promise<Formed | BootstrapConflict> {
-  const formed = await attachAndLead(options, nodes, plan).catch((error): Formed => {
+): Promise<AddResult | BootstrapConflict> {
+  const formed = await attachAndLead(options, nodes, plan).catch((error): AddResult => {
     const kind = error instanceof NotCaughtUp ? "pending" : "interrupted";
     return { kind, because: [messageOf(error)] };
   });
@@ -31,7 +31,7 @@ async function attachAndLead(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   plan: StartPlan,
-): Promise<Formed | BootstrapConflict> {
+): Promise<AddResult | BootstrapConflict> {
   const { primary: { id: primary }, k } = plan;
   await attach(options, plan);
   await recordErrant(options, plan);

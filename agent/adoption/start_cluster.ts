@@ -1,7 +1,7 @@
 /** Starts a cluster from new nodes: adopts their running primary, or elects the first one. */
 import { messageOf } from "../../lib/message_of.ts";
 import { bootstrapCluster, type BootstrapConflict } from "../members/bootstrap_steps.ts";
-import type { FormationOptions, Formed, NodeInfo } from "../members/node_info.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "../members/node_info.ts";
 import { adopt } from "./adopt.ts";
 import { readTopology, runStep } from "./node_calls.ts";
 import { changeLines, warningLines } from "./plan_text.ts";
@@ -57,7 +57,7 @@ export async function describeNodes(
 export function describePlan(
   plan: PlannedStart & StartPlan,
   nodes: readonly NodeInfo[],
-): Formed {
+): AddResult {
   const changes = changeLines(plan).map((line) => `  ${line}`);
   const verdict = plan.kind === "adopt"
     ? `${plan.primary.id} would stay the primary and writable`
@@ -73,7 +73,7 @@ export async function startCluster(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   plan: PlannedStart & StartPlan,
-): Promise<Formed | BootstrapConflict> {
+): Promise<AddResult | BootstrapConflict> {
   const formed = await (plan.kind === "adopt" ? adopt : bootstrap)(options, nodes, plan);
   if (formed.kind !== "done") return formed;
   return { ...formed, sentences: [...formed.sentences, ...warningLines(plan, nodes)] };
@@ -83,7 +83,7 @@ async function bootstrap(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   { primary, replicas }: StartPlan,
-): Promise<Formed | BootstrapConflict> {
+): Promise<AddResult | BootstrapConflict> {
   try {
     await Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
       await runStep(options, node.id, { step: "fence" });

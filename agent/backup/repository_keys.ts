@@ -47,7 +47,7 @@ export function repositorySettings({ repository }: Config): RepositorySettings |
 /** Beside the state directory, because MySQL's account cannot enter that one. */
 export function workDirectoryOf({ repository, raft }: Config): string {
   return repository.workDirectory.replace(/\/+$/, "") ||
-    `${raft.metaFolder.replace(/\/+$/, "")}-work`;
+    `${raft.stateDirectory.replace(/\/+$/, "")}-work`;
 }
 
 export function* repositoryRules({ config: { repository } }: RuleInput): Iterable<RuleFinding> {

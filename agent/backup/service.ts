@@ -414,7 +414,7 @@ export class BackupService implements AsyncDisposable {
   }
 
   #seenPath(): string {
-    return `${this.#options.config.raft.metaFolder}/repository-location`;
+    return `${this.#options.config.raft.stateDirectory}/repository-location`;
   }
 
   #report(): void {

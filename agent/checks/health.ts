@@ -52,7 +52,7 @@ export class Health {
   }
 
   /** The name that heartbeat replies carry: the first that counts, otherwise one of `lastChoices`. */
-  get short(): string | null {
+  get heartbeatWarning(): string | null {
     const now = this.#options.clock.now();
     const { troubles } = this;
     const first = troubles.find(({ countsAt = 0 }) => now >= countsAt) ??
@@ -61,12 +61,12 @@ export class Health {
   }
 
   /** Why a switchover to this node must wait for other servers to be upgraded, if it must. */
-  get tooEarly(): string | null {
+  get upgradeBlocker(): string | null {
     return this.troubles.find(({ name }) => name === "newer_than_others")?.sentence ?? null;
   }
 
   /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
-  seen(facts: ServerFacts | null): void {
+  evaluate(facts: ServerFacts | null): void {
     if (facts === null) {
       this.#replication = new ReplicationChecks();
       this.found("data", []);

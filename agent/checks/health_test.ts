@@ -20,7 +20,7 @@ Deno.test("a warning is logged once, and again when it comes back much later", a
   const trouble = { name: "receiver_stopped", sentence: "stopped", fix: "start it" } as const;
   for (const present of [true, true, false, true]) {
     health.found("server", present ? [trouble] : []);
-    assert.equal(health.short, present ? "receiver_stopped" : null);
+    assert.equal(health.heartbeatWarning, present ? "receiver_stopped" : null);
   }
   assert.deepEqual(lines, ["warning The next failover is at risk: stopped: start it"]);
   health.found("server", []);
@@ -35,9 +35,9 @@ Deno.test("a rolling change is reported at once, and counts only later", async (
   const countsAt = clock.now() + 1_000;
   health.found("members", [{ name: "settings_differ", sentence: "[vip] differs", countsAt }]);
   assert.equal(health.troubles.length, 1);
-  assert.equal(health.short, null);
+  assert.equal(health.heartbeatWarning, null);
   await clock.advance(1_000);
-  assert.equal(health.short, "settings_differ");
+  assert.equal(health.heartbeatWarning, "settings_differ");
 });
 
 Deno.test("MySQL's own error replaces the same finding from a comparison", () => {

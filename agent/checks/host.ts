@@ -95,13 +95,13 @@ const serverChecks: Checks<LoggedIn> = {
 
 const hostChecks: Checks<HostFacts> = {
   // This comes first, because a full disk may be why MySQL is down.
-  disk_nearly_full({ login, scarceFolder }) {
+  disk_nearly_full({ login, fullDirectory: scarceFolder }) {
     if (login === null) return null;
     return scarceFolder === null ? passed("MySQL's disks have free space") : diskFull(scarceFolder);
   },
   agent_login_failed: ({ login }) =>
     login?.kind === "refused"
-      ? { sentence: `the agent cannot log in to MySQL: ${login.because}`, fix: login.cure }
+      ? { sentence: `the agent cannot log in to MySQL: ${login.because}`, fix: login.remedy }
       : null,
   server_silent({ login, service }) {
     if (login?.kind !== "silent") return null;
@@ -122,7 +122,7 @@ const hostChecks: Checks<HostFacts> = {
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { sentence: `another program listens at ${about}`, fix, about };
   },
-  folder_closed({ closedFolders }) {
+  folder_closed({ unwritableDirectories: closedFolders }) {
     if (closedFolders.length === 0) return passed("the agent can write its state and its log");
     return closedFolders.map(({ key, path }) => ({
       sentence: `the directory ${path} (${key}) is not writable`,
@@ -130,7 +130,7 @@ const hostChecks: Checks<HostFacts> = {
       about: key,
     }));
   },
-  clock_free({ clockKept }) {
+  clock_free({ clockSynchronized: clockKept }) {
     if (clockKept === null) return null;
     const sentence = "the clock is not synchronized, so logs of different nodes are hard to " +
       "compare; elections do not depend on it";
@@ -155,24 +155,24 @@ const hostChecks: Checks<HostFacts> = {
   },
   unit_starts({ ownStart, service }) {
     if (ownStart === null) return service ? passed("only the agent starts MySQL", service) : null;
-    return { sentence: ownStart.because, fix: ownStart.cure, about: service ?? "" };
+    return { sentence: ownStart.because, fix: ownStart.remedy, about: service ?? "" };
   },
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };
 
 /** Whether rebuilds and backups of this server use XtraBackup. */
 export function needsXtrabackup(host: HostFacts): boolean {
-  if (host.copies === null || host.login?.kind !== "in") return false;
+  if (host.rebuildTools === null || host.login?.kind !== "in") return false;
   // An operator who sets an ssh key wants XtraBackup.
   return !canClone(host, host.login.server) || host.config.backup.sshKey !== null;
 }
 
-function canClone({ copies }: HostFacts, { facts }: ServerSettingFacts): boolean {
+function canClone({ rebuildTools: copies }: HostFacts, { facts }: ServerSettingFacts): boolean {
   return has(facts.version, "the plugin clone") && copies?.clone === true;
 }
 
 function checkCopyTool(host: LoggedIn): Result | null {
-  const { copies, server, config: { backup: { xtrabackupFolder } } } = host;
+  const { rebuildTools: copies, server, config: { backup: { xtrabackupFolder } } } = host;
   if (copies === null) return null;
   if (!needsXtrabackup(host)) return passed("rebuilds and backups use the clone plugin");
   const { xtrabackup, ssh, xbstream } = copies;

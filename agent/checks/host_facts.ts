@@ -14,29 +14,29 @@ export interface HostFacts {
   readonly reachable: boolean | null;
   /** Both semi-sync plugins are installed, or can be. */
   readonly semiSync: boolean;
-  readonly copies: RebuildToolFacts | null;
+  readonly rebuildTools: RebuildToolFacts | null;
   /** A MySQL directory whose disk is nearly full. */
-  readonly scarceFolder: string | null;
+  readonly fullDirectory: string | null;
   readonly addresses: readonly ListedAddress[];
   /** The fix for each missing program that the virtual IP needs. */
   readonly addressPrograms: readonly string[];
   /** Connections to a virtual IP that has moved away can be reset; true without a virtual IP. */
   readonly refusesClients: boolean;
   /** NTP is synchronized; null if unknown. */
-  readonly clockKept: boolean | null;
+  readonly clockSynchronized: boolean | null;
   /** Why the agent cannot listen; null if it can. */
   readonly port: "taken" | "foreign" | null;
   readonly unit: UnitFacts | null;
   /** MySQL's systemd unit; null if the agent starts mysqld. */
   readonly service: string | null;
   /** Set if that unit starts MySQL without the agent. */
-  readonly ownStart: { readonly because: string; readonly cure: string } | null;
+  readonly ownStart: { readonly because: string; readonly remedy: string } | null;
   /** Null if systemd does not run MySQL. */
   readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */
   readonly rewind: RewindCheck | null;
   /** Directories that the agent cannot write to, with their configuration keys. */
-  readonly closedFolders: readonly { readonly key: string; readonly path: string }[];
+  readonly unwritableDirectories: readonly { readonly key: string; readonly path: string }[];
 }
 
 /** The result of a new login as the agent. */
@@ -46,9 +46,9 @@ export type LoginFacts =
     /** Time until the server's handshake packet. */
     readonly greetingMs: number;
     readonly server: ServerSettingFacts;
-    readonly options: OptionPlace;
+    readonly options: OptionFiles;
   }
-  | { readonly kind: "refused"; readonly because: string; readonly cure: string }
+  | { readonly kind: "refused"; readonly because: string; readonly remedy: string }
   | { readonly kind: "silent"; readonly because: string };
 
 export interface ServerSettingFacts extends Survey {
@@ -57,13 +57,13 @@ export interface ServerSettingFacts extends Survey {
   /** The address that other hosts use; null if the node is on loopback. */
   readonly address: string | null;
   /** The option files set super_read_only. */
-  readonly startsClosed: boolean;
+  readonly startsReadOnly: boolean;
   /** The variables in mysql.slave-sysvars. */
   readonly followerSets: ReadonlySet<string>;
 }
 
 /** MySQL's option files. */
-export interface OptionPlace {
+export interface OptionFiles {
   /** The main file. */
   readonly file: string;
   /** xenon's file in an included directory; null if no directory is included. */

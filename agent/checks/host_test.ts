@@ -40,7 +40,7 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     /^systemctl start mysql, or correct \[mysql\]/,
   ],
   "a refused login": [
-    { login: { kind: "refused", because: "Access denied", cure: "check mysql.passwd" } },
+    { login: { kind: "refused", because: "Access denied", remedy: "check mysql.passwd" } },
     "error agent_login_failed",
     /^check mysql\.passwd$/,
   ],
@@ -84,17 +84,17 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     /^add a primary key to each$/,
   ],
   "no semi-sync": [{ semiSync: false }, "error semi_sync_missing", /install/],
-  "a full disk": [{ scarceFolder: "/var/lib/mysql" }, "error disk_nearly_full", /free some space/],
+  "a full disk": [{ fullDirectory: "/var/lib/mysql" }, "error disk_nearly_full", /free some space/],
   "neither clone nor xtrabackup": [
-    { copies: { clone: false, xtrabackup: null, ssh: true, xbstream: false } },
+    { rebuildTools: { clone: false, xtrabackup: null, ssh: true, xbstream: false } },
     "warning copy_tool",
     /install Percona XtraBackup/,
   ],
   "another program at the agent's port": [{ port: "taken" }, "error agent_port", /^find it with/],
   "an address of another host": [{ port: "foreign" }, "error agent_port", /ip address/],
-  "an unsynchronized clock": [{ clockKept: false }, "note clock_free", /set-ntp/],
+  "an unsynchronized clock": [{ clockSynchronized: false }, "note clock_free", /set-ntp/],
   "a directory that cannot be written": [
-    { closedFolders: [{ key: "log.file", path: "/var/log/xenon" }] },
+    { unwritableDirectories: [{ key: "log.file", path: "/var/log/xenon" }] },
     "error folder_closed",
     /log\.file/,
   ],
@@ -104,7 +104,7 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     /^add After=mysql@1\.service/,
   ],
   "a unit that starts MySQL without the agent": [
-    { ownStart: { because: "systemd starts mysql", cure: 'run "systemctl disable mysql"' } },
+    { ownStart: { because: "systemd starts mysql", remedy: 'run "systemctl disable mysql"' } },
     "warning unit_starts",
     /systemctl disable mysql/,
   ],
@@ -144,13 +144,13 @@ for (const [name, [changes, failure, fix]] of Object.entries(cases)) {
 
 Deno.test("checkHost() asks for xtrabackup only if rebuilds need it", () => {
   const absent = { clone: true, xtrabackup: null, ssh: true, xbstream: false };
-  assert.deepEqual(failures({ copies: absent }), []);
+  assert.deepEqual(failures({ rebuildTools: absent }), []);
   const config = configOf('[backup]\nssh-key = "/root/key"');
-  assert.deepEqual(failures({ copies: absent, config }), ["warning copy_tool"]);
+  assert.deepEqual(failures({ rebuildTools: absent, config }), ["warning copy_tool"]);
   const older = { clone: true, xtrabackup: "8.0.35-30", ssh: true, xbstream: true };
-  assert.deepEqual(failures({ copies: older, config }), ["warning copy_tool"]);
+  assert.deepEqual(failures({ rebuildTools: older, config }), ["warning copy_tool"]);
   const fitting = { ...older, xtrabackup: "9.7.0-1" };
-  assert.deepEqual(failures({ copies: fitting, config }), []);
+  assert.deepEqual(failures({ rebuildTools: fitting, config }), []);
 });
 
 Deno.test("a witness has no server to be checked", () => {

@@ -15,7 +15,7 @@ interface Options extends LoginProbesOptions, MemberProbesOptions {
 
 const firstMs = 5_000;
 
-export class TroubleRounds {
+export class HealthProbes {
   readonly #tasks: (readonly [task: Periodic, firstMs: number])[] = [];
 
   constructor(options: Options) {

@@ -30,7 +30,7 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
 
 export function checkFencePrivilege({ privileges }: ServerFacts): Result | null {
   const costs = fenceCosts(privileges);
-  return costs && { sentence: costs.because, fix: costs.cure };
+  return costs && { sentence: costs.because, fix: costs.remedy };
 }
 
 export interface Certificate {

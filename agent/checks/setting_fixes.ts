@@ -5,14 +5,14 @@
 import { has } from "../../mysql/capabilities.ts";
 import type { SettingLine } from "../../mysql/eligibility.ts";
 import type { Version } from "../../mysql/version.ts";
-import type { OptionPlace } from "./host_facts.ts";
+import type { OptionFiles } from "./host_facts.ts";
 import type { SettingFix } from "./registry.ts";
 import type { Recommendation } from "./variables.ts";
 
 export function remedyFor(
   { name, value, live, first }: Omit<Recommendation, "problem">,
   version: Version,
-  { written, persisted, ownLines, ownFile, file }: OptionPlace,
+  { written, persisted, ownLines, ownFile, file }: OptionFiles,
 ): { readonly fix: string; readonly restart: boolean; readonly autoFix: SettingFix | null } {
   const manual = (fix: string) => ({ fix, restart: true, autoFix: null });
   const before = first ? `${first}; then ` : "";

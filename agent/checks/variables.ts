@@ -3,7 +3,7 @@ import { verbosityMin } from "../../mysql/plans/primary_settings.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { type SettingLine, settingMismatches } from "../../mysql/eligibility.ts";
 import { isIpv4 } from "../config/endpoint.ts";
-import type { OptionPlace, ServerSettingFacts } from "./host_facts.ts";
+import type { OptionFiles, ServerSettingFacts } from "./host_facts.ts";
 import { passed, type Result, type Severity } from "./registry.ts";
 import { loopbackOnly, networkingOff } from "./remedies.ts";
 import { isSame, remedyFor } from "./setting_fixes.ts";
@@ -24,7 +24,7 @@ type Recommendations = Iterable<Recommendation>;
 
 export function checkVariables(
   server: ServerSettingFacts,
-  options: OptionPlace,
+  options: OptionFiles,
 ): readonly Result[] {
   return recommendations(server).map((variable) => {
     const { name, problem, severity = "warning" } = variable;
@@ -112,7 +112,7 @@ function* durability({ facts, followerSets }: ServerSettingFacts): Recommendatio
 const workersMin = 16;
 
 function* replication(
-  { facts: { version }, variables, startsClosed, untouched }: ServerSettingFacts,
+  { facts: { version }, variables, startsReadOnly: startsClosed, untouched }: ServerSettingFacts,
 ): Recommendations {
   const word = has(version, "variables with replica and source") ? "replica" : "slave";
   const name = `${word}_parallel_workers`;

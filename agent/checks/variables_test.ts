@@ -79,7 +79,7 @@ const cases: readonly (readonly [string, ServerSettingFacts, readonly string[]])
   [
     "MySQL 5.7, which has older names and no SET PERSIST",
     serverWith({ version: old }, {
-      startsClosed: false,
+      startsReadOnly: false,
       variables: new Map([
         ["skip_name_resolve", "ON"],
         ["slave_parallel_workers", "0"],

@@ -4,7 +4,7 @@ import type { VirtualIp } from "../vip/vip.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface DemotionParts {
-  readonly database: Pick<Database, "close">;
+  readonly database: Pick<Database, "demote">;
   readonly vip: Pick<VirtualIp, "hold" | "part" | "stay" | "flush">;
   readonly traffic: Traffic;
   readonly drainMs: () => number;
@@ -24,7 +24,7 @@ export async function drainAndDemote(
   }
   const drain = { timeoutMs, holdConnections, onReadOnly: () => traffic.enter("readOnly") };
   try {
-    const executed = await database.close(deadlineMs, scope, drain);
+    const executed = await database.demote(deadlineMs, scope, drain);
     await vip.flush();
     return executed;
   } catch (error) {

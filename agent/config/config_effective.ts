@@ -42,7 +42,7 @@ export function shownSettings({ log, backup, mysql, replication, raft, rpc }: Co
     Mysql: mysql.socket ?? `${mysql.host}:${mysql.port}`,
     MysqlReplUser: replication.user,
     MysqlPingTimeout: mysql.pingMs,
-    RaftDataDir: raft.metaFolder,
+    RaftDataDir: raft.stateDirectory,
     RaftHeartbeatTimeout: raft.heartbeatMs,
     RaftElectionTimeout: raft.electionMs,
     RaftRPCRequestTimeout: rpc.requestMs,

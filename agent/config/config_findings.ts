@@ -7,14 +7,14 @@ import {
 } from "./config.ts";
 
 /** A "problem" prevents the agent from starting or reloading. */
-export interface Finding extends ConfigMessage {
+export interface ConfigFinding extends ConfigMessage {
   readonly severity: "problem" | "warning";
 }
 
 /** Problems first. */
-export function findingsOf(read: DetailedResult, files: FileFindings): readonly Finding[] {
-  const list = (severity: Finding["severity"], remarks: readonly ConfigMessage[]) =>
-    remarks.map((remark): Finding => ({ severity, ...remark }));
+export function findingsOf(read: DetailedResult, files: FileFindings): readonly ConfigFinding[] {
+  const list = (severity: ConfigFinding["severity"], remarks: readonly ConfigMessage[]) =>
+    remarks.map((remark): ConfigFinding => ({ severity, ...remark }));
   const unit = files.unit === undefined ? [] : [files.unit];
   return [
     ...list("problem", read.kind === "wrong" ? read.problems : []),
@@ -29,10 +29,10 @@ function aboutFile(sentence: string): ConfigMessage {
 }
 
 /** `problem: /etc/xenon/xenon.toml:12:1 raft.witness: message`. */
-export function describeFinding(path: string, finding: Finding): string {
+export function describeFinding(path: string, finding: ConfigFinding): string {
   return `${finding.severity}: ${describeConfigMessage(path, finding)}`;
 }
 
-export function countProblems(findings: readonly Finding[]): number {
+export function countProblems(findings: readonly ConfigFinding[]): number {
   return findings.filter(({ severity }) => severity === "problem").length;
 }

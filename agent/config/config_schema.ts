@@ -26,7 +26,7 @@ const server = {
 };
 
 const raft = {
-  metaFolder: text("meta-datadir", "/var/lib/xenon", "a directory that only this agent uses")
+  stateDirectory: text("meta-datadir", "/var/lib/xenon", "a directory that only this agent uses")
     .doc("State directory of this agent.", "Each agent needs its own."),
   heartbeatMs: ms("heartbeat-timeout", 200, [10]).shared()
     .doc("Interval between heartbeats."),
@@ -74,7 +74,7 @@ const raft = {
     .doc("Timeout of those two hooks."),
   leaderCheckCommand: hook("leader-check-command")
     .doc("Can veto this node's promotion.", "A non-zero exit code is a veto."),
-  handoverCheckCommand: hook("switchover-check-command").alias("handover-check-command")
+  switchoverCheckCommand: hook("switchover-check-command").alias("handover-check-command")
     .doc("Can veto a switchover.", "It runs on the primary before anything changes."),
   // The switchover target waits at most 5 s for the leader's answer.
   checkCommandMs: ms("check-command-timeout", 2000, [100, 5000]).reload("next_change").shared()

@@ -315,7 +315,7 @@ Deno.test("parseConfig() requires a name for the replication account", () => {
 
 Deno.test("a renamed key works under either name, but not under both", () => {
   for (const name of ["switchover-check-command", "handover-check-command"]) {
-    assert.equal(configOf(`[raft]\n${name} = "true"`).raft.handoverCheckCommand, "true");
+    assert.equal(configOf(`[raft]\n${name} = "true"`).raft.switchoverCheckCommand, "true");
     const result = parseConfig(`[raft]\n\n${name} = 1`);
     assert.ok(result.kind === "wrong");
     assert.deepEqual(result.problems.map(({ key, line }) => [key, line]), [[

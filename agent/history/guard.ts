@@ -3,7 +3,7 @@ import { messageOf } from "../../lib/message_of.ts";
 import type { HistoryRecorder, Log } from "../ports.ts";
 
 /** Wraps a recorder so that it never throws, and stops at its first error. */
-export function guardHistory(chronicle: HistoryRecorder, log: Log): HistoryRecorder {
+export function guardHistory(historyRecorder: HistoryRecorder, log: Log): HistoryRecorder {
   let broken = false;
   const write = (what: () => void) => {
     if (broken) return;
@@ -16,8 +16,8 @@ export function guardHistory(chronicle: HistoryRecorder, log: Log): HistoryRecor
     }
   };
   return {
-    changed: (state, at) => write(() => chronicle.changed(state, at)),
-    promotes: (sentence, at) => write(() => chronicle.promotes(sentence, at)),
-    tookBack: (before, held) => write(() => chronicle.tookBack(before, held)),
+    changed: (state, at) => write(() => historyRecorder.changed(state, at)),
+    promotes: (sentence, at) => write(() => historyRecorder.promotes(sentence, at)),
+    tookBack: (before, held) => write(() => historyRecorder.tookBack(before, held)),
   };
 }

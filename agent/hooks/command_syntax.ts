@@ -18,7 +18,7 @@ export async function checkCommandSyntax({ raft, publish }: Config): Promise<Fil
   const [problems, warnings] = await Promise.all([
     syntaxErrors([
       ["raft.leader-check-command", raft.leaderCheckCommand],
-      ["raft.switchover-check-command", raft.handoverCheckCommand],
+      ["raft.switchover-check-command", raft.switchoverCheckCommand],
       ["publish.command", publish.command],
     ]),
     syntaxErrors([

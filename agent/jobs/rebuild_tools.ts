@@ -9,7 +9,7 @@ import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { parse } from "../../mysql/gtid.ts";
 import { rowsOf, text } from "../../mysql/sql/rows.ts";
-import { look, type MysqlServer } from "../../mysql/server/server.ts";
+import { checkProcess, type MysqlServer } from "../../mysql/server/server.ts";
 import { readVariables } from "../../mysql/server/server_location.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
@@ -53,7 +53,8 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
       started = await server.start();
     },
     async serverRuns() {
-      return started !== null && look(started) !== "dead" || await server.identify() !== null;
+      return started !== null && checkProcess(started) !== "dead" ||
+        await server.identify() !== null;
     },
     async executed() {
       await using connection = await connect(options.endpoint);
@@ -98,7 +99,7 @@ async function stopCold(endpoint: Endpoint): Promise<void> {
 async function stopAll(server: MysqlServer, started: ServerProcess | null): Promise<void> {
   for (let tries = 0; tries < serversMax; tries++) {
     if ((await server.shutdown({ termMs })).kind !== "notRunning") continue;
-    if (started === null || look(started) === "dead") return;
+    if (started === null || checkProcess(started) === "dead") return;
     server.kill(started);
     await server.waitGone(started, killedMs);
   }

@@ -24,13 +24,13 @@ interface KeyringFile {
   readonly own: string;
 }
 
-/** Prepares the files of a temporary server below `workFolder`. `variables` are those of the real server. */
+/** Prepares the files of a temporary server below `workDirectory`. `variables` are those of the real server. */
 export async function isolateScratch(
   variables: ServerVariables,
-  { workFolder, owner, sharesKeys, externalTablespaces = false }: IsolationRequest,
+  { workDirectory, owner, sharesKeys, externalTablespaces = false }: IsolationRequest,
 ): Promise<Isolation> {
   const data = variables.get("datadir") ?? "";
-  const root = `${workFolder}/isolated`;
+  const root = `${workDirectory}/isolated`;
   await realDirectories.removeTree(`${root}/plugins`);
   await realDirectories.make(root, owner);
   const files = [

@@ -13,7 +13,7 @@ const wish: CopyRequest = {
     dataBytes: 1_000,
   },
   target: "/data/copy",
-  workFolder: "/data/work",
+  workDirectory: "/data/work",
   owner: { uid: 1, gid: 1 },
   limits: { parallel: 2, iopsMax: 100, useMemory: "1GB" },
 };

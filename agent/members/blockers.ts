@@ -1,13 +1,13 @@
 /** Reasons to refuse a bootstrap or a join that follow from the node info alone. Pure. */
 import { EMPTY_POSITION } from "../../raft/types.ts";
 import { gtidPositions, position } from "../positions.ts";
-import { type Formed, isMember, type NodeInfo } from "./node_info.ts";
+import { type AddResult, isMember, type NodeInfo } from "./node_info.ts";
 
 export const oneWitness = "only one witness is allowed";
 export const rebuildFirst = 'rebuild it first with "xenon mysql rebuildme"';
 
 /** Also names the nodes whose operators may have corrected the configuration without a reload. */
-export function refusal(nodes: readonly NodeInfo[], because: readonly string[]): Formed {
+export function refusal(nodes: readonly NodeInfo[], because: readonly string[]): AddResult {
   const outdated = nodes.filter(({ config }) => config?.outdated).map(({ id }) =>
     `${id} has configuration changes that are not in effect: run xenon config reload there`
   );

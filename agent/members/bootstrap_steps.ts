@@ -3,7 +3,7 @@
  */
 import type { BootstrapMessage, Envelope, Message } from "../../raft/message.ts";
 import type { Bootstrap, Member, Membership, NodeId } from "../../raft/types.ts";
-import type { FormationOptions, Formed, NodeInfo } from "./node_info.ts";
+import type { AddResult, FormationOptions, NodeInfo } from "./node_info.ts";
 import { askMember } from "./ask_member.ts";
 
 /** Another bootstrap has reserved some of these nodes. Nothing was changed. */
@@ -21,7 +21,7 @@ export async function bootstrapCluster(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   first: { readonly id: string },
-): Promise<Formed | BootstrapConflict> {
+): Promise<AddResult | BootstrapConflict> {
   const stored = await storeList(options, nodes);
   if (stored.kind !== "stored") return stored;
   const { cluster } = stored;
@@ -48,7 +48,7 @@ export async function storeList(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   adoption?: Adoption,
-): Promise<Formed | BootstrapConflict | { readonly kind: "stored"; readonly cluster: string }> {
+): Promise<AddResult | BootstrapConflict | { readonly kind: "stored"; readonly cluster: string }> {
   const ids = nodes.map((node) => node.id as NodeId);
   const begun = nodes.find((node) => node.founding && node.cluster !== null);
   const cluster = begun?.cluster ?? options.newUuid();
@@ -87,7 +87,7 @@ async function abort(
     readonly cluster: string;
     readonly verdicts: readonly Verdict[];
   },
-): Promise<Formed | BootstrapConflict> {
+): Promise<AddResult | BootstrapConflict> {
   await sendToAll(options, ids, { kind: "foundingRelease", cluster });
   const others = verdicts.filter(isRefused).flatMap(({ founding }) => founding ?? [])
     .filter((other) => other.cluster !== cluster);

@@ -13,9 +13,9 @@ import {
 import { bootstrapBlockers, electionBlockers, firstCandidate, refusal } from "./blockers.ts";
 import { checkJoin } from "./join.ts";
 import {
+  type AddResult,
   fetchNodeInfos,
   type FormationOptions,
-  type Formed,
   isMember,
   type NodeInfo,
 } from "./node_info.ts";
@@ -44,7 +44,7 @@ export async function addMembers(
   options: FormationOptions,
   others: readonly string[],
   request: AddRequest = { alone: false },
-): Promise<Formed> {
+): Promise<AddResult> {
   const place = others.filter((id) => id < options.self).length;
   let proven = false;
   for (let turn = 1;;) {
@@ -69,7 +69,7 @@ export async function addMembers(
 
 /** `proven`: the preflight has passed. `begins`: this is the first attempt. */
 type Turn = AddRequest & { readonly proven: boolean; readonly begins: boolean };
-type TurnResult = Formed | BootstrapConflict | { readonly kind: "proven" };
+type TurnResult = AddResult | BootstrapConflict | { readonly kind: "proven" };
 
 async function attempt(
   options: FormationOptions,
@@ -156,7 +156,7 @@ async function joinThrough(
   options: FormationOptions,
   member: NodeInfo,
   { dryRun }: AddRequest,
-): Promise<Formed> {
+): Promise<AddResult> {
   const method = dryRun ? "cluster.planAdd" : "cluster.add";
   const params = { nodes: [options.self] };
   const answer = await callPeer(options.peers, member.id, { method, params, deadlineMs: joinMs });

@@ -10,14 +10,14 @@ import {
   superIdleNodes,
 } from "./blockers.ts";
 import {
+  type AddResult,
+  fetchLeaderInfo,
   fetchNodeInfos,
   type FormationOptions,
-  type Formed,
   isMember,
   leaveFirst,
   type NodeInfo,
   type NodeUnreachable,
-  ofLeader,
 } from "./node_info.ts";
 
 interface JoinRequest {
@@ -32,7 +32,7 @@ interface JoinRequest {
 export async function joinIdle(
   options: FormationOptions,
   others: readonly string[],
-): Promise<Formed> {
+): Promise<AddResult> {
   const { self, nodes, silent } = await fetchNodeInfos(options, others);
   if (isMember(self)) return await checkJoin(options, self, { nodes, silent, idle: true });
   return refusal([], [
@@ -44,9 +44,9 @@ export async function checkJoin(
   options: FormationOptions,
   self: NodeInfo,
   request: JoinRequest,
-): Promise<Formed> {
+): Promise<AddResult> {
   const { idle, dryRun, primary } = request;
-  const leader = await withCurrentSet(options, await ofLeader(options) ?? self);
+  const leader = await withCurrentSet(options, await fetchLeaderInfo(options) ?? self);
   const formed = nodesToAdd(leader, request);
   if (formed.kind !== "join") return formed;
   const { strangers } = formed;
@@ -72,7 +72,7 @@ export async function checkJoin(
 }
 
 /** `leader` is the local node if there is no leader. */
-function nodesToAdd(leader: NodeInfo, { nodes, silent, idle }: JoinRequest): Formed {
+function nodesToAdd(leader: NodeInfo, { nodes, silent, idle }: JoinRequest): AddResult {
   // The command may also name existing members, even ones that are down.
   const unknown = silent.filter(({ id }) => !leader.members.includes(id));
   if (unknown.length > 0) return refusal([], unknown.map((one) => one.because));

@@ -13,7 +13,12 @@ import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../rpc/requests.ts";
 import { addMembers } from "./formation.ts";
 import { joinIdle } from "./join.ts";
-import { fetchNodeInfos, type FormationOptions, type Formed, type NodeInfo } from "./node_info.ts";
+import {
+  type AddResult,
+  fetchNodeInfos,
+  type FormationOptions,
+  type NodeInfo,
+} from "./node_info.ts";
 import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_calls.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
@@ -114,7 +119,7 @@ export class MembershipCalls {
   }
 
   async #join(
-    formed: Formed,
+    formed: AddResult,
     how: { readonly idle: boolean; readonly as: string },
   ): Promise<Report> {
     switch (formed.kind) {
@@ -148,7 +153,7 @@ export class MembershipCalls {
   }
 
   /** In an adopted cluster, a server without a source is idle until its tables were compared with the primary's. */
-  async #prepare(formed: Formed & { readonly kind: "join" }, idle: boolean): Promise<void> {
+  async #prepare(formed: AddResult & { readonly kind: "join" }, idle: boolean): Promise<void> {
     const options = this.#options;
     const { joiners = [], strangers } = formed;
     for (const joiner of joiners) await prepareJoiner(options, joiner);

@@ -74,7 +74,7 @@ export interface FormationOptions {
 }
 
 /** The result of `cluster add`. */
-export type Formed =
+export type AddResult =
   /** The existing replication and the planned changes, as lines for a terminal. */
   & { readonly report?: readonly string[] }
   & (
@@ -136,7 +136,7 @@ function isUnseen({ unfit }: ServerView): boolean {
 }
 
 /** The leader's info, because the local member list may be out of date. Null without a leader. */
-export async function ofLeader(options: FormationOptions): Promise<NodeInfo | null> {
+export async function fetchLeaderInfo(options: FormationOptions): Promise<NodeInfo | null> {
   const leader = options.leader();
   if (leader === "") return null;
   const answer = await fetchNodeInfo(options, leader);

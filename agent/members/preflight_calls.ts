@@ -65,7 +65,7 @@ export class PreflightCalls {
     const user = await trials.admit({ member: member(), existing });
     // The timer starts first, so that the account is dropped even if the next query is slow.
     if (user !== null) clock.after(dismissAfterMs, () => void this.dismiss(user).catch(() => {}));
-    const door = await trials.door().catch(() => null);
+    const door = await trials.listenAddress().catch(() => null);
     return { host, port, user, door };
   }
 
@@ -96,6 +96,6 @@ export class PreflightCalls {
     const { trials } = this.#options;
     return trials === null || user === null
       ? null
-      : await trials.visit({ host, port, user }, loginProbeMs);
+      : await trials.probeLogin({ host, port, user }, loginProbeMs);
   }
 }

@@ -76,12 +76,12 @@ class Hosts {
           this.accounts.delete(user);
           return Promise.resolve();
         },
-        door: () => {
+        listenAddress: () => {
           const files = { bind_address: "/etc/mysql/mysql.conf.d/mysqld.cnf" };
           const { bindAddress } = this;
           return Promise.resolve({ port: 3306, bindAddress, skipNetworking: false, files });
         },
-        visit: ({ host, user }) => {
+        probeLogin: ({ host, user }) => {
           assert.ok(this.accounts.has(user), user);
           this.tried.add(user);
           const failure = this.failing.get(`${id} ${at(host)}`);

@@ -6,8 +6,8 @@ import type { Watch } from "../watch/watch.ts";
 
 export interface FencerOptions {
   readonly clock: Clock;
-  readonly database: Pick<Database, "fence" | "look">;
-  readonly server: Pick<Server, "identify" | "glance" | "kill">;
+  readonly database: Pick<Database, "fence" | "poll">;
+  readonly server: Pick<Server, "identify" | "checkProcess" | "kill">;
   readonly watch: Pick<Watch, "identity">;
   readonly log: Log;
   readonly fenceMs: Millis;
@@ -50,7 +50,7 @@ export class Fencer {
   async #fenceOnce(): Promise<void> {
     const { server, watch, clock, log } = this.#options;
     const identity = watch.identity ?? await server.identify();
-    const gone = () => identity === null || server.glance(identity) === "dead";
+    const gone = () => identity === null || server.checkProcess(identity) === "dead";
     if (gone()) return;
     const fenced = await this.#fenceBySql(gone);
     if (fenced.kind === "mustKill" && identity !== null && !gone()) {
@@ -85,7 +85,7 @@ export class Fencer {
    * Neither is a reason to kill it.
    */
   async #isHarmless(): Promise<boolean> {
-    const look = await this.#options.database.look(this.#options.requestMs());
+    const look = await this.#options.database.poll(this.#options.requestMs());
     const harmless = ["refused", "unreachable", "denied", "entering"];
     return look.kind === "failed" && harmless.includes(look.reason);
   }

@@ -59,7 +59,7 @@ export interface InterpreterOptions {
   readonly requestMs: () => Millis;
   /** Why a job controls the server, or null. */
   readonly apart: () => string | null;
-  readonly chronicle?: Pick<HistoryRecorder, "promotes">;
+  readonly historyRecorder?: Pick<HistoryRecorder, "promotes">;
   readonly post: (event: Event) => void;
 }
 
@@ -184,7 +184,7 @@ export class Interpreter {
     }
     const progress = (message: string) => {
       log.write("info", message, { term: promotion.term });
-      this.#options.chronicle?.promotes(message, clock.now());
+      this.#options.historyRecorder?.promotes(message, clock.now());
     };
     const checked = staysClosed
       ? Promise.resolve()
@@ -263,7 +263,7 @@ export class Interpreter {
     this.#hooks.stop();
     vip.part();
     const fence = this.#fencer.fence();
-    const serverDied = this.#elected !== null && server.glance(this.#elected) === "dead";
+    const serverDied = this.#elected !== null && server.checkProcess(this.#elected) === "dead";
     if (vip.holds() && !serverDied) await atMost(fenceMs + killedMs, clock, fence);
     await Promise.all([this.#dropAddress(op, { serverDied }), fence]);
     return { kind: "fenced", at: clock.now(), op };
@@ -322,7 +322,7 @@ export class Interpreter {
     const cutOff = effect.cutOff === null
       ? null
       : { replica: effect.cutOff, staying: this.#staying() };
-    await database.arrange({ k: effect.k, cutOff }, scope);
+    await database.setWaitCount({ k: effect.k, cutOff }, scope);
     return { kind: "arranged", at: clock.now(), op: effect.op };
   }
 
@@ -343,7 +343,7 @@ export class Interpreter {
   #scope(): Scope {
     const { server } = this.#options;
     const identity = this.#elected;
-    const entitled = () => identity !== null && server.glance(identity) !== "dead";
+    const entitled = () => identity !== null && server.checkProcess(identity) !== "dead";
     return { signal: this.#leadership.signal, entitled };
   }
 }

@@ -73,13 +73,13 @@ class Stage {
         return Promise.resolve(this.closable ? { kind: "closed" } : failed);
       },
       promote: () => Promise.resolve(),
-      close: (_ms: number, _scope: unknown, drain: Drain) =>
+      demote: (_ms: number, _scope: unknown, drain: Drain) =>
         drain.holdConnections().then(() => this.closing()),
       release: () => {
         this.done.push("release");
         return Promise.resolve();
       },
-      look: () => {
+      poll: () => {
         this.looked();
         const facts = { readOnly: !this.open, superReadOnly: !this.open };
         return Promise.resolve({ kind: "seen", facts });
@@ -90,7 +90,7 @@ class Stage {
         this.identified++;
         return this.identifying();
       },
-      glance: () => this.alive ? "running" : "dead",
+      checkProcess: () => this.alive ? "running" : "dead",
       kill: () => {
         this.done.push("kill");
         this.alive = false;

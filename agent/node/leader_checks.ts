@@ -44,7 +44,7 @@ export class LeaderChecks {
   }
 
   /** On the leader, before writes are stopped: why the switchover is refused, or null. */
-  async beforeHandover(successor: NodeId): Promise<Reason | null> {
+  async beforeSwitchover(successor: NodeId): Promise<Reason | null> {
     const { config, clock, hooks, log, state } = this.#options;
     const now = state();
     // The Raft core refuses this request.

@@ -58,7 +58,7 @@ const leader = {
 Deno.test("a vetoed switchover reports and logs the reason", async () => {
   const stage = new Stage();
   stage.answer = () => Promise.resolve("month end runs (exit code 1)");
-  const refused = await stage.checks.beforeHandover("b:1" as never);
+  const refused = await stage.checks.beforeSwitchover("b:1" as never);
   assert.deepEqual(refused, { name: "handover_vetoed", because: "month end runs (exit code 1)" });
   assert.match(stage.said.join(), /Not switching over to b:1: .*month end runs/);
   const [{ about, facts } = { about: "", facts: {} as Facts }] = stage.asked;
@@ -68,9 +68,9 @@ Deno.test("a vetoed switchover reports and logs the reason", async () => {
 
 Deno.test("the command does not run for a switchover that is refused anyway", async () => {
   const stage = new Stage();
-  assert.equal((await stage.checks.beforeHandover("c:1" as never))?.name, "successor_unfit");
+  assert.equal((await stage.checks.beforeSwitchover("c:1" as never))?.name, "successor_unfit");
   stage.role = "follower";
-  assert.equal(await stage.checks.beforeHandover("b:1" as never), null);
+  assert.equal(await stage.checks.beforeSwitchover("b:1" as never), null);
   assert.deepEqual(stage.asked, []);
 });
 
@@ -78,11 +78,11 @@ Deno.test("a second switchover is refused while a check is running", async () =>
   const stage = new Stage();
   const { promise, resolve } = Promise.withResolvers<null>();
   stage.answer = () => promise;
-  const first = stage.checks.beforeHandover("b:1" as never);
-  assert.equal((await stage.checks.beforeHandover("b:1" as never))?.name, "handover_pending");
+  const first = stage.checks.beforeSwitchover("b:1" as never);
+  assert.equal((await stage.checks.beforeSwitchover("b:1" as never))?.name, "handover_pending");
   resolve(null);
   assert.equal(await first, null);
-  assert.equal(await stage.checks.beforeHandover("b:1" as never), null, "the next may ask again");
+  assert.equal(await stage.checks.beforeSwitchover("b:1" as never), null, "the next may ask again");
 });
 
 Deno.test("a check before a switchover counts only for that promotion", async () => {

@@ -17,7 +17,7 @@ Deno.test("a full queue drops repeating events, but never operation results", ()
       heartbeatMs: 250,
       electionMs: 1_000,
       leaseMs: 700,
-      handoverMs: 5_000,
+      transferMs: 5_000,
       lagMsMax: 3_000,
       witness: false,
       priority: 100,

@@ -190,9 +190,9 @@ export class Node {
   /** Removes the commit throttle and the applier sizing. A server that is down has lost both. */
   async #undoTuning(): Promise<void> {
     const { config, log, mysql: { database }, settings } = this.#options;
-    const polled = config.witness ? null : await database.look(settings.hungMs());
+    const polled = config.witness ? null : await database.poll(settings.hungMs());
     if (polled?.kind !== "seen") return;
-    await database.brake(0, polled.facts);
+    await database.throttleCommits(0, polled.facts);
     await this.#parts.applier.restore(polled.facts).catch((error) => {
       log.write(
         "warning",
@@ -214,14 +214,19 @@ export class Node {
   #onPoll(view: ServerView, facts: ServerFacts | null): void {
     const { clock, settings } = this.#options;
     const { health, reconciler, errants, adoption, strayWriters, post } = this.#parts;
-    health.seen(facts);
+    health.evaluate(facts);
     const at = clock.now();
     const unappliedMs = this.#parts.downtime.seen(this.state, view, at);
     const annotated = reconciler.annotate(withSettings(view, settings.followerForgets()), facts);
     post({
       kind: "server",
       at,
-      view: { ...annotated, ...errants.tracker.view(), trouble: health.short, unappliedMs },
+      view: {
+        ...annotated,
+        ...errants.tracker.view(),
+        trouble: health.heartbeatWarning,
+        unappliedMs,
+      },
     });
     if (facts === null) return;
     reconciler.seen(view, facts);
@@ -237,7 +242,7 @@ export class Node {
     if (state.role === "leader") vip.renew();
     this.#parts.publisher.update();
     this.traffic.notify();
-    history.chronicle.changed(state, clock.now());
+    history.historyRecorder.changed(state, clock.now());
     if (counters.enter(roleOf(config, state))) this.#roleSince = clock.now();
     if (state.role === "follower" && state.leader !== null) {
       const heardAt = state.leaderHeardAt ?? clock.now();

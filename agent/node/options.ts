@@ -48,7 +48,7 @@ export interface NodeOptions {
   /** The state of the backup repository; null if none is configured. */
   readonly repository?: () => RepositorySummary | null;
   readonly history: {
-    readonly chronicle: HistoryRecorder;
+    readonly historyRecorder: HistoryRecorder;
     /** The recorded leadership changes. */
     readonly parts: () => readonly Part[];
   };

@@ -25,7 +25,7 @@ import { Exchanges } from "../rpc/exchanges.ts";
 import { Counters } from "../status/counters.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import { Health } from "../checks/health.ts";
-import { TroubleRounds } from "../checks/probes.ts";
+import { HealthProbes } from "../checks/probes.ts";
 import { type Cooldown, cooldownOf } from "../watch/cooldown.ts";
 import type { LeaderEnd } from "../watch/view.ts";
 import { Watch } from "../watch/watch.ts";
@@ -60,7 +60,7 @@ export class NodeParts {
   readonly errants: ErrantReconciler;
   readonly watch: Watch;
   readonly health: Health;
-  readonly healthChecks: TroubleRounds;
+  readonly healthChecks: HealthProbes;
   readonly exchanges: Exchanges;
   readonly interpreter: Interpreter;
   readonly throttle: Throttle;
@@ -108,7 +108,7 @@ export class NodeParts {
   readonly post = (event: Event): void => {
     const { settings, log, history } = this.#options;
     if (settings.trace()) log.write("debug", describeEvent(event), {});
-    if (event.kind === "tookBack") history.chronicle.tookBack(event.before, event.held);
+    if (event.kind === "tookBack") history.historyRecorder.tookBack(event.before, event.held);
     this.loop.post(event);
   };
 
@@ -197,10 +197,10 @@ export class NodeParts {
     });
   }
 
-  #createHealthChecks(): TroubleRounds {
+  #createHealthChecks(): HealthProbes {
     const { config, clock, date, seed, peers, store, mysql } = this.#options;
     const { logins, administration, certificates } = mysql;
-    return new TroubleRounds({
+    return new HealthProbes({
       config,
       clock,
       date,
@@ -257,7 +257,7 @@ export class NodeParts {
       requestMs: settings.requestMs,
       drainMs: settings.drainMs,
       traffic: this.traffic,
-      chronicle: this.#options.history.chronicle,
+      historyRecorder: this.#options.history.historyRecorder,
       watch: this.watch,
       errants: this.errants.tracker,
       apart: () => jobs().apart,
@@ -354,7 +354,7 @@ export class NodeParts {
       means: (change) => describeChangeImpact(membership(), change),
       isWitness: (id) => isWitness(membership(), id),
       member: () => memberOf(membership(), config.id) !== undefined,
-      deadlineMs: config.handoverMs,
+      deadlineMs: config.transferMs,
     });
   }
 

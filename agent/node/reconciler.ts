@@ -185,9 +185,9 @@ export class Reconciler {
     const staysClosed = !acceptsWrites(state);
     const all = replicas(membership);
     const request = { clusterUuid: membership.cluster, term, k, replicas: all, staysClosed };
-    const { because, mended = "" } = await database.settle(request, seen.facts);
-    if (mended !== "" && mended !== this.#lastRepair) log.write("warning", mended, {});
-    this.#lastRepair = mended;
+    const { because, corrected = "" } = await database.reconcilePrimary(request, seen.facts);
+    if (corrected !== "" && corrected !== this.#lastRepair) log.write("warning", corrected, {});
+    this.#lastRepair = corrected;
     // The applier is not running now, and will have the right size after a demotion.
     await this.#options.applier.seen(seen.facts);
     return because;
@@ -217,7 +217,7 @@ export class Reconciler {
     const message =
       "Commits are waiting although enough replicas are connected: sending a no-op commit";
     log.write(blocked ? "warning" : "info", message, {});
-    await database.nudge(noopCommitMs);
+    await database.commitNoop(noopCommitMs);
   }
 
   /**
@@ -228,7 +228,7 @@ export class Reconciler {
     if (this.#raised || this.#raises >= raisesMax) return;
     if (clock.now() - this.#raiseTriedAt < noopCommitMs) return;
     this.#raiseTriedAt = clock.now();
-    const connectionsMax = await database.makeRoom(more);
+    const connectionsMax = await database.raiseConnectionLimit(more);
     if (connectionsMax === null) return;
     this.#raised = true;
     this.#raises++;

@@ -20,25 +20,25 @@ class Stage {
   waiting = 0;
   blocked = true;
   exhausted = false;
-  mended = "";
+  corrected = "";
   stage = "leading";
   handover: { readonly candidate: string } | null = null;
   readonly wishes: unknown[] = [];
   readonly upkeep = new Reconciler({
     clock: this.clock,
     database: {
-      nudge: () => {
+      commitNoop: () => {
         this.waiting++;
         return Promise.reject(new Error("Cannot release commits: no answer"));
       },
-      makeRoom: (more: number) => {
+      raiseConnectionLimit: (more: number) => {
         if (!this.exhausted) return Promise.resolve(null);
         this.rooms.push(more);
         return Promise.resolve(151 + more);
       },
-      settle: ({ staysClosed }: { readonly staysClosed?: boolean }) => {
+      reconcilePrimary: ({ staysClosed }: { readonly staysClosed?: boolean }) => {
         this.wishes.push(staysClosed);
-        return Promise.resolve({ settled: true, because: null, mended: this.mended });
+        return Promise.resolve({ settled: true, because: null, corrected: this.corrected });
       },
     },
     log: { write: (_: string, sentence: string) => void this.lines.push(sentence) },
@@ -126,8 +126,8 @@ Deno.test("a primary with enough replicas does not raise max_connections", async
 Deno.test("a repair is logged once, and again if the setting is changed again", async () => {
   const stage = new Stage();
   stage.blocked = false;
-  for (const [mended, said] of [["", 0], ["x", 1], ["x", 1], ["", 1], ["x", 2]] as const) {
-    stage.mended = mended;
+  for (const [corrected, said] of [["", 0], ["x", 1], ["x", 1], ["", 1], ["x", 2]] as const) {
+    stage.corrected = corrected;
     await stage.pass(1);
     assert.equal(stage.lines.length, said);
   }

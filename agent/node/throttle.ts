@@ -12,7 +12,7 @@ import { type Backlog, openingMs } from "../status/downtime.ts";
 export interface ThrottleOptions {
   readonly clock: Pick<Clock, "now">;
   readonly log: Log;
-  readonly database: Pick<Database, "brake">;
+  readonly database: Pick<Database, "throttleCommits">;
   readonly state: () => State;
   /** 0 for no budget. */
   readonly budgetMs: () => number;
@@ -96,7 +96,7 @@ export class Throttle {
     { facts, switchover }: { readonly facts: ServerFacts; readonly switchover: boolean },
   ): Promise<void> {
     const { database, log, clock, budgetMs } = this.#options;
-    await database.brake(micros, facts);
+    await database.throttleCommits(micros, facts);
     const wasForSwitchover = this.#forSwitchover;
     this.#forSwitchover = switchover;
     const info = (message: string) => log.write("info", message, {});

@@ -20,7 +20,7 @@ class Primary {
   readonly throttle = new Throttle({
     clock: { now: () => this.now },
     log: { write: (_, message) => void this.lines.push(message) },
-    database: { brake: (micros) => Promise.resolve(void (this.micros = micros)) },
+    database: { throttleCommits: (micros) => Promise.resolve(void (this.micros = micros)) },
     state: () => {
       const { role, paused, handover, unapplied } = this;
       const state = { role, paused, handover, stage: "leading", replies: { b: { unapplied } } };

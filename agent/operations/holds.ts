@@ -23,7 +23,7 @@ export interface HoldOptions {
   readonly date: () => number;
   readonly store: Store;
   readonly log: Log;
-  readonly database: Pick<Database, "look">;
+  readonly database: Pick<Database, "poll">;
   readonly administration: Pick<Administration, "changeReplication">;
   readonly watch: Pick<Watch, "hurry">;
   readonly state: () => State;
@@ -119,7 +119,7 @@ async function replicaFacts({ config, state, database, held }: HoldOptions): Pro
   }
   const job = held();
   if (job !== null) throw refusal(job);
-  const look = await database.look(pollMs);
+  const look = await database.poll(pollMs);
   if (look.kind === "failed") throw refusal(`MySQL does not answer: ${look.because}`);
   return look.facts;
 }

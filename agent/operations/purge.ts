@@ -99,7 +99,7 @@ export class BinlogPurger {
 
   #startRechecks(): void {
     this.#cancelRecheck = this.#options.clock.after(recheckMs, () => {
-      this.lookAgain().finally(() => {
+      this.pollAgain().finally(() => {
         if (!this.#stopped) this.#startRechecks();
       });
     });
@@ -127,7 +127,7 @@ export class BinlogPurger {
    * Clears the warning about an unreachable member that is back or removed. The next round decides
    * what to purge.
    */
-  async lookAgain(): Promise<void> {
+  async pollAgain(): Promise<void> {
     const id = this.#unreachable;
     if (id === null) return;
     const members = this.#options.membership()?.members ?? [];

@@ -244,7 +244,7 @@ export class ServerCommands {
       server.kill(identity);
     } else {
       report(`Stopping mysqld ${identity.pid}`);
-      await database.letGo(stop);
+      await database.stopBetweenOperations(stop);
     }
   }
 
@@ -253,7 +253,7 @@ export class ServerCommands {
     await this.#fenceAndStop(identity, report, () => server.terminate(identity));
     const gone = await this.#until(
       workMs,
-      () => server.glance(identity) === "dead",
+      () => server.checkProcess(identity) === "dead",
       (seconds) => report(`mysqld ${identity.pid} has been stopping for ${seconds} s`),
     );
     if (gone) return;
@@ -278,7 +278,7 @@ export class ServerCommands {
     if (identity === null) return { sentences: ["mysqld is not running"] };
     log.write("warning", "Killing mysqld at an operator's request", { pid: identity.pid });
     server.kill(identity);
-    if (!await this.#until(killMs, () => server.glance(identity) === "dead")) {
+    if (!await this.#until(killMs, () => server.checkProcess(identity) === "dead")) {
       const because =
         `mysqld ${identity.pid} is still present ${killMs / 1_000} s after SIGKILL: ` +
         "it is blocked on I/O, so check its disk";

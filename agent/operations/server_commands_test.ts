@@ -77,7 +77,7 @@ class World {
   #server(): Server {
     return {
       identify: () => Promise.resolve(this.runs ? identity : null),
-      glance: () => this.runs ? "running" : "dead",
+      checkProcess: () => this.runs ? "running" : "dead",
       belongsTo: (_identity, pid) => pid === identity.pid,
       start: () => Promise.resolve(),
       kill: () => {
@@ -104,7 +104,7 @@ class World {
         return Promise.resolve(this.closes);
       },
       finish: () => Promise.resolve(),
-      letGo: (stop: () => Promise<void>) => stop(),
+      stopBetweenOperations: (stop: () => Promise<void>) => stop(),
     } as Partial<Database> as Database;
   }
 

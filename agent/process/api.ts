@@ -110,7 +110,7 @@ async function openStores(
   membership: () => TokenMembership | null,
 ) {
   const common = { self: config.server.id, clock, log, date: Date.now };
-  const directory = config.raft.metaFolder;
+  const directory = config.raft.stateDirectory;
   const path = `${directory}/tokens.json`;
   const file = {
     path,

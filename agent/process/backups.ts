@@ -18,7 +18,7 @@ import { Sending } from "../../backup/xtrabackup/sending.ts";
 import { startOnce } from "../../backup/start_once.ts";
 import { takeBackup } from "../../backup/local/take_backup.ts";
 import { versionOf } from "../../mysql/server/server.ts";
-import type { ServerPlace } from "./server.ts";
+import type { ServerLocation } from "./server.ts";
 
 /** Enough memory to start a prepared backup, without burdening the production server. */
 const checkMemoryBytes = 128 * 1024 ** 2;
@@ -28,13 +28,15 @@ export async function createSender(
   { config, secrets, clock, log, place }: {
     readonly config: FileConfig;
     readonly secrets: LoadedSecrets;
-    readonly place: ServerPlace;
+    readonly place: ServerLocation;
     readonly clock: Clock;
     readonly log: Log;
   },
 ): Promise<Sender> {
   const { mysql, raft } = config;
-  for (const problem of await removeOldSends(raft.metaFolder)) log.write("warning", problem, {});
+  for (const problem of await removeOldSends(raft.stateDirectory)) {
+    log.write("warning", problem, {});
+  }
   const tools = new Sending({
     get toolFolder() {
       return config.backup.xtrabackupFolder;
@@ -47,7 +49,7 @@ export async function createSender(
     password: () => secrets.mysqlPassword.reveal(),
     transport: mysql.transport,
     defaultsFile: place.defaultsFile,
-    parentFolder: raft.metaFolder,
+    parentFolder: raft.stateDirectory,
   });
   return new Sender({ clock, log, tools });
 }
@@ -73,7 +75,7 @@ export function createXtrabackup(
 /** The backup and restore jobs, which use the same ports as a rebuild. */
 export function backupKinds(
   config: FileConfig,
-  place: ServerPlace,
+  place: ServerLocation,
   ports: () => RebuildOptions,
 ): Readonly<Record<string, JobKind>> {
   return {
@@ -86,7 +88,7 @@ export function backupKinds(
 
 export function backupOptions(
   config: FileConfig,
-  place: ServerPlace,
+  place: ServerLocation,
   ports: RebuildOptions,
 ): BackupOptions {
   const { mysqld } = place;
@@ -97,7 +99,7 @@ export function backupOptions(
     now: () => new Date(),
     startOnce: async ({ owner, settings, ...copy }) => {
       const variables = await ports.host.variables();
-      const request = { workFolder: copy.workFolder, owner, sharesKeys: false };
+      const request = { workDirectory: copy.workDirectory, owner, sharesKeys: false };
       const isolation = await isolateScratch(variables, request);
       const options = [...isolation.options, ...fixedOptions(settings, variables)];
       const memoryBytes = checkMemoryBytes;
@@ -106,7 +108,7 @@ export function backupOptions(
   };
 }
 
-async function serverVersion({ mysqld }: ServerPlace): Promise<string> {
+async function serverVersion({ mysqld }: ServerLocation): Promise<string> {
   const { major, minor, patch } = await versionOf(mysqld);
   return `${major}.${minor}.${patch}`;
 }

@@ -26,7 +26,7 @@ import { takesConnections } from "../../mysql/server/reach.ts";
 import { isManaged } from "../../raft/state.ts";
 import { keepsLeading, mayResume } from "../../raft/resume.ts";
 import type { Config, NodeId } from "../../raft/types.ts";
-import { offlineBinlog, openServer, readServerPlace, serverPort } from "./server.ts";
+import { offlineBinlog, openServer, readServerLocation, serverPort } from "./server.ts";
 import { readApplierSettings } from "./applier_settings.ts";
 import { openCertificates } from "./certificates.ts";
 import { createSender } from "./backups.ts";
@@ -37,7 +37,7 @@ import { openRepository } from "./repository.ts";
 import type { BackupService } from "../backup/service.ts";
 
 /** A switchover that is not ready after this time is aborted. */
-const handoverMs = 5_000;
+const transferMs = 5_000;
 
 export interface Parts {
   readonly config: FileConfig;
@@ -66,9 +66,13 @@ interface Built {
 /** Opens the ports. Those that must be closed are added to `resources`. */
 export async function build(parts: Parts, resources: AsyncDisposableStack): Promise<Built> {
   const { config, security, clock, logger } = parts;
-  const store = await Store.open({ read, writeDurably }, `${config.raft.metaFolder}/state.json`, {
-    member: crypto.randomUUID(),
-  });
+  const store = await Store.open(
+    { read, writeDurably },
+    `${config.raft.stateDirectory}/state.json`,
+    {
+      member: crypto.randomUUID(),
+    },
+  );
   const peers = security.createPeers({
     clusterId: () => store.current.durable.membership?.cluster ?? null,
     nowMs: clock.now,
@@ -76,7 +80,7 @@ export async function build(parts: Parts, resources: AsyncDisposableStack): Prom
   resources.defer(() => peers.close());
   const settings = await databaseSettings({ ...parts, store });
   const database = resources.use(createDatabase(settings));
-  const place = await readServerPlace(config);
+  const place = await readServerLocation(config);
   const { endpoint: account } = settings;
   const server = openServer(config, place, {
     endpoint: account,
@@ -197,7 +201,10 @@ function hooksOf(config: FileConfig): NodeOptions["hooks"] {
     start: config.raft.leaderStartCommand,
     stop: config.raft.leaderStopCommand,
     limitMs: config.raft.leaderCommandMs,
-    checks: { leader: config.raft.leaderCheckCommand, handover: config.raft.handoverCheckCommand },
+    checks: {
+      leader: config.raft.leaderCheckCommand,
+      handover: config.raft.switchoverCheckCommand,
+    },
     checkMs: config.raft.checkCommandMs,
   }));
 }
@@ -227,7 +234,7 @@ function protocolConfig(config: FileConfig): Config {
     heartbeatMs,
     electionMs,
     leaseMs,
-    handoverMs,
+    transferMs,
     get lagMsMax() {
       return config.raft.lagMsMax;
     },

@@ -10,7 +10,7 @@ import {
   secretWarnings,
 } from "../credentials/secrets.ts";
 import type { Config } from "../config/config_shape.ts";
-import { ownStart, readServerPlace } from "./server.ts";
+import { ownStart, readServerLocation } from "./server.ts";
 import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { nearestName } from "../config/config_names.ts";
@@ -28,7 +28,7 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
   if (read.kind === "wrong") return { problems: [], warnings: [] };
   const { config } = read;
   const [mode, started] = await Promise.all([checkConfigMode(path, config), ownStart(config)]);
-  const unit = started === null ? {} : { unit: `${started.because}; ${started.cure}` };
+  const unit = started === null ? {} : { unit: `${started.because}; ${started.remedy}` };
   const commands = await checkCommandSyntax(config);
   const warnings = [
     ...commands.warnings,
@@ -69,7 +69,7 @@ async function bindHostWarnings({ rpc }: Config): Promise<readonly string[]> {
 /** Missing files are only a warning: the agent starts, but cannot start MySQL. */
 async function serverFiles(config: Config): Promise<readonly string[]> {
   if (config.raft.witness) return [];
-  const { mysqld, defaultsFile } = await readServerPlace(config);
+  const { mysqld, defaultsFile } = await readServerLocation(config);
   const named = [["mysql.defaults-file", defaultsFile]];
   if (config.mysql.service === null) named.push(["mysql.mysqld", mysqld]);
   const warnings: string[] = [];

@@ -27,7 +27,7 @@ export interface HistoryParts {
 }
 
 export interface OpenHistory {
-  readonly chronicle: HistoryRecorder;
+  readonly historyRecorder: HistoryRecorder;
   readonly methods: RpcMethods;
   readonly parts: () => readonly Part[];
   /** The known changes, newest first. */
@@ -39,7 +39,7 @@ export interface OpenHistory {
 export async function openHistory(
   { config, clock, log, peers, version }: HistoryParts,
 ): Promise<OpenHistory> {
-  const path = `${config.raft.metaFolder}/history.json`;
+  const path = `${config.raft.stateDirectory}/history.json`;
   const history = await History.open({ files: { read, writeDurably }, path, clock, log });
   const self = config.server.id;
   const parts = () => history.parts;
@@ -56,7 +56,7 @@ export async function openHistory(
   });
   const sync = new HistorySync({ self, clock, peers, add });
   return {
-    chronicle: guardHistory({
+    historyRecorder: guardHistory({
       changed(state, at) {
         recorder.changed(state, at);
         sync.changed(state);
@@ -95,7 +95,7 @@ function openWebhooks({ config, version, ...parts }: WebhookParts): Promise<Webh
     urls: () => config.webhooks.urls,
     date: Date.now,
     files: { read, writeDurably },
-    path: `${config.raft.metaFolder}/webhooks.json`,
+    path: `${config.raft.stateDirectory}/webhooks.json`,
     post: createWebhookPost({ secretFile: () => config.webhooks.secretFile, version }),
   });
 }

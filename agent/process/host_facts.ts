@@ -1,7 +1,7 @@
 /** Collects the facts about this host for the checks in `agent/checks/`. Changes nothing. */
 import { toolVersionIn } from "../../backup/xtrabackup/sending.ts";
 import { run, succeeded } from "../../lib/process.ts";
-import { firstScarce } from "../../mysql/server/data_directory.ts";
+import { firstNearlyFull } from "../../mysql/server/data_directory.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { writtenDirectories } from "../../mysql/server/server_variables.ts";
 import type { Config } from "../config/config_shape.ts";
@@ -16,7 +16,7 @@ import { readBody } from "../http/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../rpc/wire_rpc.ts";
 import { decodeNodeStatus } from "../status/wire_status.ts";
 import { checkRewind } from "./rewind_check.ts";
-import { ownStart, readServerPlace } from "./server.ts";
+import { ownStart, readServerLocation } from "./server.ts";
 import { readServerSettings } from "./server_facts.ts";
 
 const programMs = 5_000;
@@ -25,7 +25,7 @@ const reachMs = 2_000;
 /** Reads the facts in parallel, because some reads are slow. */
 export async function readHostFacts(config: Config): Promise<HostFacts> {
   const { witness } = config.raft;
-  const place = await readServerPlace(config);
+  const place = await readServerLocation(config);
   const login = witness ? null : await readServerSettings(config, place);
   const session = login?.kind === "in" ? login : null;
   const [reachable, semiSync, copies, scarceFolder, addresses, helpers, clockKept, port, unit] =
@@ -33,7 +33,7 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
       session === null ? null : reaches(config, session),
       session === null || hasSemiSync(session),
       session === null ? null : readRebuildTools(config, session),
-      witness ? null : firstScarce(
+      witness ? null : firstNearlyFull(
         session === null ? [place.dataFolder] : writtenDirectories(session.server.variables),
       ),
       hostAddresses().catch(() => []),
@@ -47,19 +47,19 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
     login,
     reachable,
     semiSync,
-    copies,
-    scarceFolder,
+    rebuildTools: copies,
+    fullDirectory: scarceFolder,
     addresses,
     addressPrograms: helpers.map(whyFailed),
     refusesClients: config.vip === null || await hasNft(),
-    clockKept,
+    clockSynchronized: clockKept,
     port,
     unit,
     service: witness ? null : place.service,
     ownStart: await ownStart(config),
     stopHook: witness || place.service === null ? null : await readStopHook(place.service),
     rewind: session === null ? null : await checkRewind(config, place, session.server),
-    closedFolders: await closedFolders(config),
+    unwritableDirectories: await closedFolders(config),
   };
 }
 
@@ -181,9 +181,9 @@ async function readStopHook(service: string): Promise<HostFacts["stopHook"]> {
   return { unit, commands: text.match(/(?<=^ExecStop=).+/gm) ?? [] };
 }
 
-async function closedFolders({ raft, log }: Config): Promise<HostFacts["closedFolders"]> {
+async function closedFolders({ raft, log }: Config): Promise<HostFacts["unwritableDirectories"]> {
   const folders = [
-    { key: "raft.meta-datadir", path: raft.metaFolder },
+    { key: "raft.meta-datadir", path: raft.stateDirectory },
     ...log.file === null ? [] : [{ key: "log.file", path: parentOf(log.file) }],
   ];
   const closed = await Promise.all(folders.map(({ path }) => isUnwritable(path)));

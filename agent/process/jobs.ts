@@ -26,7 +26,7 @@ import type { RebuildOptions } from "../../backup/rebuild/rebuild.ts";
 import type { Endpoint } from "../../mysql/client/client.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
 import { backupKinds, createXtrabackup } from "./backups.ts";
-import { localTime, type ServerPlace } from "./server.ts";
+import { localTime, type ServerLocation } from "./server.ts";
 import { waitUnless } from "../../lib/clock.ts";
 
 export interface JobParts {
@@ -36,7 +36,7 @@ export interface JobParts {
   readonly log: Log;
   readonly peers: Peers;
   readonly server: MysqlServer;
-  readonly place: ServerPlace;
+  readonly place: ServerLocation;
   /** The agent's account on the local server. */
   readonly endpoint: Endpoint;
   /** The node, or null until it has been built. */
@@ -52,7 +52,7 @@ export async function openJobs(
   more: Readonly<Record<string, JobKind>>,
 ): Promise<Jobs> {
   return await Jobs.open({
-    journal: new JobJournal({ read, writeDurably, list, remove }, parts.config.raft.metaFolder),
+    journal: new JobJournal({ read, writeDurably, list, remove }, parts.config.raft.stateDirectory),
     clock: parts.clock,
     log: parts.log,
     date: localTime,
@@ -109,7 +109,7 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
     server,
     basedir: mysql.basedir,
     endpoint,
-    savedFolder: config.raft.metaFolder,
+    savedFolder: config.raft.stateDirectory,
   });
   const node = nodeOf(parts);
   return {
@@ -144,7 +144,7 @@ function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[
     createClone({
       mysqld: place.mysqld,
       folders: realDirectories,
-      ownFolder: config.raft.metaFolder,
+      ownFolder: config.raft.stateDirectory,
       account: copyAccount(secrets),
       transport: config.replication.transport,
       offer: (donor) => calls.offer(donor),

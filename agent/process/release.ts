@@ -45,7 +45,7 @@ export class Release {
 
   private constructor(parts: ReleaseParts) {
     this.#parts = parts;
-    this.#path = `${parts.config.raft.metaFolder}/release.json`;
+    this.#path = `${parts.config.raft.stateDirectory}/release.json`;
   }
 
   static async open(parts: ReleaseParts): Promise<Release> {

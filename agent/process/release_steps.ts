@@ -21,7 +21,7 @@ import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../adoption/w
 import type { Config } from "../config/config_shape.ts";
 import type { LoadedSecrets } from "../credentials/secrets.ts";
 import { copyAccount } from "./jobs.ts";
-import { readServerPlace } from "./server.ts";
+import { readServerLocation } from "./server.ts";
 import { ServerSession } from "./server_changes.ts";
 
 export interface StepParts {
@@ -143,7 +143,7 @@ async function untilReceiving(session: ServerSession): Promise<void> {
 
 /** Tasks that the agent did for this host and that the operator must take over. */
 async function hostAdvice(config: Config, step: "primary" | "replica"): Promise<readonly string[]> {
-  const { service } = await readServerPlace(config);
+  const { service } = await readServerLocation(config);
   const unit = service === null ? null : await readUnit({ service }).catch(() => null);
   const { vip } = config;
   const advice: string[] = [];

@@ -12,9 +12,9 @@ import {
   type SettingChange,
 } from "../config/config_change.ts";
 import {
+  type ConfigFinding,
   countProblems,
   describeFinding,
-  type Finding,
   findingsOf,
 } from "../config/config_findings.ts";
 import type { Config } from "../config/config_shape.ts";
@@ -90,10 +90,10 @@ export class Reload {
   }
 
   async #read(): Promise<
-    { readonly valid: ValidConfig | null; readonly findings: readonly Finding[] }
+    { readonly valid: ValidConfig | null; readonly findings: readonly ConfigFinding[] }
   > {
     const { path, config, security, check = checkFiles } = this.#parts;
-    const wrong = (sentence: string): Finding => ({
+    const wrong = (sentence: string): ConfigFinding => ({
       severity: "problem",
       line: 0,
       column: 0,

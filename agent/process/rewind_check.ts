@@ -6,12 +6,12 @@ import type { Config } from "../config/config_shape.ts";
 import type { RewindCheck } from "../checks/host_facts.ts";
 import type { ServerSettingFacts } from "../checks/host_facts.ts";
 import { checkLogAccess } from "../rewind/offline_binlog.ts";
-import { openServer, rewindFiles, type ServerPlace, whyNoRewind } from "./server.ts";
+import { openServer, rewindFiles, type ServerLocation, whyNoRewind } from "./server.ts";
 
 /** Null if rewinds are switched off. */
 export async function checkRewind(
   config: Config,
-  place: ServerPlace,
+  place: ServerLocation,
   { facts, variables }: ServerSettingFacts,
 ): Promise<RewindCheck | null> {
   const running = directoriesOf(variables);

@@ -49,7 +49,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
   if (commands.problems.length > 0) throw new Error(commands.problems.join("; "));
   const clock = createClock();
-  using lock = await lockDirectory(config.raft.metaFolder);
+  using lock = await lockDirectory(config.raft.stateDirectory);
   void lock;
   let node: Node | null = null;
   const ring = await openRing(config);
@@ -116,6 +116,6 @@ function logWarnings(config: RunningConfig, log: Log, warnings: readonly string[
   for (const warning of warnings) log.write("warning", warning, {});
   // Startup does not wait for systemd's answer.
   void ownStart(config).then((problem) => {
-    if (problem !== null) log.write("warning", `${problem.because}; ${problem.cure}`, {});
+    if (problem !== null) log.write("warning", `${problem.because}; ${problem.remedy}`, {});
   });
 }

@@ -17,14 +17,14 @@ import {
   readBootId,
   readPidFile,
 } from "../../mysql/server/server_process.ts";
-import { type AnswerParts, askServer } from "../../mysql/server/server_identity.ts";
+import { askServer, type IdentityQueryParts } from "../../mysql/server/server_identity.ts";
 import { readPaths } from "../../mysql/server/server_location.ts";
-import { readJournal, readUnit, startsByItself } from "../../mysql/server/server_service.ts";
+import { autoStartWarning, readJournal, readUnit } from "../../mysql/server/server_service.ts";
 import type { MysqlPorts } from "../node/options.ts";
 import { laterStart, listRewound, openOfflineBinlog } from "../rewind/offline_binlog.ts";
 import { checkForcedShutdown, loggedRecovery } from "../rewind/forced_shutdown.ts";
 import type { RpcMethods } from "../rpc/wire_rpc.ts";
-import { firstScarce, holdsNoData, isFull } from "../../mysql/server/data_directory.ts";
+import { firstNearlyFull, holdsNoData, isFull } from "../../mysql/server/data_directory.ts";
 import {
   directoriesOf,
   type ServerDirectories,
@@ -34,7 +34,7 @@ import {
 import { serve } from "../rpc/serve.ts";
 
 /** The locations of mysqld and its files, and how it is started. */
-export interface ServerPlace {
+export interface ServerLocation {
   readonly mysqld: string;
   readonly defaultsFile: string;
   readonly dataFolder: string;
@@ -54,7 +54,7 @@ const otherFile = "/etc/my.cnf";
  * Takes each value from the configuration, else from the running server, else from the option
  * files.
  */
-export async function readServerPlace({ mysql }: Config): Promise<ServerPlace> {
+export async function readServerLocation({ mysql }: Config): Promise<ServerLocation> {
   const base = mysql.basedir.replace(/\/$/, "");
   const found = programs.map((name) => `${base}/${name}`);
   const running = chooseRunning(mysql);
@@ -89,14 +89,14 @@ export function chooseRunning(
 export interface ServerContact {
   readonly endpoint: Endpoint;
   /** Runs one query in an agent session. */
-  readonly ask: AnswerParts["ask"];
+  readonly ask: IdentityQueryParts["ask"];
   readonly warn: (sentence: string) => void;
 }
 
 /** Without `contact`, the server is identified without logging in. */
 export function openServer(
   { mysql }: Config,
-  place: ServerPlace,
+  place: ServerLocation,
   contact: ServerContact | null,
 ): MysqlServer {
   const { mysqld, defaultsFile, errorLog, service } = place;
@@ -115,12 +115,12 @@ export function openServer(
 /** Whether systemd also starts MySQL automatically, with the fix; null if not. */
 export async function ownStart(
   { mysql, raft }: Config,
-): Promise<ReturnType<typeof startsByItself>> {
+): Promise<ReturnType<typeof autoStartWarning>> {
   const { service } = mysql;
   if (service === null || raft.witness || raft.rejoin === "manual") return null;
   // The code that needs the unit reports why it cannot be read.
   const unit = await readUnit({ service }).catch(() => null);
-  return unit === null ? null : startsByItself(service, unit);
+  return unit === null ? null : autoStartWarning(service, unit);
 }
 
 function exists(path: string): boolean {
@@ -137,7 +137,7 @@ function exists(path: string): boolean {
 const foldersMs = 300_000;
 
 export function serverPort(server: MysqlServer): MysqlPorts["server"] {
-  const glance = new ProcessCheck();
+  const checkProcess = new ProcessCheck();
   let known = { at: -Infinity, folders: [] as readonly string[] };
   const folderIf = async (is: (folder: string) => Promise<boolean>) => {
     const { dataFolder } = await server.paths();
@@ -146,7 +146,7 @@ export function serverPort(server: MysqlServer): MysqlPorts["server"] {
   return {
     identify: () => server.identify(),
     stranger: () => server.stranger,
-    glance: ({ pid, startTime }) => livenessOf(glance.read(pid), startTime),
+    checkProcess: ({ pid, startTime }) => livenessOf(checkProcess.read(pid), startTime),
     belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
     bootId: readBootId,
     start: () => server.start(),
@@ -159,7 +159,7 @@ export function serverPort(server: MysqlServer): MysqlPorts["server"] {
       if (performance.now() - known.at >= foldersMs) {
         known = { at: performance.now(), folders: await server.folders() };
       }
-      return await firstScarce(known.folders);
+      return await firstNearlyFull(known.folders);
     },
   };
 }
@@ -167,7 +167,7 @@ export function serverPort(server: MysqlServer): MysqlPorts["server"] {
 /** The server is stopped, so the binary log is located from the option files alone. */
 export function offlineBinlog(
   { raft }: Config,
-  place: ServerPlace,
+  place: ServerLocation,
   server: MysqlServer,
 ): MysqlPorts["openOfflineBinlog"] {
   return async (killed) => {
@@ -178,7 +178,12 @@ export function offlineBinlog(
       return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
     };
     const { folders } = files;
-    return await openOfflineBinlog({ folders, keepIn: raft.metaFolder, date: localTime, refusal });
+    return await openOfflineBinlog({
+      folders,
+      keepIn: raft.stateDirectory,
+      date: localTime,
+      refusal,
+    });
   };
 }
 
@@ -188,7 +193,10 @@ interface RewindFiles {
 }
 
 /** The files that a rewind works on. */
-export async function rewindFiles(server: MysqlServer, place: ServerPlace): Promise<RewindFiles> {
+export async function rewindFiles(
+  server: MysqlServer,
+  place: ServerLocation,
+): Promise<RewindFiles> {
   const options = await server.variables(place.mysqld);
   const folders = directoriesOf(options);
   if (folders === null) throw new Error("the option files name no data directory");
@@ -198,7 +206,7 @@ export async function rewindFiles(server: MysqlServer, place: ServerPlace): Prom
 /** A rewind removes only transactions that are still prepared and that no client saw committed. */
 export async function whyNoRewind(
   server: MysqlServer,
-  { options, folders, service, binaryLog, killed }: RewindFiles & ServerPlace & {
+  { options, folders, service, binaryLog, killed }: RewindFiles & ServerLocation & {
     readonly binaryLog: string;
     readonly killed: boolean;
   },
@@ -218,7 +226,9 @@ export async function whyNoRewind(
 }
 
 export function rewoundMethods({ raft }: Config): RpcMethods {
-  return serve({ "node.takenBack": async () => ({ taken: await listRewound(raft.metaFolder) }) });
+  return serve({
+    "node.takenBack": async () => ({ taken: await listRewound(raft.stateDirectory) }),
+  });
 }
 
 /** The local time for messages, such as "2026-11-23 15:58:33". */

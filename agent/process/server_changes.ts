@@ -12,7 +12,7 @@ import type { ChangeReport } from "../adoption/wire_release.ts";
 import type { Config } from "../config/config_shape.ts";
 import { ownFileText, readOwnLines } from "../checks/setting_fixes.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
-import { chooseRunning, readServerPlace } from "./server.ts";
+import { chooseRunning, readServerLocation } from "./server.ts";
 import { connectAsAgent } from "./server_facts.ts";
 
 const statementMs = 20_000;
@@ -128,7 +128,7 @@ export async function readFiles(
   config: Config,
   { major, minor }: Version,
 ): Promise<Pick<StartupFacts, "written" | "file" | "ownFile">> {
-  const { defaultsFile: file } = await readServerPlace(config);
+  const { defaultsFile: file } = await readServerLocation(config);
   const readsAll = chooseRunning(config.mysql)?.defaultsFile === null;
   const start = { words: readsAll ? [] : [`--defaults-file=${file}`], series: `${major}.${minor}` };
   const { options, folders } = readOptionFiles(start, optionFiles(readText));

@@ -2,7 +2,7 @@
 import type { Config } from "../config/config_shape.ts";
 import { isLoopback } from "../config/endpoint.ts";
 import type { LoginFacts } from "../checks/host_facts.ts";
-import type { OptionPlace } from "../checks/host_facts.ts";
+import type { OptionFiles } from "../checks/host_facts.ts";
 import { readOwnLines } from "../checks/setting_fixes.ts";
 import { isSame } from "../checks/setting_fixes.ts";
 import { loadSource } from "../credentials/secrets.ts";
@@ -14,7 +14,7 @@ import { messageOf } from "../../lib/message_of.ts";
 import { readWritten } from "../../mysql/server/server_location.ts";
 import { type Survey, survey } from "../../mysql/facts/survey.ts";
 import { placeOf, transportOf } from "./database.ts";
-import { chooseRunning, type ServerPlace } from "./server.ts";
+import { chooseRunning, type ServerLocation } from "./server.ts";
 
 /** A server whose DNS lookups time out takes ten seconds to send its greeting. */
 const loginMs = 15_000;
@@ -40,7 +40,10 @@ export async function connectAsAgent(
 }
 
 /** A refused login is not retried, because that could lock the account. */
-export async function readServerSettings(config: Config, place: ServerPlace): Promise<LoginFacts> {
+export async function readServerSettings(
+  config: Config,
+  place: ServerLocation,
+): Promise<LoginFacts> {
   const begunAt = performance.now();
   let greetingMs = 0;
   try {
@@ -57,7 +60,7 @@ export async function readServerSettings(config: Config, place: ServerPlace): Pr
         ...seen,
         // Behind a forward the server may listen on loopback, and hosts may share an address.
         address: isLoopback(host) || mysql.advertise !== null ? null : host,
-        startsClosed: closed !== undefined && isSame(closed, "ON"),
+        startsReadOnly: closed !== undefined && isSame(closed, "ON"),
         knownByName: mysql.socket === null && seen.account.endsWith("@localhost"),
         followerSets: new Set(mysql.followerSysvars.settings.map(({ name }) => name)),
       },
@@ -69,7 +72,7 @@ export async function readServerSettings(config: Config, place: ServerPlace): Pr
     const known = error instanceof DatabaseError ? explainRefusal(error) : null;
     return {
       kind: "refused",
-      ...known ?? { because: messageOf(error), cure: "correct [mysql] in the configuration" },
+      ...known ?? { because: messageOf(error), remedy: "correct [mysql] in the configuration" },
     };
   }
 }
@@ -86,7 +89,7 @@ const unreachableKinds: ReadonlySet<string> = new Set([
  */
 const ownName = "zz-xenon.cnf";
 
-function optionPlace(config: Config, place: ServerPlace, { persisted }: Survey): OptionPlace {
+function optionPlace(config: Config, place: ServerLocation, { persisted }: Survey): OptionFiles {
   const running = chooseRunning(config.mysql);
   // A server started without --defaults-file reads several option files.
   const readsAll = running !== null && running.defaultsFile === null;

@@ -32,7 +32,7 @@ export interface ExchangesOptions extends LeaderChecksOptions {
   readonly counters: Counters;
   readonly state: () => State;
   readonly post: (event: Event) => void;
-  readonly health: Pick<Health, "tooEarly">;
+  readonly health: Pick<Health, "upgradeBlocker">;
 }
 
 /** Added to the switchover timeout for an operator's command. */
@@ -79,7 +79,7 @@ export class Exchanges {
   async ask(envelope: Envelope): Promise<Message> {
     const { clock, config, post } = this.#options;
     const limitMs = envelope.message.kind === "takeover"
-      ? config.handoverMs + operatorExtraMs
+      ? config.transferMs + operatorExtraMs
       : config.electionMs;
     try {
       return await this.replies.wait(limitMs, (request) => {
@@ -93,7 +93,7 @@ export class Exchanges {
   /** Posts an operator's command and waits for the result. */
   operator(event: (request: number, at: number) => Event): Promise<OperatorAnswer> {
     const { clock, config, post } = this.#options;
-    const limitMs = 2 * config.handoverMs + operatorExtraMs;
+    const limitMs = 2 * config.transferMs + operatorExtraMs;
     return this.answers.wait(limitMs, (request) => post(event(request, clock.now())));
   }
 
@@ -105,7 +105,7 @@ export class Exchanges {
     const { counters, state } = this.#options;
     counters.heard(envelope.message.kind, state().role);
     if (envelope.message.kind === "takeover") {
-      const refused = await this.checks.beforeHandover(envelope.from);
+      const refused = await this.checks.beforeSwitchover(envelope.from);
       if (refused !== null) {
         return encodeEnvelope(this.#envelope(envelope.from, verdict(state(), refused)));
       }
@@ -135,7 +135,7 @@ export class Exchanges {
   async #campaign(): Promise<Report> {
     const now = this.#options.state();
     const because = now.role === "follower" && now.leader !== null
-      ? this.#options.health.tooEarly
+      ? this.#options.health.upgradeBlocker
       : null;
     if (because !== null) throw new RpcError("refused", because);
     const campaign = () =>
@@ -168,7 +168,7 @@ export class Exchanges {
     if (now.role !== "leader") return;
     const found = transferCandidate(config, now, clock.now());
     if (!("id" in found)) return;
-    refuseFor(await this.checks.beforeHandover(found.id));
+    refuseFor(await this.checks.beforeSwitchover(found.id));
     const answer = await callPeer(peers, found.id, {
       method: "raft.mayLead",
       params: {},

@@ -99,7 +99,7 @@ export class RaftSender {
   #timeoutMs(message: Message): Millis {
     const { config, requestMs } = this.#options;
     if (message.kind === "heartbeat" || message.kind === "preVote") return requestMs();
-    return message.kind === "takeover" ? config.handoverMs + requestMs() : config.electionMs;
+    return message.kind === "takeover" ? config.transferMs + requestMs() : config.electionMs;
   }
 }
 

@@ -16,7 +16,7 @@ class Fixture {
   readonly posted: Event[] = [];
   answer: PeerAnswer = { failed: { kind: "timeout", because: "it is silent" } };
   readonly #sender = new RaftSender({
-    config: { id: "a:8801", electionMs: 1_000, handoverMs: 5_000 },
+    config: { id: "a:8801", electionMs: 1_000, transferMs: 5_000 },
     clock: { now: () => 1 },
     store: { current: { durable: { membership: null, member: "m" } } },
     peers: { call: () => Promise.resolve(this.answer) },

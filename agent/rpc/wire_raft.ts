@@ -37,7 +37,7 @@ const incarnationSchema = v.nullable(v.object({ boot: id, process: id }));
 const forgetsSchema = v.object({ process: v.nullable(stored), host: v.nullable(stored) });
 
 const pauseNumbers = { number: count, reason: v.pipe(v.string(), v.maxLength(idMax)) };
-const pauseWord = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
+const pauseNotice = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
 
 /** The state that survives a restart. */
 export const durableSchema = v.object({
@@ -93,7 +93,7 @@ const messageSchema = v.variant("kind", [
     first: v.exactOptional(v.array(id)),
     forHeld: v.exactOptional(v.object({ spare: v.boolean(), purged: text })),
     handover: handoverSchema,
-    pause: pauseWord,
+    pause: pauseNotice,
   }),
   v.object({
     kind: v.literal("heartbeatReply"),
@@ -121,7 +121,7 @@ const messageSchema = v.variant("kind", [
     source: sourceSchema,
     priority,
     zone,
-    pause: pauseWord,
+    pause: pauseNotice,
   }),
   v.object({
     kind: v.literal("preVote"),
@@ -133,7 +133,7 @@ const messageSchema = v.variant("kind", [
     unapplied,
     priority,
     zone,
-    pause: pauseWord,
+    pause: pauseNotice,
   }),
   v.object({
     kind: v.literal("preVoteReply"),
@@ -144,7 +144,7 @@ const messageSchema = v.variant("kind", [
     membership: v.optional(v.nullable(membershipSchema), null),
     committed: v.exactOptional(text),
     restarted: v.exactOptional(v.boolean()),
-    pause: pauseWord,
+    pause: pauseNotice,
   }),
   v.object({
     kind: v.literal("vote"),

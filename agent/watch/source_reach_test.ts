@@ -4,7 +4,7 @@ import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import { SourceReach } from "./source_reach.ts";
 
-const lookEveryMs = 200;
+const pollEveryMs = 200;
 
 /** A replica whose primary has written up to position 900, on a network that can be partitioned. */
 class Stage {
@@ -30,7 +30,7 @@ class Stage {
     const begun = this.clock.now();
     let lostAfterMs = -1;
     while (this.clock.now() - begun < ms) {
-      await this.clock.advance(lookEveryMs);
+      await this.clock.advance(pollEveryMs);
       if (this.heard) this.#heardAt = this.clock.now();
       if (this.#lost() && lostAfterMs < 0) lostAfterMs = this.clock.now() - begun;
       await settle();
@@ -72,7 +72,7 @@ Deno.test("a slow receiver that makes progress triggers no probe", async () => {
   stage.logEnd = "binlog.000001:1000000";
   for (let round = 0; round < 20; round++) {
     stage.position += 100;
-    assert.equal(await stage.look(lookEveryMs), -1);
+    assert.equal(await stage.look(pollEveryMs), -1);
   }
   assert.deepEqual(stage.asked, []);
 });

@@ -184,7 +184,7 @@ export class Watch {
       if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
       return;
     }
-    const life = server.glance(identity);
+    const life = server.checkProcess(identity);
     if (life === "dead") return this.#died();
     if (life !== "stopped") {
       this.#stoppedSince = null;
@@ -316,7 +316,7 @@ export class Watch {
     const generation = this.#generation;
     const begun = clock.now();
     const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestPollMs));
-    const look = await database.look(patienceMs);
+    const look = await database.poll(patienceMs);
     if (this.#stopped || generation !== this.#generation || apart() !== null) return;
     if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
     const log = this.#log;
@@ -374,7 +374,7 @@ export class Watch {
   #pollFailed(look: FailedPoll, patienceMs: number): void {
     if (this.#identity === null) return;
     // A killed process may close its sockets before the next process check.
-    if (this.#options.server.glance(this.#identity) === "dead") return this.#died();
+    if (this.#options.server.checkProcess(this.#identity) === "dead") return this.#died();
     if (look.reason === "refused") this.run.refuses();
     const silentMs = this.#options.clock.now() - this.#factsAt;
     const failure = classifyPollFailure(look, {

@@ -33,7 +33,7 @@ class Stage {
     stillMs: () => this.stillMs,
     clock: this.clock,
     database: {
-      look: async () => {
+      poll: async () => {
         const refused = { kind: "failed", reason: "refused", because: "not running" } as const;
         const look = this.runs ? this.look : refused;
         if (this.lookMs > 0) {
@@ -44,7 +44,7 @@ class Stage {
     } as Partial<Database> as Database,
     server: {
       identify: () => Promise.resolve(this.runs ? identity : null),
-      glance: () => {
+      checkProcess: () => {
         this.glances++;
         return !this.runs ? "dead" : this.frozen ? "stopped" : "running";
       },

@@ -68,9 +68,9 @@ const shownMax = 300;
 export function createClone(options: CloneOptions): CopyMethod {
   let isolation: Isolation | null = null;
   const early = new EarlyCopy(async (asked, control) => {
-    const { workFolder, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
+    const { workDirectory, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
       asked.request;
-    isolation = await options.isolate({ workFolder, owner, sharesKeys, externalTablespaces });
+    isolation = await options.isolate({ workDirectory, owner, sharesKeys, externalTablespaces });
     return await copy(options, { ...asked, isolation }, control);
   });
   return {
@@ -83,9 +83,9 @@ export function createClone(options: CloneOptions): CopyMethod {
       await isolation?.storeKeys();
       return copied;
     },
-    abandon: async ({ workFolder }) => {
+    abandon: async ({ workDirectory }) => {
       await early.end();
-      await endScratch(workFolder, options.mysqld);
+      await endScratch(workDirectory, options.mysqld);
     },
   };
 }
@@ -93,7 +93,7 @@ export function createClone(options: CloneOptions): CopyMethod {
 /** The first start on a host initializes a data directory, which takes several seconds. */
 async function startScratch(
   options: CloneOptions,
-  { donor, workFolder, owner }: CopyRequest,
+  { donor, workDirectory, owner }: CopyRequest,
   { signal, isolation, from }: {
     readonly signal: AbortSignal;
     readonly isolation: Isolation;
@@ -106,7 +106,7 @@ async function startScratch(
   return await ScratchServer.start({
     mysqld,
     folders,
-    folder: workFolder,
+    folder: workDirectory,
     owner,
     offer,
     template: new ScratchTemplate({ parent, folders, version, owner, offer }),

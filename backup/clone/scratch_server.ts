@@ -4,7 +4,7 @@
  */
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { look, MysqlServer } from "../../mysql/server/server.ts";
+import { checkProcess, MysqlServer } from "../../mysql/server/server.ts";
 import type { CloneOffer } from "./offer.ts";
 import { killOrphans } from "../orphan_processes.ts";
 import type { Directories, Owner } from "../ports.ts";
@@ -116,7 +116,7 @@ export class ScratchServer implements AsyncDisposable {
         await connection.query("SELECT 1", { deadlineMs: answerMs });
         return;
       } catch (error) {
-        if (look(process) === "dead" || performance.now() >= endsAt) {
+        if (checkProcess(process) === "dead" || performance.now() >= endsAt) {
           const why = this.#server.whyItDied();
           throw new Error(`Cannot start the temporary MySQL server; ${why}`, { cause: error });
         }

@@ -8,7 +8,7 @@ import type { Directories } from "../ports.ts";
 const shownMax = 3;
 
 /** Why a location's entries cannot be renamed into a subdirectory, or null. */
-export async function whyNotAside(
+export async function mountPointProblem(
   folders: Directories,
   place: DataLocation,
 ): Promise<string | null> {

@@ -8,7 +8,7 @@ import {
   rebuildRequest,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
-import { whyNotAside } from "./file_systems.ts";
+import { mountPointProblem } from "./file_systems.ts";
 import { rebuild } from "../rebuild/rebuild.ts";
 
 const files = {
@@ -69,5 +69,5 @@ Deno.test("an entry that the running server removes is not mistaken for a mount 
   const disk = memoryDirectories(files);
   const list = () => Promise.resolve(["ibdata1", "relay.~rec~", "shop"]);
   const data = { role: "data", folder: "/db/data", names: null } as const;
-  assert.equal(await whyNotAside({ ...disk, list }, data), null);
+  assert.equal(await mountPointProblem({ ...disk, list }, data), null);
 });

@@ -33,7 +33,7 @@ export interface BackupOptions {
   readonly methods: readonly CopyMethod[];
   /** Verifies that a server starts on the copy; see backup/start_once.ts. */
   readonly startOnce: (
-    copy: Pick<StartOnce, "dataFolder" | "workFolder" | "signal"> & {
+    copy: Pick<StartOnce, "dataFolder" | "workDirectory" | "signal"> & {
       readonly owner: Owner;
       /** Of the donor; null if its agent does not report them. */
       readonly settings: FixedSettings | null;

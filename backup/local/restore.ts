@@ -30,7 +30,7 @@ import {
   manifestName,
   whyNotRestorable,
 } from "./manifest.ts";
-import { placeSchema } from "../rebuild/checkpoint.ts";
+import { locationSchema } from "../rebuild/checkpoint.ts";
 import { dataOf, putInPlace, removeWork, stageCopy, targetOf, workOf } from "../files/moves.ts";
 import { persistedSettings, whyWritable } from "../rebuild/persisted.ts";
 import {
@@ -67,7 +67,7 @@ const checkpointSchema = v.object({
   backup: v.string(),
   gtids: v.string(),
   method: v.optional(v.picklist(copyMethodNames), "clone"),
-  places: v.pipe(v.array(placeSchema), v.readonly()),
+  places: v.pipe(v.array(locationSchema), v.readonly()),
   owner: v.object({ uid: v.number(), gid: v.number() }),
   work: v.string(),
 });

@@ -74,7 +74,7 @@ export async function takeBackup(options: BackupOptions, task: BackupTask): Prom
 async function make(options: BackupOptions, backup: Backup, task: BackupTask): Promise<string> {
   try {
     await task.remember({ step: "S2", memo: { part: backup.part } });
-    await options.folders.make(backup.copy.workFolder, backup.copy.owner);
+    await options.folders.make(backup.copy.workDirectory, backup.copy.owner);
     task.say(`Writing the backup to ${backup.part} until it is verified`);
     const gtids = await copyAndPrepare(backup, task);
     const manifest = await verify(options, { backup, task, gtids });
@@ -97,7 +97,7 @@ async function discardInterrupted(
   if (part !== null) {
     const copy = {
       target: `${part}/${dataName}`,
-      workFolder: `${part}/work`,
+      workDirectory: `${part}/work`,
       limits,
       // `abandon` finds processes by directory and ignores the donor.
       donor: { id: "", mysql: { host: "", port: 0 }, version: "", dataBytes: null },
@@ -132,7 +132,7 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const serverVersion = await options.serverVersion();
   const donor: CopyDonor = { id, mysql, version, dataBytes };
   const startedAt = options.now();
-  const copy: CopyRequest = { donor, target: "", workFolder: "", owner, limits };
+  const copy: CopyRequest = { donor, target: "", workDirectory: "", owner, limits };
   const draft = named(
     { request, copy, startedAt, serverVersion, settings, wanted: executed },
     startedAt,
@@ -233,7 +233,7 @@ function named<Nameless extends Pick<Backup, "request" | "copy">>(
 ): Nameless & Pick<Backup, "name" | "part" | "copy"> {
   const name = backupName(at);
   const part = `${backup.request.to}/${partName(name)}`;
-  const copy = { ...backup.copy, target: `${part}/${dataName}`, workFolder: `${part}/work` };
+  const copy = { ...backup.copy, target: `${part}/${dataName}`, workDirectory: `${part}/work` };
   return { ...backup, name, part, copy };
 }
 
@@ -257,11 +257,11 @@ async function verify(
     readonly gtids: string | null;
   },
 ): Promise<Manifest> {
-  const { target, workFolder, donor, owner } = backup.copy;
+  const { target, workDirectory, donor, owner } = backup.copy;
   const { signal } = task;
   await folders.give(target, owner);
   const { settings, method: { name: method } } = backup;
-  const started = await startOnce({ dataFolder: target, workFolder, owner, settings, signal });
+  const started = await startOnce({ dataFolder: target, workDirectory, owner, settings, signal });
   // The donor's tables may have changed since the preflight, and older agents do not report them.
   const problems = inventoryProblems(started.inventory, { method, purpose: "backup" });
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
@@ -295,7 +295,7 @@ async function finish(
   { request, name, part, copy }: Backup,
   manifest: Manifest,
 ): Promise<void> {
-  await folders.removeTree(copy.workFolder);
+  await folders.removeTree(copy.workDirectory);
   await folders.write(`${part}/${manifestName}`, encodeManifest(manifest), copy.owner);
   await syncDirectory(part, { deep: true });
   await Deno.rename(part, `${request.to}/${name}`);

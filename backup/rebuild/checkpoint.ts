@@ -24,7 +24,7 @@ export type Phase = typeof phases[number];
 const ownerSchema = v.object({ uid: v.number(), gid: v.number() });
 
 /** The stored form of a `DataLocation`. */
-export const placeSchema = v.object({
+export const locationSchema = v.object({
   role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
   folder: v.string(),
   names: v.nullable(v.pipe(v.array(v.string()), v.readonly())),
@@ -46,7 +46,7 @@ const checkpointSchema = v.object({
    * cannot arrive by replication.
    */
   wanted: v.string(),
-  places: v.pipe(v.array(placeSchema), v.readonly()),
+  places: v.pipe(v.array(locationSchema), v.readonly()),
   /** Where this host's server keeps its binary log. */
   binaryLog: v.optional(
     v.nullable(v.object({ folder: v.string(), base: v.string(), index: v.string() })),

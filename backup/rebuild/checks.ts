@@ -167,7 +167,7 @@ export function copyRequestOf(checkpoint: RebuildCheckpoint, limits: CopyLimits)
   return {
     donor,
     target: targetOf(checkpoint),
-    workFolder: workOf(checkpoint),
+    workDirectory: workOf(checkpoint),
     owner,
     limits,
     ...rebuild,

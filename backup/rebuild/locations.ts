@@ -1,6 +1,6 @@
 /** Finds the directories that a rebuild replaces on this host. Read-only. */
 import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
-import { whyNotAside } from "../files/file_systems.ts";
+import { mountPointProblem } from "../files/file_systems.ts";
 import { findHostFiles, keeping } from "../files/host_files.ts";
 import {
   belongs,
@@ -62,7 +62,7 @@ export async function findLocations(
       role === "data"
         ? contentProblem(folder, names.filter((one) => !expected.includes(one)))
         : null,
-      await whyNotAside(folders, place),
+      await mountPointProblem(folders, place),
     );
     if (names.some((name) => belongs(place, name))) oldData.push(folder);
     holdsData ||= names.some((name) => mayHoldData(place, name));

@@ -202,7 +202,7 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
 /** Returns the running server. After a failure it is stopped, and its data stays for the next run. */
 async function replayInto(run: Run, plan: Plan): Promise<TemporaryServer> {
   const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
-  const isolation = await host.isolate({ workFolder: work, owner, sharesKeys: false });
+  const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
   const options = [...isolation.options, ...fixedOptions(plan.backup.settings, host.variables)];
   const { mysqld } = host;
   const server = await TemporaryServer.start({

@@ -5,7 +5,7 @@
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { startDetached } from "../../lib/process.ts";
-import { look, versionOf } from "../../mysql/server/server.ts";
+import { checkProcess, versionOf } from "../../mysql/server/server.ts";
 import {
   argumentsOf,
   livingProcess,
@@ -130,7 +130,7 @@ export class TemporaryServer {
 
   /** Crash recovery may take any time, so only the server's exit or the signal ends the wait. */
   async #untilItAnswers(signal: AbortSignal): Promise<void> {
-    while (this.#process !== null && look(this.#process) !== "dead") {
+    while (this.#process !== null && checkProcess(this.#process) !== "dead") {
       signal.throwIfAborted();
       try {
         await using _connection = await this.connect();
@@ -192,7 +192,7 @@ export async function stopServerIn(directory: string): Promise<void> {
   const process = livingProcess(readPidFile(`${directory}/mysqld.pid`));
   if (process !== null && argumentsOf(process.pid).includes(dataOption(directory))) {
     Deno.kill(process.pid, "SIGTERM");
-    while (look(process) !== "dead") await pause(pollMs);
+    while (checkProcess(process) !== "dead") await pause(pollMs);
   }
   // A server that was still starting has no pid file.
   await killServerIn(directory);

@@ -22,7 +22,7 @@ export interface XtrabackupRequest {
   readonly optionFile: string;
   readonly server: ServerLocation;
   /** Where the tool keeps its small temporary files. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
   readonly parallel: number;
   /** Chunks of 10 MB a second. */
   readonly throttle: number;
@@ -82,7 +82,7 @@ export function backupCommand(request: XtrabackupRequest): readonly string[] {
     `--throttle=${request.throttle}`,
     `--parallel=${request.parallel}`,
     "--stream=xbstream",
-    `--target-dir=${request.workFolder}`,
+    `--target-dir=${request.workDirectory}`,
   ];
 }
 

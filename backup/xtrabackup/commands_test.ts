@@ -18,7 +18,7 @@ Deno.test("backupCommand() names the option file first and no password at all", 
     toolFolder: "/opt/bin",
     optionFile: "/run/x/options.cnf",
     server: { user: "root", host: "localhost", port: 3306, socket: null },
-    workFolder: "/run/x",
+    workDirectory: "/run/x",
     parallel: 4,
     throttle: 100,
   });

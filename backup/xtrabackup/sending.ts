@@ -98,14 +98,14 @@ export class Sending {
     const { defaultsFile, parentFolder } = this.#settings;
     const wrong = sshTargetProblem(destination);
     if (wrong !== null) return { because: wrong, bytes: 0 };
-    const workFolder = Deno.makeTempDirSync({ dir: parentFolder, prefix: sendPrefix });
+    const workDirectory = Deno.makeTempDirSync({ dir: parentFolder, prefix: sendPrefix });
     try {
       await using applier = await this.#applierAtRisk();
-      const options = `${workFolder}/options.cnf`;
+      const options = `${workDirectory}/options.cnf`;
       const text = optionFile(defaultsFile, password(), transport);
       Deno.writeTextFileSync(options, text, { mode: 0o600, createNew: true });
       const request = {
-        ...{ toolFolder, optionFile: options, server, workFolder, parallel, throttle },
+        ...{ toolFolder, optionFile: options, server, workDirectory, parallel, throttle },
         hasVersionCheck: await hasVersionCheck(toolFolder),
         stopsApplier: applier !== null,
       };
@@ -119,14 +119,14 @@ export class Sending {
         sink: sshCommand(destination, identity, receive),
         place: destination,
         identity,
-        workFolder,
+        workDirectory,
       }, { deadlineMs: sendMs, silenceMs, ...control });
     } catch (error) {
       return { because: messageOf(error), bytes: 0 };
     } finally {
       // Remove the password first. Anything left is removed at the next agent start.
-      await removeSoon(`${workFolder}/options.cnf`);
-      await removeSoon(workFolder);
+      await removeSoon(`${workDirectory}/options.cnf`);
+      await removeSoon(workDirectory);
     }
   }
 

@@ -15,7 +15,7 @@ export interface StreamRequest {
   readonly place: SshTarget;
   readonly identity: SshIdentity;
   /** An existing private directory. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
 }
 
 export interface SendLimits {
@@ -81,11 +81,11 @@ class Pipeline {
   }
 
   async run(): Promise<string | null> {
-    const { workFolder, source, sink, place, identity } = this.#request;
-    const pipe = `${workFolder}/pipe`;
+    const { workDirectory, source, sink, place, identity } = this.#request;
+    const pipe = `${workDirectory}/pipe`;
     const made = await run(["mkfifo", "-m", "600", "--", pipe], { deadlineMs: fifoMs });
     if (made.ended.how !== "exit" || made.ended.code !== 0) {
-      return `cannot create a FIFO in "${workFolder}": ${made.stderrTail.trim()}`;
+      return `cannot create a FIFO in "${workDirectory}": ${made.stderrTail.trim()}`;
     }
     const cancel = () => this.#end("it was canceled");
     this.#limits.signal.addEventListener("abort", cancel, { once: true });

@@ -6,7 +6,7 @@ const identity = { key: null, knownHosts: null, compress: false };
 const receiver = ["sh", "-c", "cat >/dev/null"];
 
 async function send(source: string, sink = receiver) {
-  const workFolder = await Deno.makeTempDir({ prefix: "xenon-stream-" });
+  const workDirectory = await Deno.makeTempDir({ prefix: "xenon-stream-" });
   const limits: SendLimits = {
     deadlineMs: 60_000,
     silenceMs: 60_000,
@@ -14,10 +14,10 @@ async function send(source: string, sink = receiver) {
     onBytes: () => {},
   };
   try {
-    const wish = { source: ["sh", "-c", source], sink, place, identity, workFolder };
+    const wish = { source: ["sh", "-c", source], sink, place, identity, workDirectory };
     return await sendCopy(wish, limits);
   } finally {
-    await Deno.remove(workFolder, { recursive: true });
+    await Deno.remove(workDirectory, { recursive: true });
   }
 }
 

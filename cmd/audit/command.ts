@@ -5,10 +5,10 @@ import {
   commonOf,
   examples,
   type Found,
+  integerBetween,
   outputOption,
   parseTime,
   type Tree,
-  wholeNumber,
 } from "../arguments.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import type { When } from "../when.ts";
@@ -32,7 +32,7 @@ export function addAudit(tree: Tree, found: Found<AuditCommand>): void {
     .option(
       "--limit <count>",
       "Show the newest so many entries",
-      wholeNumber(1, auditEntriesMax),
+      integerBetween(1, auditEntriesMax),
       100,
     )
     .addOption(outputOption())

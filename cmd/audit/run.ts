@@ -6,7 +6,7 @@ import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import type { AuditCommand } from "./command.ts";
 
@@ -15,7 +15,7 @@ const readMs = 5_000;
 
 export async function runAudit(
   { kind, limit, since, form, common }: AuditCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(common, around);

@@ -8,7 +8,7 @@ import {
   settingsOf,
 } from "../../backup/repository/settings.ts";
 import { CommandError, exitCodes } from "../exit.ts";
-import { lookForConfig, wrongConfig } from "../lookup.ts";
+import { invalidConfigError, lookForConfig } from "../lookup.ts";
 import type { CommonOptions } from "../options.ts";
 import type { World } from "../ports.ts";
 import type { RepositoryFlags } from "./repository_options.ts";
@@ -20,7 +20,7 @@ export async function optionalConfig(world: World, common: CommonOptions): Promi
   const read = parseConfig(found.text);
   if (read.kind !== "wrong") return read.config;
   const details = read.problems.map((problem) => describeConfigMessage(found.path, problem));
-  throw wrongConfig(found.path, details.length, details);
+  throw invalidConfigError(found.path, details.length, details);
 }
 
 const unset = {

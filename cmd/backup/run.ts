@@ -13,13 +13,13 @@ import { formatBytes } from "../jobs/lines.ts";
 import { followJob } from "../jobs/run.ts";
 import type { CommonOptions } from "../options.ts";
 import { printFacts } from "../output/facts.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import type { BackupCommand, FindRequest } from "./command.ts";
 import { optionalConfig, settingsFor } from "./open_repository.ts";
 import { findFacts, listFacts } from "./show.ts";
 
-export async function runBackup(command: BackupCommand, around: Surroundings): Promise<Outcome> {
+export async function runBackup(command: BackupCommand, around: CommandContext): Promise<Outcome> {
   if (!("flags" in command)) return await startJob(command, around);
   const { world } = around;
   const config = await optionalConfig(world, command.common);
@@ -61,7 +61,7 @@ function searchOf({ table, text, since, until, limit }: FindRequest, now: number
 
 async function statusOfAgent(
   common: CommonOptions,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<RepositoryStatus | null> {
   const cluster = await openCluster(common, around).catch(() => null);
   if (cluster === null) return null;
@@ -74,7 +74,7 @@ async function statusOfAgent(
   return answer.kind === "answered" ? answer.result.repository : null;
 }
 
-async function startJob({ kind, common }: BackupCommand, around: Surroundings): Promise<Outcome> {
+async function startJob({ kind, common }: BackupCommand, around: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const answer = await callAgent(cluster, cluster.local, {
     method: "backup.start",
@@ -95,7 +95,7 @@ async function startJob({ kind, common }: BackupCommand, around: Surroundings): 
   });
 }
 
-async function verify(repository: Repository, { programs }: Surroundings): Promise<Outcome> {
+async function verify(repository: Repository, { programs }: CommandContext): Promise<Outcome> {
   using screen = await programs.openScreen();
   const catalog = await readCatalog(repository);
   const total = [...catalog.backups, ...catalog.segments].reduce(

@@ -5,7 +5,7 @@ import { unreachableAgent } from "./gather.ts";
 import type { Cluster } from "../ports.ts";
 import type { MethodName, Report, ReportingMethod, Result } from "../../agent/rpc/methods.ts";
 
-export interface Wish<M extends MethodName> extends AgentCall<M> {
+export interface LocalRequest<M extends MethodName> extends AgentCall<M> {
   /** Completes "Cannot ...", for example "change the account". */
   readonly what: string;
   /** What to do if the agent refuses. */
@@ -13,9 +13,9 @@ export interface Wish<M extends MethodName> extends AgentCall<M> {
 }
 
 /** Throws if the agent is unreachable or refuses. */
-export async function askAgent<M extends MethodName>(
+export async function requestLocal<M extends MethodName>(
   cluster: Cluster,
-  { what, next, ...call }: Wish<M>,
+  { what, next, ...call }: LocalRequest<M>,
 ): Promise<Result<M>> {
   const answer = await callAgent(cluster, cluster.local, call);
   if (answer.kind === "answered") return answer.result;
@@ -27,9 +27,9 @@ export async function askAgent<M extends MethodName>(
 /** Requests a change and prints what the agent did. */
 export async function requestChange<M extends ReportingMethod>(
   cluster: Cluster,
-  wish: Wish<M>,
+  wish: LocalRequest<M>,
 ): Promise<Outcome> {
-  return printReport(await askAgent(cluster, wish));
+  return printReport(await requestLocal(cluster, wish));
 }
 
 /** A report has one line for each node, and a few more. */

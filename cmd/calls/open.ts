@@ -2,7 +2,7 @@
 import { roundDeadlineMs } from "../../agent/cluster/gather.ts";
 import { findConfig } from "../lookup.ts";
 import type { CommonOptions } from "../options.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { remoteAccess } from "./remote.ts";
 
 export { roundDeadlineMs };
@@ -16,7 +16,7 @@ const usualWorkMs = 600_000;
 const usualWaitMs = 60_000;
 
 /** A token in the environment takes precedence over a config file, unless --config names one. */
-export async function openCluster(common: CommonOptions, around: Surroundings): Promise<Cluster> {
+export async function openCluster(common: CommonOptions, around: CommandContext): Promise<Cluster> {
   const remote = common.config === undefined ? remoteAccess(around.world) : null;
   return await (remote === null
     ? openLocalCluster(common, around)
@@ -26,7 +26,7 @@ export async function openCluster(common: CommonOptions, around: Surroundings): 
 /** Ignores a token, for commands that also change this host's files. */
 export async function openLocalCluster(
   common: CommonOptions,
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<Cluster> {
   return await programs.openCluster(await findConfig(world, common.config));
 }

@@ -1,5 +1,5 @@
 /** `xenon cluster add --dry-run`: the existing replication, and every change that the command would make. */
-import { askAgent, printReport } from "../calls/ask.ts";
+import { printReport, requestLocal } from "../calls/ask.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
@@ -10,7 +10,7 @@ export async function showAddPlan(
   cluster: Cluster,
   { params, deadlineMs }: Omit<AgentCall<"cluster.planAdd">, "method">,
 ): Promise<Outcome> {
-  const answer = await askAgent(cluster, {
+  const answer = await requestLocal(cluster, {
     method: "cluster.planAdd",
     params,
     deadlineMs,

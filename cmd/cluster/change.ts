@@ -8,7 +8,7 @@ import {
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { changeDeadlineMs, roundDeadlineMs, waitMs } from "../calls/open.ts";
 import type { CommonOptions } from "../options.ts";
-import type { Cluster, Surroundings, World } from "../ports.ts";
+import type { Cluster, CommandContext, World } from "../ports.ts";
 import { printReport } from "../calls/ask.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { showAddPlan } from "./add_plan.ts";
@@ -88,7 +88,7 @@ const changes: Readonly<Record<ChangeVerb, Change>> = {
 export async function runChange(
   cluster: Cluster,
   command: ChangeCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const { world } = around;
   const { kind, nodes, wait, dryRun = false, common } = command;

@@ -16,7 +16,7 @@ import { changeDeadlineMs, workDeadlineMs } from "../calls/open.ts";
 import { callTyped, reportLines } from "../calls/typed_call.ts";
 import { CommandError, failure, type Outcome, success } from "../exit.ts";
 import type { CommonOptions } from "../options.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { formatAddress } from "../../lib/format_address.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/rpc/methods.ts";
 
@@ -37,7 +37,7 @@ const drift = "GTIDs cover only transactions from now on. Earlier drift between 
 export function enableGtid(
   cluster: Cluster,
   request: EnableGtidRequest,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome | null> {
   return new GtidProcedure(cluster, request, around).run();
 }
@@ -45,10 +45,10 @@ export function enableGtid(
 class GtidProcedure {
   readonly #cluster: Cluster;
   readonly #request: EnableGtidRequest;
-  readonly #around: Surroundings;
+  readonly #around: CommandContext;
   readonly #reports: (ChangeReport & { readonly id: string })[] = [];
 
-  constructor(cluster: Cluster, request: EnableGtidRequest, around: Surroundings) {
+  constructor(cluster: Cluster, request: EnableGtidRequest, around: CommandContext) {
     this.#cluster = cluster;
     this.#request = request;
     this.#around = around;

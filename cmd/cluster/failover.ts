@@ -13,7 +13,7 @@ import { changeDeadlineMs, roundDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, Programs, Surroundings, World } from "../ports.ts";
+import type { Cluster, CommandContext, Programs, World } from "../ports.ts";
 import { nextLeader } from "../../agent/cluster/next_leader.ts";
 import { type Line, listed, oneLine, type Section } from "../../agent/cluster/text.ts";
 import { renderSections } from "../why/sections.ts";
@@ -42,7 +42,7 @@ const nameLength = 8;
 export async function failOver(
   cluster: Cluster,
   request: FailoverRequest & { readonly common: CommonOptions },
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<Outcome> {
   const { to, dryRun, allowDataLoss, common, form } = request;
   await refuseIfLeaderExists(cluster, to);

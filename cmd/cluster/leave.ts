@@ -3,7 +3,7 @@
  * mistake. Only the agent's state is reset; the MySQL data is unchanged.
  */
 import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, FoundConfig, IdleState, Programs } from "../ports.ts";
+import type { Cluster, FoundConfig, Programs, StoppedAgentState } from "../ports.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
 export interface LeaveRequest {
@@ -40,7 +40,7 @@ export async function leaveCluster(
 /** A cluster that still lists this node must remove it, because only that adjusts the quorum. */
 async function refuseIfStillMember(
   cluster: Cluster,
-  state: IdleState,
+  state: StoppedAgentState,
   { force, deadlineMs }: LeaveRequest,
 ): Promise<void> {
   const self = cluster.local;

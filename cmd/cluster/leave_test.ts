@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { leaveCluster, type LeaveRequest } from "./leave.ts";
-import type { Answer, Cluster, IdleState, Programs } from "../ports.ts";
+import type { Answer, Cluster, Programs, StoppedAgentState } from "../ports.ts";
 
 const self = "10.0.0.1:8801";
 const other = "10.0.0.2:8801";
@@ -22,7 +22,7 @@ async function leave(
   wish: Partial<LeaveRequest>,
 ) {
   const done: string[] = [];
-  const state: IdleState = {
+  const state: StoppedAgentState = {
     cluster: "c",
     members,
     forget: () => {

@@ -13,7 +13,7 @@ import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
 
 export interface PauseRequest {
@@ -32,7 +32,7 @@ export interface ResumeRequest {
 export async function pauseFailovers(
   cluster: Cluster,
   { until, reason, form, common }: PauseRequest & { readonly common: CommonOptions },
-  { world }: Surroundings,
+  { world }: CommandContext,
 ): Promise<Outcome> {
   const forMs = durationUntil(until, world.date());
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
@@ -43,7 +43,7 @@ export async function pauseFailovers(
 export async function resumeFailovers(
   cluster: Cluster,
   { form, common }: ResumeRequest & { readonly common: CommonOptions },
-  { world }: Surroundings,
+  { world }: CommandContext,
 ): Promise<Outcome> {
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
   const options = { date: world.date(), deadlineMs: changeDeadlineMs(common) };

@@ -15,7 +15,7 @@ import { askLocal } from "../calls/gather.ts";
 import { changeDeadlineMs } from "../calls/open.ts";
 import { callTyped, failuresIn, reportLines, valuesIn } from "../calls/typed_call.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import type { ReleaseCommand } from "./release_command.ts";
 import type { Input, MethodCall, MethodName } from "../../agent/rpc/methods.ts";
 
@@ -31,7 +31,7 @@ const again = "correct that and repeat xenon cluster release; the primary stays 
 export function releaseCluster(
   cluster: Cluster,
   command: ReleaseCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   return new ReleaseRun(cluster, command, around).run();
 }
@@ -39,10 +39,10 @@ export function releaseCluster(
 class ReleaseRun {
   readonly #cluster: Cluster;
   readonly #command: ReleaseCommand;
-  readonly #around: Surroundings;
+  readonly #around: CommandContext;
   readonly #deadlineMs: number;
 
-  constructor(cluster: Cluster, command: ReleaseCommand, around: Surroundings) {
+  constructor(cluster: Cluster, command: ReleaseCommand, around: CommandContext) {
     this.#cluster = cluster;
     this.#command = command;
     this.#around = around;

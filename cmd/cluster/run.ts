@@ -21,7 +21,7 @@ import {
 } from "../calls/open.ts";
 import { findConfig } from "../lookup.ts";
 import type { FactsForm } from "../options.ts";
-import type { Cluster, Surroundings, World } from "../ports.ts";
+import type { Cluster, CommandContext, World } from "../ports.ts";
 import type { ClusterCommand } from "./command.ts";
 import { waitUntil, withFailure } from "../calls/wait.ts";
 import { resolveWhen } from "../when.ts";
@@ -42,7 +42,10 @@ const views = {
   xenon: clusterXenon,
 } as const;
 
-export async function runCluster(command: ClusterCommand, around: Surroundings): Promise<Outcome> {
+export async function runCluster(
+  command: ClusterCommand,
+  around: CommandContext,
+): Promise<Outcome> {
   const { world } = around;
   const isLocal = command.kind === "leave" || command.kind === "readdress";
   const cluster = await (isLocal ? openLocalCluster : openCluster)(command.common, around);

@@ -9,7 +9,7 @@ import { CommandError } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
-export interface Starting {
+export interface StartOptions {
   readonly ask: () => Promise<FailoverSurvey>;
   /** Total limit for all servers. */
   readonly limitMs: number;
@@ -21,7 +21,7 @@ const pauseMs = 250;
 /** Starts the servers of reachable members one at a time, and returns a new survey. */
 export async function startServers(
   cluster: Cluster,
-  { ask, limitMs, world }: Starting,
+  { ask, limitMs, world }: StartOptions,
 ): Promise<FailoverSurvey> {
   const endsAt = world.now() + limitMs;
   const started = new Set<string>();

@@ -12,7 +12,7 @@ import { changeDeadlineMs } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import type { When } from "../when.ts";
 import { renderSections } from "../why/sections.ts";
 import { cancelSwitchover, scheduleSwitchover } from "./scheduled_switchover.ts";
@@ -33,7 +33,7 @@ export interface SwitchoverRequest {
 export async function switchOver(
   cluster: Cluster,
   request: SwitchoverRequest & { readonly common: CommonOptions },
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<Outcome> {
   const { at, form } = request;
   const seen = await gatherAnywhere(cluster, roundDeadlineMs);
@@ -64,7 +64,7 @@ export async function switchOver(
 
 /** Asks only at a terminal. */
 async function confirm(
-  programs: Surroundings["programs"],
+  programs: CommandContext["programs"],
   { leader, to, doubts }: SwitchoverPlan,
 ): Promise<void> {
   const { interactive, ask } = await programs.openSetup();

@@ -3,7 +3,7 @@ import { type Candidate, complete, type Completion } from "./complete.ts";
 import { type Outcome, success } from "../exit.ts";
 import { askLocal } from "../calls/gather.ts";
 import { openCluster } from "../calls/open.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { parseTimeout, type Tree } from "../arguments.ts";
 
 /** Short, because a user is waiting. A `--timeout` on the line being completed overrides it. */
@@ -13,7 +13,7 @@ const defaultDeadlineMs = 1000;
 export async function completeArguments(
   tree: Tree,
   words: readonly string[],
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const completion = complete(tree, words.slice(words[1] === "--" ? 2 : 1));
   if (completion.kind === "files") return success(":files\n");
@@ -25,7 +25,7 @@ export async function completeArguments(
 
 async function nodesOf(
   { before, begun, taken }: Completion & { readonly kind: "nodes" },
-  { around, words }: { readonly around: Surroundings; readonly words: readonly string[] },
+  { around, words }: { readonly around: CommandContext; readonly words: readonly string[] },
 ): Promise<readonly Candidate[]> {
   try {
     const config = valueIn(words, "--config");

@@ -7,10 +7,10 @@ import {
   commonOf,
   examples,
   type Found,
+  integerBetween,
   outputOption,
   parseNodes,
   type Tree,
-  wholeNumber,
 } from "../arguments.ts";
 
 export type ConfigCommand =
@@ -134,7 +134,7 @@ function addHaproxy(group: Tree, found: Found<ConfigCommand>): void {
     .description("Print an HAProxy configuration for the current members")
     .option("--write <address>", "Where HAProxy listens for writers", parseBind, "*:3306")
     .option("--read <address>", "Where HAProxy listens for readers", parseBind, "*:3307")
-    .option("--max-lag <seconds>", "Use no replica that lags more", wholeNumber(0, 86_400), 5)
+    .option("--max-lag <seconds>", "Use no replica that lags more", integerBetween(0, 86_400), 5)
     .option("--user <name>", "The system account of HAProxy; empty for none", parseUser, "haproxy")
     .addHelpText(
       "after",

@@ -10,9 +10,9 @@ import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome } from "../exit.ts";
-import { wrongConfig } from "../lookup.ts";
+import { invalidConfigError } from "../lookup.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 
@@ -25,7 +25,7 @@ interface Reply {
 
 export async function reloadConfigs(
   { nodes, common, form }: ConfigCommand & { readonly kind: "reload" },
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, nodes, factsDeadlineMs(common));
@@ -45,7 +45,11 @@ async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Prom
   }
   const reloaded = answer.result;
   const problems = countProblems(reloaded.findings);
-  return { id, reloaded, failed: problems === 0 ? null : wrongConfig(reloaded.path, problems) };
+  return {
+    id,
+    reloaded,
+    failed: problems === 0 ? null : invalidConfigError(reloaded.path, problems),
+  };
 }
 
 function factsOf(replies: readonly Reply[], named: boolean): Facts {

@@ -12,14 +12,14 @@ import { differences } from "./differences.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { parseLenientJson } from "./lenient_json.ts";
-import { findConfig, wrongConfig } from "../lookup.ts";
-import type { FoundConfig, Programs, Surroundings, World } from "../ports.ts";
+import { findConfig, invalidConfigError } from "../lookup.ts";
+import type { CommandContext, FoundConfig, Programs, World } from "../ports.ts";
 import { reloadConfigs } from "./reload.ts";
 import { setSetting } from "./set.ts";
 import type { ConfigCommand } from "./command.ts";
 import { withFailure } from "../calls/wait.ts";
 
-export async function runConfig(command: ConfigCommand, around: Surroundings): Promise<Outcome> {
+export async function runConfig(command: ConfigCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
   if (command.kind === "convert") return await convert(command, around);
   if (command.kind === "reload") return await reloadConfigs(command, around);
@@ -43,7 +43,7 @@ function showConfig(found: FoundConfig): Facts {
   const read = readConfigText(found.text);
   if (read.kind === "wrong") {
     const details = read.problems.map((message) => describeConfigMessage(found.path, message));
-    throw wrongConfig(found.path, details.length, details);
+    throw invalidConfigError(found.path, details.length, details);
   }
   const settings = effectiveSettings(read);
   const sections = new Set(settings.map(({ section }) => section));
@@ -85,7 +85,7 @@ async function checkConfig(found: FoundConfig, programs: Programs) {
     },
     value: { path, good: problems === 0, findings },
   };
-  return { facts, failed: problems === 0 ? null : wrongConfig(path, problems) };
+  return { facts, failed: problems === 0 ? null : invalidConfigError(path, problems) };
 }
 
 function warned(warnings: number): string {
@@ -94,7 +94,7 @@ function warned(warnings: number): string {
 
 async function convert(
   { from, to, force }: ConfigCommand & { readonly kind: "convert" },
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<Outcome> {
   const text = await readJson(world, from);
   const json = parseLenientJson(text);

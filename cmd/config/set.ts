@@ -10,7 +10,7 @@ import { nodesOf, unreachableAgent } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, Programs, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext, Programs } from "../ports.ts";
 import type { ConfigCommand } from "./command.ts";
 import type { Input } from "../../agent/rpc/methods.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
@@ -21,7 +21,7 @@ type Reply =
   | { readonly id: string; readonly answer: SettingAnswer }
   | { readonly id: string; readonly failed: CommandError };
 
-export async function setSetting(command: SetCommand, around: Surroundings): Promise<Outcome> {
+export async function setSetting(command: SetCommand, around: CommandContext): Promise<Outcome> {
   const { key, value, all, yes, dryRun, common } = command;
   // Validate first, so that a secret is never sent to other hosts.
   const wanted = readWanted(key, value);

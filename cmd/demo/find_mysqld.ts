@@ -13,7 +13,7 @@ const requirement = "MySQL 5.7 or later";
 export async function findMysqld(named: string | undefined, world: World): Promise<string> {
   const requested = named ?? (world.env("XENON_MYSQLD") || undefined);
   if (requested !== undefined) {
-    const path = requested.startsWith("/") ? requested : `${world.workingFolder}/${requested}`;
+    const path = requested.startsWith("/") ? requested : `${world.workingDirectory}/${requested}`;
     const reason = await whyUnusable(path);
     if (reason === null) return path;
     const source = named === undefined ? "XENON_MYSQLD" : "--mysqld";
@@ -46,7 +46,7 @@ async function whyUnusable(path: string): Promise<string | null> {
 }
 
 /** Initializing a data directory takes seconds, so the result is kept in xenon's cache. */
-export function templateFolder(world: World): string {
+export function templateDirectory(world: World): string {
   if (world.executable === "") return new URL("../../.cache/templates", import.meta.url).pathname;
   const cache = world.env("XENON_HOME") ?? world.env("DENO_DIR")?.replace(/\/[^/]*$/, "");
   // A compiled executable has no launcher script to set DENO_DIR.

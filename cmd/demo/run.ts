@@ -3,8 +3,8 @@
  * twice under write load, and checks that every acknowledged write is on every server. Then it drops
  * the table and restores it.
  */
-import { type Failover, failOver, watchReturn } from "../../lab/failover.ts";
-import { findMysqld, programOf, templateFolder } from "./find_mysqld.ts";
+import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";
+import { findMysqld, programOf, templateDirectory } from "./find_mysqld.ts";
 import { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { Ledger } from "../../lab/ledger.ts";
@@ -36,7 +36,7 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
   const recovers = has(await versionOf(mysqld), "the plugin clone");
   const lab: Lab = new Lab({
     mysqld,
-    cacheFolder: templateFolder(world),
+    cacheDirectory: templateDirectory(world),
     program,
     timing: "default",
     edit: (config) => recovers ? withRepository(config, `${lab.folder}/repository`) : config,
@@ -81,7 +81,7 @@ async function runScenario(
 ): Promise<number> {
   const say = (sentence: string) => view.say(sentence);
   await lab.open();
-  await lab.waitWhole(20_000);
+  await lab.waitHealthy(20_000);
   await lab.warm();
   if (recovers) await untilFirstBackup(lab, say);
   await view.table(lab);
@@ -149,10 +149,10 @@ async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failo
 /** Waits for the old primary to become a replica. Rebuilds it if it has diverged. */
 async function rejoin(lab: Lab, former: LabNode, view: LiveView): Promise<void> {
   const say = (sentence: string) => view.say(sentence);
-  if (await watchReturn(lab, former, say) !== "invalid") return;
+  if (await waitForRejoin(lab, former, say) !== "invalid") return;
   say(`${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`);
-  await former.replaceCopy();
-  await watchReturn(lab, former, say);
+  await former.resetDataDirectory();
+  await waitForRejoin(lab, former, say);
 }
 
 function reportResult(

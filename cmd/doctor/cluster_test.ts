@@ -128,7 +128,7 @@ Deno.test("xenon doctor tests ssh if rebuilds use XtraBackup", async () => {
   const copies = { clone: false, xtrabackup: "9.7.0-1", ssh: true, xbstream: true };
   const answers = { "backup.check": { problems: ["no key is known"], toolVersion: "9.7.0-1" } };
   const nodes = {
-    [second]: up(second, { sight: hostWith({ copies }) }),
+    [second]: up(second, { sight: hostWith({ rebuildTools: copies }) }),
     [first]: up(first, { answers }),
     [leader]: up(leader, { answers: { "backup.check": { problems: [], toolVersion: "9.7.0-1" } } }),
   };
@@ -139,7 +139,7 @@ Deno.test("an unreachable member gives exit code 3 if nothing else is wrong", as
   const silent = await doctor({ [second]: { kind: "hanging" } }, "-v");
   assert.equal(silent.code, 3);
   assert.match(silent.stdout, new RegExp(`Errors\n {2}${second}: no answer within`));
-  const sight = hostWith({ scarceFolder: "/var/lib/mysql" });
+  const sight = hostWith({ fullDirectory: "/var/lib/mysql" });
   const both = { [second]: { kind: "hanging" }, [leader]: up(leader, { sight }) } as const;
   assert.equal((await doctor(both)).code, 1);
 });

@@ -4,7 +4,7 @@ import type { HostFacts } from "../../agent/checks/host_facts.ts";
 import { ownFileText } from "../../agent/checks/setting_fixes.ts";
 import { lacksStopHook, stopHookPath } from "../../agent/checks/stop_hook.ts";
 import { CommandError } from "../exit.ts";
-import type { Doctor, Surroundings } from "../ports.ts";
+import type { CommandContext, Doctor } from "../ports.ts";
 
 interface CheckedHost {
   readonly facts: HostFacts;
@@ -17,7 +17,7 @@ interface CheckedHost {
 export async function applyFixes(
   { facts, findings, configPath }: CheckedHost,
   { yes }: { readonly yes: boolean },
-  { world, programs, doctor }: Surroundings & { readonly doctor: Doctor },
+  { world, programs, doctor }: CommandContext & { readonly doctor: Doctor },
 ): Promise<boolean> {
   const fixes = findings.flatMap((one) => one.autoFix ?? []);
   const { login, config, stopHook } = facts;

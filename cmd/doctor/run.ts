@@ -13,7 +13,7 @@ import { factsDeadlineMs } from "../calls/open.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { printFacts } from "../output/facts.ts";
-import type { FoundConfig, Programs, Surroundings } from "../ports.ts";
+import type { CommandContext, FoundConfig, Programs } from "../ports.ts";
 import { checkCluster, type ClusterFindings, noCluster } from "./cluster.ts";
 import { firstConfig } from "./first_config.ts";
 import { applyFixes } from "./fix.ts";
@@ -21,7 +21,7 @@ import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts
 import { needsWork, shownFindings } from "./show.ts";
 import type { DoctorCommand } from "./command.ts";
 
-export async function runDoctor(command: DoctorCommand, around: Surroundings): Promise<Outcome> {
+export async function runDoctor(command: DoctorCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
   const lookup = await lookForConfig(world, command.common.config);
   const { config, findings: ofConfig } = await readConfig(lookup.found, programs);
@@ -63,7 +63,7 @@ export async function runDoctor(command: DoctorCommand, around: Surroundings): P
 
 async function checkMembers(
   facts: HostFacts | null,
-  { command: { common }, world, programs, found }: Surroundings & {
+  { command: { common }, world, programs, found }: CommandContext & {
     readonly command: DoctorCommand;
     readonly found: FoundConfig;
   },

@@ -86,7 +86,7 @@ Deno.test("xenon doctor exits with 1 for warnings, and with 0 for notes", async 
   assert.match(stdout, /^2 warnings; \d+ checks passed\n\nWarnings\n/);
   assert.match(stdout, /\n {4}run in MySQL: SET PERSIST innodb_flush_log_at_trx_commit = 1\n/);
   assert.match(stdout, /after a MySQL restart: systemctl restart mysql\n$/);
-  const noted = await doctor("", { sight: hostWith({ clockKept: false }) });
+  const noted = await doctor("", { sight: hostWith({ clockSynchronized: false }) });
   assert.deepEqual([noted.code, /^1 note; /.test(noted.stdout)], [0, true]);
 });
 

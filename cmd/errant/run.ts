@@ -6,14 +6,14 @@ import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { submitJob } from "../jobs/run.ts";
 import { printFacts } from "../output/facts.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { accept } from "./accept.ts";
 import { askReport } from "./ask.ts";
 import { errantFacts, type NodeReport } from "./show.ts";
 import type { ErrantCommand } from "./command.ts";
 import { type Collected, collectObserved } from "./observed.ts";
 
-export async function runErrant(command: ErrantCommand, around: Surroundings): Promise<Outcome> {
+export async function runErrant(command: ErrantCommand, around: CommandContext): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(command.common, around);
   const deadlineMs = factsDeadlineMs(command.common);

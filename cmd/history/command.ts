@@ -4,9 +4,9 @@ import {
   commonOf,
   examples,
   type Found,
+  integerBetween,
   outputOption,
   type Tree,
-  wholeNumber,
 } from "../arguments.ts";
 
 export type HistoryCommand =
@@ -32,7 +32,7 @@ export function addHistory(tree: Tree, found: Found<HistoryCommand>): void {
     );
   group.command("show")
     .description("Show the votes and steps of one failover or switchover")
-    .argument("[term]", "Term from the list (default: the latest)", wholeNumber(1, termMax))
+    .argument("[term]", "Term from the list (default: the latest)", integerBetween(1, termMax))
     .addOption(outputOption())
     .addHelpText("after", examples("xenon history show", "xenon history show 12"))
     .action((term, { output }, self) =>

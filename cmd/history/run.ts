@@ -3,7 +3,7 @@ import { gatherAnywhere } from "../calls/gather.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { renderSections } from "../why/sections.ts";
 import { askHistory, type ClusterHistory } from "../../agent/cluster/history.ts";
 import { changesBrief, changeSections, changesTable } from "./show.ts";
@@ -12,7 +12,7 @@ import type { HistoryCommand } from "./command.ts";
 
 export async function runHistory(
   command: HistoryCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(command.common, around);

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
 import type { CommonOptions } from "../options.ts";
-import { commonOf, examples, type Found, type Tree, wholeNumber } from "../arguments.ts";
+import { commonOf, examples, type Found, integerBetween, type Tree } from "../arguments.ts";
 
 /** Undefined values are prompted for, detected, or left at their defaults. */
 export interface InitRequest {
@@ -39,13 +39,13 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
   tree.command("init")
     .description("Write the configuration of this host, prompting for missing values")
     .option("--address <ip>", "Address at which other nodes reach this host", parseAddress)
-    .option("--port <port>", "Port of the agent", wholeNumber(1, portMax), 8801)
+    .option("--port <port>", "Port of the agent", integerBetween(1, portMax), 8801)
     .option("--vip <ip>", "Virtual IP of the primary, as IP or IP/PREFIX", parseVip)
     .option("--interface <name>", "Interface for the virtual IP; by default that of --address")
     .option("--repluser <name>", "Replication account", parseName)
     .option("--replpwd <password>", 'Replication password; "-" reads it from standard input')
     .option("--replpwd-file <file>", "File with the replication password, mode 0600")
-    .option("--mysql-port <port>", "Port of the local MySQL", wholeNumber(1, portMax), 3306)
+    .option("--mysql-port <port>", "Port of the local MySQL", integerBetween(1, portMax), 3306)
     .option("--mysql-socket <path>", "MySQL socket, used instead of the port")
     .option("--mysql-admin <name>", "The agent's MySQL account", "root")
     .option("--mysql-passwd-file <file>", "File with that account's password, mode 0600")
@@ -111,6 +111,6 @@ export function parseVip(word: string): NonNullable<InitRequest["vip"]> {
   const most = address.includes(":") ? 128 : 32;
   return {
     address: parseAddress(address),
-    prefix: prefix === undefined ? undefined : wholeNumber(1, most)(prefix),
+    prefix: prefix === undefined ? undefined : integerBetween(1, most)(prefix),
   };
 }

@@ -5,7 +5,7 @@ import { type ListedAddress, sameAddress } from "../../agent/vip/vip_commands.ts
 import { describeServer } from "./server.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
-import type { SecretSource, Setup, Surroundings, World } from "../ports.ts";
+import type { CommandContext, SecretSource, Setup, World } from "../ports.ts";
 import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
 import { planTls } from "../tls/setup.ts";
@@ -14,7 +14,7 @@ import { messageOf } from "../../lib/message_of.ts";
 /** The shortest election timeout that outlasts the lease of a virtual IP. */
 const electionMsWithVip = 1200;
 
-export async function runInit(command: InitCommand, around: Surroundings): Promise<Outcome> {
+export async function runInit(command: InitCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
   const path = command.common.config ?? (world.env("XENON_CONFIG") || packagedConfig);
   if (!command.request.force && await world.readText(path) !== undefined) {

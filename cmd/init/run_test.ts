@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { parseConfig } from "../../agent/config/config.ts";
 import { exitCodes } from "../exit.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
-import type { FoundServer, MysqlLogin, MysqlPlace, Programs, Setup, Welcome } from "../ports.ts";
+import type {
+  FoundServer,
+  LoginResult,
+  MysqlLocation,
+  MysqlLogin,
+  Programs,
+  Setup,
+} from "../ports.ts";
 import { run } from "../run.ts";
 
 const addresses = [
@@ -11,7 +18,7 @@ const addresses = [
   { interface: "bond0", address: "fd00::9", prefix: 64, validSeconds: Infinity },
 ];
 
-const silent: Welcome = { kind: "silent", because: "connection refused" };
+const silent: LoginResult = { kind: "silent", because: "connection refused" };
 
 interface Host {
   readonly files?: Readonly<Record<string, string>>;
@@ -19,7 +26,7 @@ interface Host {
   readonly answers?: readonly string[];
   readonly server?: FoundServer;
   /** MySQL's response to a login; by default it is unreachable. */
-  readonly welcome?: (place: MysqlPlace, login: MysqlLogin) => Welcome;
+  readonly welcome?: (place: MysqlLocation, login: MysqlLogin) => LoginResult;
   /** Passwords that are typed, one after the other. */
   readonly typed?: readonly string[];
 }
@@ -42,7 +49,7 @@ async function init(line: string, host: Host = {}) {
     addresses: () => Promise.resolve(addresses),
     newSecret: () => "f00d".repeat(16),
     findServer: () => Promise.resolve(server),
-    visit: (place, login) => Promise.resolve(welcome(place, login)),
+    tryLogin: (place, login) => Promise.resolve(welcome(place, login)),
   };
   const programs = {
     openAuthority: () => {
@@ -194,7 +201,7 @@ const ubuntu: FoundServer = {
 
 Deno.test("init finds the server that runs, and root needs no password on its socket", async () => {
   const lacks = ["gtid_mode is OFF and must be ON: set gtid_mode=ON in my.cnf"];
-  const welcome = ({ socket }: MysqlPlace): Welcome =>
+  const welcome = ({ socket }: MysqlLocation): LoginResult =>
     socket === null ? silent : { kind: "in", lacks };
   const found = await init(flags, { server: ubuntu, welcome });
   assert.equal(found.code, exitCodes.ok);
@@ -216,7 +223,7 @@ Deno.test("init finds the server that runs, and root needs no password on its so
 
 Deno.test("init tries the password, and names the account that MySQL matched", async () => {
   const denied = "Access denied for user 'root'@'127.0.0.1' (using password: YES)";
-  const welcome = (_place: MysqlPlace, { password }: MysqlLogin): Welcome =>
+  const welcome = (_place: MysqlLocation, { password }: MysqlLogin): LoginResult =>
     password === "right" ? { kind: "in", lacks: [] } : { kind: "refused", because: denied };
   const typed = ["of the replicas", "wrong", "right"];
   const { said, written } = await init("", { answers: ["192.168.0.109"], typed, welcome });
@@ -232,7 +239,7 @@ Deno.test("init tries the password, and names the account that MySQL matched", a
 
 Deno.test("init refuses MariaDB by name, and does not prompt for its password", async () => {
   const because = '"10.11.6-MariaDB" is MariaDB, whose GTIDs are of another kind';
-  const welcome = (): Welcome => ({ kind: "foreign", because });
+  const welcome = (): LoginResult => ({ kind: "foreign", because });
   const { code, stderr, said, written } = await init("", { answers: ["192.168.0.109"], welcome });
   assert.equal(code, exitCodes.failed);
   assert.match(stderr, /is MariaDB, .*; next: replace it with MySQL/);

@@ -1,6 +1,6 @@
 /** Detects the local MySQL for `xenon init`, and tests the login that the agent will use. */
 import { CommandError } from "../exit.ts";
-import type { MysqlPlace, Setup, Welcome, World } from "../ports.ts";
+import type { LoginResult, MysqlLocation, Setup, World } from "../ports.ts";
 import type { TomlValue } from "../config/toml_text.ts";
 import type { InitRequest } from "./command.ts";
 
@@ -49,12 +49,12 @@ async function confirmUnit(service: string | null, setup: Setup): Promise<string
 /** Tries an empty password first, because root often needs none on the socket. */
 async function tryLogin(
   { mysqlAdmin: user, mysqlPasswordFile: path }: InitRequest,
-  place: MysqlPlace,
+  place: MysqlLocation,
   { setup, world }: Ports,
 ): Promise<Detected> {
   const option = "--mysql-passwd-file";
   const logIn = async (password: string) => {
-    const login = await setup.visit(place, { user, password });
+    const login = await setup.tryLogin(place, { user, password });
     if (login.kind !== "foreign") return { kind: login.kind, messages: describe(login, place) };
     throw new CommandError(`Cannot use the server of this host: ${login.because}`, {
       next: "replace it with MySQL, then run xenon init again",
@@ -87,7 +87,7 @@ async function tryLogin(
   }
 }
 
-function describe(login: Welcome, { socket }: MysqlPlace): readonly string[] {
+function describe(login: LoginResult, { socket }: MysqlLocation): readonly string[] {
   if (login.kind === "in") {
     const required = login.lacks.map((reason) => `  - ${reason}`);
     return required.length === 0 ? [] : ["Before this MySQL can be a member:", ...required];

@@ -4,9 +4,9 @@ import {
   commonOf,
   examples,
   type Found,
+  integerBetween,
   outputOption,
   type Tree,
-  wholeNumber,
 } from "../arguments.ts";
 
 export type JobsCommand =
@@ -48,7 +48,7 @@ function addJobCommand(
   const { kind, description } = definition;
   group.command(kind)
     .description(description)
-    .argument("[number]", "Job number", wholeNumber(1, numberMax))
+    .argument("[number]", "Job number", integerBetween(1, numberMax))
     .addHelpText("after", examples(`xenon jobs ${kind}`, `xenon jobs ${kind} 3`))
     .action((number, _options, self) =>
       found({ group: "jobs", kind, number: number ?? null, common: commonOf(self) })

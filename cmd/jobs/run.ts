@@ -5,7 +5,7 @@ import { printFacts } from "../output/facts.ts";
 import { refusedBy, unreachableAgent } from "../calls/gather.ts";
 import { jobsTable, progressLine } from "./lines.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
-import type { Answer, Cluster, Surroundings } from "../ports.ts";
+import type { Answer, Cluster, CommandContext } from "../ports.ts";
 import type { JobsCommand } from "./command.ts";
 import { type AgentCall, callAgent } from "../../agent/cluster/agents.ts";
 import type { MethodName, Result } from "../../agent/rpc/methods.ts";
@@ -16,7 +16,7 @@ const pollMs = 250;
 /** Long enough to ride out a restart of the agent. */
 const unreachableMsMax = 30_000;
 
-export async function runJobs(command: JobsCommand, around: Surroundings): Promise<Outcome> {
+export async function runJobs(command: JobsCommand, around: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(command.common, around);
   const deadlineMs = factsDeadlineMs(command.common);
   switch (command.kind) {
@@ -50,7 +50,7 @@ export async function cancelJob(
 export async function submitJob(
   cluster: Cluster,
   job: { readonly kind: string; readonly wish: Readonly<Record<string, unknown>> },
-  { around, deadlineMs }: { readonly around: Surroundings; readonly deadlineMs: number },
+  { around, deadlineMs }: { readonly around: CommandContext; readonly deadlineMs: number },
 ): Promise<Outcome> {
   const { number } = await askJobs(cluster, {
     method: "jobs.submit",
@@ -60,15 +60,15 @@ export async function submitJob(
   return await followJob(cluster, { number, around, deadlineMs });
 }
 
-export interface Following {
+export interface FollowOptions {
   /** Null means the latest job. */
   readonly number: number | null;
-  readonly around: Surroundings;
+  readonly around: CommandContext;
   readonly deadlineMs: number;
 }
 
 /** Streams a job's output and progress. The exit code reflects the job's result. */
-export async function followJob(cluster: Cluster, following: Following): Promise<Outcome> {
+export async function followJob(cluster: Cluster, following: FollowOptions): Promise<Outcome> {
   const { around, deadlineMs } = following;
   const { world, programs } = around;
   using screen = await programs.openScreen();

@@ -2,7 +2,7 @@
 import { CommandError, type Outcome } from "../exit.ts";
 import { askJobs, cancelJob, submitJob } from "../jobs/run.ts";
 import { factsDeadlineMs, openCluster } from "../calls/open.ts";
-import type { Cluster, Programs, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext, Programs } from "../ports.ts";
 import type { BackupCommand, RebuildCommand } from "./backup_rebuild_command.ts";
 import { askLocal } from "../calls/gather.ts";
 
@@ -10,10 +10,10 @@ import { askLocal } from "../calls/gather.ts";
 export async function mysqlBackup(
   cluster: Cluster,
   command: BackupCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const deadlineMs = factsDeadlineMs(command.common);
-  const absolute = (path: string) => absolutePath(path, around.world.workingFolder);
+  const absolute = (path: string) => absolutePath(path, around.world.workingDirectory);
   switch (command.kind) {
     case "backup": {
       const { to, from, method } = command;
@@ -37,9 +37,9 @@ export async function mysqlBackup(
 }
 
 /** The agent needs an absolute path, because it has a different working directory. */
-function absolutePath(path: string, workingFolder: string): string {
+function absolutePath(path: string, workingDirectory: string): string {
   const parts: string[] = [];
-  for (const part of (path.startsWith("/") ? path : `${workingFolder}/${path}`).split("/")) {
+  for (const part of (path.startsWith("/") ? path : `${workingDirectory}/${path}`).split("/")) {
     if (part === "..") parts.pop();
     else if (part !== "" && part !== ".") parts.push(part);
   }
@@ -49,7 +49,7 @@ function absolutePath(path: string, workingFolder: string): string {
 /** The job runs in the agent, so it survives a lost terminal. */
 export async function mysqlRebuild(
   command: RebuildCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const { from, method, force, dryRun, yes, common } = command;
   const cluster = await openCluster(common, around);

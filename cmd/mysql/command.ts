@@ -12,9 +12,9 @@ import {
   commonOf,
   examples,
   type Found,
+  integerBetween,
   outputOption,
   type Tree,
-  wholeNumber,
 } from "../arguments.ts";
 
 export type MysqlCommand =
@@ -107,7 +107,7 @@ function addServerCommands(group: Tree, found: Found<ServerCommand>): void {
     );
   group.command("prestop")
     .description("Switch over before systemd stops mysqld (for the unit's ExecStop)")
-    .argument("<pid>", "The unit's main process ID", wholeNumber(1, 2 ** 22))
+    .argument("<pid>", "The unit's main process ID", integerBetween(1, 2 ** 22))
     .addHelpText("after", examples("xenon mysql prestop 1234"))
     .action((pid, _options, self) =>
       found({ group: "mysql", kind: "prestop", pid, common: commonOf(self) })

@@ -4,7 +4,7 @@ import { askLocal } from "../calls/gather.ts";
 import { mysqlStatusJson } from "../cluster/node_json.ts";
 import type { Cluster } from "../ports.ts";
 import { readersWarning } from "../../agent/rewind/records.ts";
-import { askAgent } from "../calls/ask.ts";
+import { requestLocal } from "../calls/ask.ts";
 
 /** The local server's state, with radondb/xenon's keys plus the node's status message. */
 export async function mysqlStatus(cluster: Cluster, deadlineMs: number): Promise<Facts> {
@@ -20,7 +20,7 @@ const next = "run the same xenon version on all hosts";
 /** Newest first. */
 export async function showRewound(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const what = "list the rewound transactions";
-  const { taken } = await askAgent(cluster, {
+  const { taken } = await requestLocal(cluster, {
     method: "node.takenBack",
     params: {},
     deadlineMs,

@@ -2,16 +2,16 @@
 import type { Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { mysqlBackup, mysqlRebuild } from "./backup_rebuild.ts";
-import { killServer, prepareStop, setVariables, workOnServer } from "./server.ts";
+import { killServer, prepareStop, setVariables, startOrStopServer } from "./server.ts";
 import { mysqlStatus, showRewound } from "./facts.ts";
 import { holdOrRelease } from "./hold.ts";
 import { changeUser, getUsers } from "./users.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster, workDeadlineMs } from "../calls/open.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { setSwitch } from "../calls/ask.ts";
 import type { MysqlCommand } from "./command.ts";
 
-export async function runMysql(command: MysqlCommand, around: Surroundings): Promise<Outcome> {
+export async function runMysql(command: MysqlCommand, around: CommandContext): Promise<Outcome> {
   if (command.kind === "rebuildme") return await mysqlRebuild(command, around);
   const { world } = around;
   const cluster = await openCluster(command.common, around);
@@ -39,7 +39,7 @@ export async function runMysql(command: MysqlCommand, around: Surroundings): Pro
     case "shutdown": {
       const params = command.kind === "shutdown" ? { force: command.force } : {};
       const limitMs = workDeadlineMs(command.common);
-      return await workOnServer(cluster, world, {
+      return await startOrStopServer(cluster, world, {
         what: command.kind,
         params,
         deadlineMs: limitMs,

@@ -1,5 +1,5 @@
 /** Runs `mysql start`, `shutdown`, `kill`, `prestop` and `sysvar` on the local server. */
-import { askAgent, requestChange } from "../calls/ask.ts";
+import { requestChange, requestLocal } from "../calls/ask.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Cluster, World } from "../ports.ts";
 import type { Input, Result } from "../../agent/rpc/methods.ts";
@@ -17,7 +17,7 @@ const pollMs = 200;
 const next = "check xenon cluster status";
 
 /** Starts or stops the server and prints each step. The last message is the result. */
-export async function workOnServer(
+export async function startOrStopServer(
   cluster: Cluster,
   world: World,
   request: ServerRequest,
@@ -25,7 +25,7 @@ export async function workOnServer(
   const { what, params, deadlineMs } = request;
   const endsAt = world.now() + deadlineMs;
   const ask = (method: `mysql.${ServerRequest["what"] | "work"}`) =>
-    askAgent(cluster, {
+    requestLocal(cluster, {
       method,
       params: method === "mysql.work" ? {} : params,
       deadlineMs: callMs,

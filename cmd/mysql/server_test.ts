@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CommandError, exitCodes } from "../exit.ts";
 import { createFakeWorld } from "../../tests/fakes/world.ts";
-import { killServer, setVariables, workOnServer } from "./server.ts";
+import { killServer, setVariables, startOrStopServer } from "./server.ts";
 import type { Answer, Cluster, Question } from "../ports.ts";
 
 const local = "192.168.0.109:8801";
@@ -38,7 +38,7 @@ Deno.test("each step is printed once, and the last one is the result", async () 
     page("running", "Starting mysqld", "mysqld has not answered for 5 s: unknown"),
     page("done", "Starting mysqld", "mysqld has not answered for 5 s: unknown", "mysqld runs"),
   );
-  const { code, stdout } = await workOnServer(cluster, world, start);
+  const { code, stdout } = await startOrStopServer(cluster, world, start);
   assert.deepEqual([code, stdout], [exitCodes.ok, "mysqld runs\n"]);
   assert.deepEqual(said, ["Starting mysqld", "mysqld has not answered for 5 s: unknown"]);
   assert.deepEqual(calls.map(({ method }) => method), [
@@ -53,7 +53,7 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
   const { cluster } = agent(
     page("failed", "mysqld ended; the last lines are:\n[ERROR] a\n[ERROR] b"),
   );
-  await assert.rejects(workOnServer(cluster, createFakeWorld(), start), (error) => {
+  await assert.rejects(startOrStopServer(cluster, createFakeWorld(), start), (error) => {
     assert.ok(error instanceof CommandError);
     assert.equal(
       error.message,
@@ -66,8 +66,8 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
 
 Deno.test("a start that exceeds the timeout continues in the agent", async () => {
   const { cluster, calls } = agent(page("running", "Stopping mysqld 7"));
-  const wish = { what: "shutdown", params: { force: true }, deadlineMs: 1_000 } as const;
-  const waiting = workOnServer(cluster, createFakeWorld(), wish);
+  const request = { what: "shutdown", params: { force: true }, deadlineMs: 1_000 } as const;
+  const waiting = startOrStopServer(cluster, createFakeWorld(), request);
   await assert.rejects(waiting, /Timed out waiting for the shutdown of mysqld, which continues/);
   assert.deepEqual(calls[0]?.params, { force: true });
   assert.deepEqual(calls[1]?.params, {});
@@ -84,7 +84,7 @@ Deno.test("a restarted agent, no response, a rejection and a malformed response 
   ];
   for (const [answer, because] of cases) {
     const { cluster } = agent(page("running"), answer);
-    await assert.rejects(workOnServer(cluster, world, start), because);
+    await assert.rejects(startOrStopServer(cluster, world, start), because);
   }
 });
 
@@ -93,9 +93,9 @@ Deno.test("kill and sysvar print what the agent did, or why not", async () => {
   const killed = await killServer(did.cluster, 1_000);
   assert.equal(killed.stdout, "mysqld 7 is killed; the monitor starts it again\n");
   const refusing = agent({ kind: "refused", because: "the agent alone decides read_only" });
-  const wish = { statement: "SET GLOBAL read_only=0", deadlineMs: 1_000 };
+  const request = { statement: "SET GLOBAL read_only=0", deadlineMs: 1_000 };
   await assert.rejects(
-    setVariables(refusing.cluster, wish),
+    setVariables(refusing.cluster, request),
     /Cannot set global variables: the agent alone decides read_only/,
   );
 });

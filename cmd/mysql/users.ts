@@ -1,5 +1,5 @@
 /** Runs the account commands. The local agent forwards them to the primary. */
-import { askAgent, requestChange } from "../calls/ask.ts";
+import { requestChange, requestLocal } from "../calls/ask.ts";
 import type { Outcome } from "../exit.ts";
 import type { Facts } from "../output/facts.ts";
 import type { Cluster, World } from "../ports.ts";
@@ -30,7 +30,7 @@ export async function changeUser(
 /** `mysql getuser`: the primary's accounts, with radondb/xenon's keys. */
 export async function getUsers(cluster: Cluster, deadlineMs: number): Promise<Facts> {
   const question = { method: "user.list", params: {}, deadlineMs } as const;
-  const { accounts } = await askAgent(cluster, {
+  const { accounts } = await requestLocal(cluster, {
     ...question,
     what: "list the accounts",
     next: "check the primary with xenon cluster status",

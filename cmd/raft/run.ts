@@ -3,7 +3,7 @@ import { runChange } from "../cluster/change.ts";
 import type { Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { changeRole } from "./change.ts";
 import { setSwitch } from "../calls/ask.ts";
 import type { RaftCommand } from "./command.ts";
@@ -11,7 +11,7 @@ import { askLocal } from "../calls/gather.ts";
 
 const views = { status: raftStatus, nodes: raftNodes } as const;
 
-export async function runRaft(command: RaftCommand, around: Surroundings): Promise<Outcome> {
+export async function runRaft(command: RaftCommand, around: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(command.common, around);
   const deadlineMs = changeDeadlineMs(command.common);
   switch (command.kind) {

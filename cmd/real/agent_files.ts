@@ -15,8 +15,8 @@ const diskMsMax = 10_000;
 const stateSchema = v.object({ durable: v.object({ membership: membershipSchema }) });
 
 /** Safe while the agent runs, because it replaces the file atomically. */
-export async function readMembers(metaFolder: string): Promise<KnownMembers | null> {
-  const opened = openEnvelope(await readOr(`${metaFolder}/state.json`));
+export async function readMembers(stateDirectory: string): Promise<KnownMembers | null> {
+  const opened = openEnvelope(await readOr(`${stateDirectory}/state.json`));
   if (opened.kind !== "unchecked") return null;
   const { payload, checksum, summed } = opened;
   if (checksum !== sha256(summed)) return null;
@@ -27,8 +27,8 @@ export async function readMembers(metaFolder: string): Promise<KnownMembers | nu
   return { members: idsOf(members), voters: idsOf(members.filter(canVote)) };
 }
 
-export async function readHistory(metaFolder: string): Promise<readonly Part[]> {
-  return partsIn(await readOr(`${metaFolder}/history.json`));
+export async function readHistory(stateDirectory: string): Promise<readonly Part[]> {
+  return partsIn(await readOr(`${stateDirectory}/history.json`));
 }
 
 /** Null if the file is missing or not readable by this user. */

@@ -13,7 +13,7 @@ import { readHistory, readMembers } from "./agent_files.ts";
 import type { SecretRing } from "../../agent/rpc/secret_ring.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
-import { wrongConfig } from "../lookup.ts";
+import { invalidConfigError } from "../lookup.ts";
 import { createCluster } from "../../agent/cluster/agents.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
@@ -32,11 +32,11 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
     tls: () => tls,
     via: localRoute(config),
   });
-  const { metaFolder } = config.raft;
+  const { stateDirectory } = config.raft;
   return {
     ...createCluster(peers, config.server.id),
-    members: async () => await readMembers(metaFolder) ?? namedBy(config),
-    history: () => readHistory(metaFolder),
+    members: async () => await readMembers(stateDirectory) ?? namedBy(config),
+    history: () => readHistory(stateDirectory),
   };
 }
 
@@ -85,5 +85,5 @@ export function readWhole({ path, text }: FoundConfig): DetailedConfig {
   const result = readConfigText(text);
   if (result.kind === "config") return result;
   const details = result.problems.map((problem) => describeConfigMessage(path, problem));
-  throw wrongConfig(path, details.length, details);
+  throw invalidConfigError(path, details.length, details);
 }

@@ -6,13 +6,13 @@ import { replaceInPlace } from "../../agent/host/replace_in_place.ts";
 import { Store } from "../../agent/state/store.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { CommandError } from "../exit.ts";
-import type { FoundConfig, IdleState } from "../ports.ts";
+import type { FoundConfig, StoppedAgentState } from "../ports.ts";
 import { readConfig } from "./cluster.ts";
 
 /** Locks the state directory until disposed of. Fails if the agent is running. */
-export async function openIdleState(found: FoundConfig): Promise<IdleState> {
-  const { metaFolder } = readConfig(found).raft;
-  const lock = await lockDirectory(metaFolder).catch((cause: unknown) => {
+export async function openIdleState(found: FoundConfig): Promise<StoppedAgentState> {
+  const { stateDirectory } = readConfig(found).raft;
+  const lock = await lockDirectory(stateDirectory).catch((cause: unknown) => {
     throw new CommandError(
       `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
       {
@@ -23,7 +23,7 @@ export async function openIdleState(found: FoundConfig): Promise<IdleState> {
     );
   });
   try {
-    const path = `${metaFolder}/state.json`;
+    const path = `${stateDirectory}/state.json`;
     const files = { read, writeDurably };
     const store = await Store.open(files, path, { member: crypto.randomUUID() });
     const { membership } = store.current.durable;

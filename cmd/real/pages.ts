@@ -1,7 +1,7 @@
 /** Full-screen terminal output for `top` and `--watch`. */
 import type { Outcome } from "../exit.ts";
 import type { Pages } from "../ports.ts";
-import { Leaving, writeOut } from "./terminal.ts";
+import { QuitSignal, writeOut } from "./terminal.ts";
 import { escaped } from "./print.ts";
 
 /** Switches to the alternate screen, hides the cursor and disables line wrapping. */
@@ -21,7 +21,7 @@ const leavingKeys = new Set(["q", "Q", "\x03"].map((key) => key.charCodeAt(0)));
 export function openPages(): Pages {
   const terminal = Deno.stdout.isTerminal();
   const drawn = terminal && !["", "dumb"].includes(Deno.env.get("TERM") ?? "");
-  const leaving = new Leaving(["SIGINT", "SIGTERM", "SIGHUP"]);
+  const leaving = new QuitSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
   const keys = terminal && Deno.stdin.isTerminal();
   if (keys) void readKeys(leaving);
   if (keys && drawn) Deno.stdin.setRaw(true);
@@ -60,7 +60,7 @@ function draw({ stdout, stderr }: Outcome): boolean {
   return writeOut(top + shown.map((line) => line + clearLine).join("\n") + clearBelow);
 }
 
-async function readKeys(leaving: Leaving): Promise<void> {
+async function readKeys(leaving: QuitSignal): Promise<void> {
   const keys = new Uint8Array(16);
   while (!leaving.over) {
     const count = await Deno.stdin.read(keys);

@@ -1,7 +1,7 @@
 /** Streaming terminal output with a progress line. */
 import type { Screen } from "../ports.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { Leaving, writeOut } from "./terminal.ts";
+import { QuitSignal, writeOut } from "./terminal.ts";
 import { escapeControls } from "../output/escape.ts";
 
 /** Interval between progress lines if the output is not a terminal. */
@@ -11,7 +11,7 @@ const clearLine = "\r\x1b[K";
 /** Prints to standard output until it is disposed of; Ctrl-C only detaches. */
 export function openScreen(): Screen {
   const terminal = Deno.stdout.isTerminal();
-  const leaving = new Leaving(["SIGINT"]);
+  const leaving = new QuitSignal(["SIGINT"]);
   let shown = "";
   let plainAt = -Infinity;
   const clear = () => {

@@ -12,7 +12,7 @@ import { whyIneligible } from "../../mysql/eligibility.ts";
 import { parseVersion, type VersionRead } from "../../mysql/version.ts";
 import { probeLogin } from "../../mysql/client/login_probe.ts";
 import { CommandError } from "../exit.ts";
-import type { FoundServer, MysqlLogin, MysqlPlace, Setup, Welcome } from "../ports.ts";
+import type { FoundServer, LoginResult, MysqlLocation, MysqlLogin, Setup } from "../ports.ts";
 import { chooseRunning } from "../../agent/process/server.ts";
 import { escapeControls } from "../output/escape.ts";
 
@@ -29,16 +29,16 @@ export function openSetup(): Setup {
       return [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
     },
     findServer,
-    visit: welcome,
+    tryLogin: welcome,
   };
 }
 
 /** The default socket paths of MySQL's distribution packages. */
 const usualSockets = ["/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock"];
 const packagedProgram = "/usr/sbin/mysqld";
-const visitMs = 10_000;
+const loginProbeMs = 10_000;
 
-async function findServer(place: MysqlPlace): Promise<FoundServer | null> {
+async function findServer(place: MysqlLocation): Promise<FoundServer | null> {
   const running = chooseRunning(place);
   if (running === null) return null;
   const { pid, paths, defaultsFile, mysqld } = running;
@@ -51,9 +51,9 @@ async function findServer(place: MysqlPlace): Promise<FoundServer | null> {
   };
 }
 
-async function welcome({ socket, port }: MysqlPlace, login: MysqlLogin): Promise<Welcome> {
+async function welcome({ socket, port }: MysqlLocation, login: MysqlLogin): Promise<LoginResult> {
   const place = socket === null ? { host: "localhost", port } : { socketPath: socket };
-  const visited = await probeLogin({ ...login, ...place, deadlineMs: visitMs });
+  const visited = await probeLogin({ ...login, ...place, deadlineMs: loginProbeMs });
   if (visited.kind === "in") return { kind: "in", lacks: await lacks({ ...login, ...place }) };
   const { because, errorNumber } = visited;
   if (errorNumber === unknownVariable) {
@@ -67,19 +67,20 @@ async function welcome({ socket, port }: MysqlPlace, login: MysqlLogin): Promise
 const unknownVariable = 1193;
 
 async function versionAt(endpoint: Endpoint): Promise<VersionRead> {
-  await using connection = await Connection.connect({ ...endpoint, connectMs: visitMs });
+  await using connection = await Connection.connect({ ...endpoint, connectMs: loginProbeMs });
   const sql = "SELECT @@GLOBAL.version AS version";
-  const [row = {}] = rowsOf(await connection.query(sql, { deadlineMs: visitMs }));
+  const [row = {}] = rowsOf(await connection.query(sql, { deadlineMs: loginProbeMs }));
   return parseVersion(text(row, "version"));
 }
 
 /** Returns nothing if the settings cannot be read. `cluster add` checks them again. */
 async function lacks(endpoint: Endpoint): Promise<readonly string[]> {
   try {
-    await using connection = await Connection.connect({ ...endpoint, connectMs: visitMs });
-    const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs: visitMs }));
+    await using connection = await Connection.connect({ ...endpoint, connectMs: loginProbeMs });
+    const ask = async (sql: string) =>
+      rowsOf(await connection.query(sql, { deadlineMs: loginProbeMs }));
     const local = loopbackOnly(await readListenAddress(ask));
-    const reasons = whyIneligible(await firstPoll(connection, visitMs), "manage");
+    const reasons = whyIneligible(await firstPoll(connection, loginProbeMs), "manage");
     return local === null ? reasons : [...reasons, describe(local)];
   } catch {
     return [];

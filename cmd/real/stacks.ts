@@ -4,7 +4,7 @@ import { CommandError } from "../exit.ts";
 import type { FoundConfig } from "../ports.ts";
 import { type StackProgram, stackPrograms, type Stacks } from "../mysql/stacks.ts";
 import { readConfig } from "./cluster.ts";
-import { openServer, readServerPlace } from "../../agent/process/server.ts";
+import { openServer, readServerLocation } from "../../agent/process/server.ts";
 
 /** The server may be frozen for this long. */
 const limitMs = 10_000;
@@ -13,7 +13,7 @@ const outputBytesMax = 16 * 1024 * 1024;
 
 export async function takeServerStacks(found: FoundConfig): Promise<Stacks> {
   const config = readConfig(found);
-  const process = await openServer(config, await readServerPlace(config), null).identify();
+  const process = await openServer(config, await readServerLocation(config), null).identify();
   if (process === null) {
     throw new CommandError("Cannot capture stack traces: the local MySQL server is not running", {
       next: "check xenon mysql status and the MySQL error log",

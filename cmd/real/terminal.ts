@@ -13,7 +13,7 @@ export function writeOut(text: string, stream: typeof Deno.stdout = Deno.stdout)
 }
 
 /** Signals that the user wants to quit. Until disposed of, these signals do not end the process. */
-export class Leaving implements Disposable {
+export class QuitSignal implements Disposable {
   readonly #left = Promise.withResolvers<null>();
   readonly #signals: readonly Deno.Signal[];
   #over = false;

@@ -8,7 +8,7 @@ import { escapeControls } from "../output/escape.ts";
 
 export function createWorld(version: string): World {
   return {
-    workingFolder: Deno.cwd(),
+    workingDirectory: Deno.cwd(),
     executable: executablePath(),
     version,
     get colour() {

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import type { PlanRequest } from "../../backup/recovery/plan.ts";
 import { parseSingleGtid, type Target } from "../../backup/recovery/target.ts";
-import { commonOf, examples, type Found, type Tree, wholeNumber } from "../arguments.ts";
+import { commonOf, examples, type Found, integerBetween, type Tree } from "../arguments.ts";
 import {
   addRepositoryOptions,
   parseTimeWithZone,
@@ -51,14 +51,14 @@ export function addRestore(tree: Tree, found: Found<RestoreCommand>): void {
     .option(
       "--history <number>",
       "Follow this history of xenon backup list",
-      wholeNumber(1, 999_999),
+      integerBetween(1, 999_999),
     )
     .option("--backup <name>", "Start from this backup")
     .option("--mysqld <path>", "The MySQL server program")
     .option(
       "--buffer-pool <mb>",
       "InnoDB buffer pool during the restore",
-      wholeNumber(16, 16_000_000),
+      integerBetween(16, 16_000_000),
     )
     .addHelpText(
       "after",

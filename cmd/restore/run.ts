@@ -4,7 +4,7 @@ import { workDirectoryOf } from "../../agent/backup/repository_keys.ts";
 import { restoreHost, temporaryServerMemoryBytes } from "../../agent/backup/worker_tasks.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { advance, type Meter, shown } from "../../agent/jobs/job_meter.ts";
-import { readServerPlace } from "../../agent/process/server.ts";
+import { readServerLocation } from "../../agent/process/server.ts";
 import { planRestore } from "../../backup/recovery/plan.ts";
 import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
 import {
@@ -20,7 +20,7 @@ import { optionalConfig, settingsFor } from "../backup/open_repository.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { progressLine } from "../jobs/lines.ts";
-import type { Screen, Surroundings, World } from "../ports.ts";
+import type { CommandContext, Screen, World } from "../ports.ts";
 import type { RestoreCommand } from "./command.ts";
 import { datadirLines, planLines, serverLines } from "./show.ts";
 
@@ -29,13 +29,13 @@ const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 export async function runRestoreCommand(
   command: RestoreCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const { world, programs } = around;
   const { request, datadir } = command;
   const config = await optionalConfig(world, command.common);
   const usual = `${config === null ? defaultWorkDirectory : workDirectoryOf(config)}/restore`;
-  const directory = resolve(world.workingFolder, datadir ?? command.directory ?? usual);
+  const directory = resolve(world.workingDirectory, datadir ?? command.directory ?? usual);
   if (request === null) return await stop(directory);
   const settings = settingsFor(command.flags, config);
   // An unreachable repository fails at once. Later requests are retried for two minutes.
@@ -86,7 +86,7 @@ async function hostFor(
   world: World,
 ): Promise<RestoreHost> {
   // Another installation than the configured one must not get that one's plugins and paths.
-  const place = config === null || mysqld !== undefined ? null : await readServerPlace(config);
+  const place = config === null || mysqld !== undefined ? null : await readServerLocation(config);
   const program = place?.mysqld ?? await findMysqld(mysqld, world);
   const words = place === null ? [] : [`--defaults-file=${place.defaultsFile}`];
   return restoreHost(program, await readVariables({ mysqld: program, words }));

@@ -15,7 +15,7 @@ import { nodesOf } from "../calls/gather.ts";
 import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { callEachMember } from "../tls/each_member.ts";
 import type { SecretCommand } from "./command.ts";
 
@@ -25,7 +25,7 @@ const progress = {
   finish: "Every member rejects the old secret",
 };
 
-export async function runSecret(command: SecretCommand, around: Surroundings): Promise<Outcome> {
+export async function runSecret(command: SecretCommand, around: CommandContext): Promise<Outcome> {
   const { common } = command;
   let cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, "all", factsDeadlineMs(common));
@@ -56,7 +56,7 @@ export async function runSecret(command: SecretCommand, around: Surroundings): P
   );
 }
 
-async function newSecret({ from }: SecretCommand, around: Surroundings): Promise<string> {
+async function newSecret({ from }: SecretCommand, around: CommandContext): Promise<string> {
   if (from === undefined) return (await around.programs.openSetup()).newSecret();
   const secret = await around.world.readSecret({ kind: "file", path: from }, "--from");
   if (v.is(secretStepParams.entries.secret, secret)) return secret;
@@ -68,7 +68,7 @@ async function newSecret({ from }: SecretCommand, around: Surroundings): Promise
 /** Changes nothing on a member, whose agent has just written the same text. */
 async function updateOwnFile(
   { path, step, secret }: { path: string; step: RotationStep; secret: string },
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<void> {
   const text = await world.readText(path) ?? "";
   const ring = {

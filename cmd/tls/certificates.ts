@@ -2,13 +2,13 @@
 import { tlsFileNames } from "../../agent/tls/config_keys.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { CommandError } from "../exit.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import type { IssueRequest } from "./command.ts";
 
 /** Never replaces a CA, because that would invalidate every certificate of the cluster. */
 export async function writeAuthority(
   { dir, days }: { readonly dir: string; readonly days: number },
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<void> {
   const [certPath, keyPath] = [`${dir}/${tlsFileNames.ca}`, `${dir}/${tlsFileNames.caKey}`];
   for (const path of [certPath, keyPath]) {
@@ -25,7 +25,7 @@ export async function writeAuthority(
 /** Returns the directory with the host's certificate, its key, and a copy of the CA certificate. */
 export async function writeCertificate(
   { names, dir, out = `${dir}/${names[0]}`, days, force }: IssueRequest,
-  { world, programs }: Surroundings,
+  { world, programs }: CommandContext,
 ): Promise<string> {
   const cert = await world.readText(`${dir}/${tlsFileNames.ca}`);
   const key = await world.readText(`${dir}/${tlsFileNames.caKey}`);

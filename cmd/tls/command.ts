@@ -6,9 +6,9 @@ import {
   commonOf,
   examples,
   type Found,
+  integerBetween,
   outputOption,
   type Tree,
-  wholeNumber,
 } from "../arguments.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 
@@ -42,7 +42,7 @@ export function addTls(tree: Tree, found: Found<TlsCommand>): void {
       examples("xenon tls init", "xenon tls issue 10.0.0.2", "xenon tls enable"),
     );
   const group = "tls";
-  const days = wholeNumber(1, 36_500);
+  const days = integerBetween(1, 36_500);
   tls.command("init").description("Create a certificate authority (CA) for the cluster")
     .option("--dir <directory>", "Where to write ca.pem and ca.key", TLS_DIRECTORY)
     .option("--days <days>", "Validity", days, AUTHORITY_DAYS)

@@ -7,12 +7,12 @@ import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { CommonOptions, FactsForm } from "../options.ts";
 import { printFacts } from "../output/facts.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { writeAuthority, writeCertificate } from "./certificates.ts";
 import type { TlsCommand } from "./command.ts";
 import { callEachMember } from "./each_member.ts";
 
-export async function runTls(command: TlsCommand, around: Surroundings): Promise<Outcome> {
+export async function runTls(command: TlsCommand, around: CommandContext): Promise<Outcome> {
   switch (command.kind) {
     case "init":
       await writeAuthority(command, around);
@@ -41,7 +41,7 @@ export async function runTls(command: TlsCommand, around: Surroundings): Promise
 async function changeMode(
   target: TlsMode,
   common: CommonOptions,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, "all", factsDeadlineMs(common));
@@ -80,7 +80,7 @@ async function changeMode(
 
 async function showStatus(
   { common, form }: { readonly common: CommonOptions; readonly form: FactsForm },
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, "all", factsDeadlineMs(common));

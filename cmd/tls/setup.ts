@@ -1,7 +1,7 @@
 /** The TLS part of `xenon init`. */
 import { tlsFileNames } from "../../agent/tls/config_keys.ts";
 import { CommandError } from "../exit.ts";
-import type { Setup, Surroundings } from "../ports.ts";
+import type { CommandContext, Setup } from "../ports.ts";
 import { writeAuthority, writeCertificate } from "./certificates.ts";
 import { AUTHORITY_DAYS, CERTIFICATE_DAYS } from "./command.ts";
 
@@ -33,7 +33,7 @@ const withoutTls: TlsSetup = {
  * TLS is offered on the first host, and on any host that has a certificate or the CA. Without a
  * terminal it needs --tls or a certificate, so that existing scripts do not create a CA on each host.
  */
-export async function planTls(request: TlsSetupRequest, around: Surroundings): Promise<TlsSetup> {
+export async function planTls(request: TlsSetupRequest, around: CommandContext): Promise<TlsSetup> {
   const { wanted, names, secretFile, setup } = request;
   const dir = secretFile.replace(/[^/]*$/, "tls");
   const path = (name: keyof typeof tlsFileNames) => `${dir}/${tlsFileNames[name]}`;

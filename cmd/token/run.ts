@@ -2,15 +2,15 @@
 import { hashToken, tokenPrefix } from "../../agent/auth/token_records.ts";
 import type { TokenInfo } from "../../agent/auth/wire_auth.ts";
 import { listed, timeOf } from "../../agent/cluster/text.ts";
-import { askAgent } from "../calls/ask.ts";
+import { requestLocal } from "../calls/ask.ts";
 import { changeDeadlineMs, openCluster } from "../calls/open.ts";
 import { type Outcome, success } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import type { Table } from "../output/table.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import type { TokenCommand } from "./command.ts";
 
-export async function runToken(command: TokenCommand, around: Surroundings): Promise<Outcome> {
+export async function runToken(command: TokenCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
   const cluster = await openCluster(command.common, around);
   const call = {
@@ -23,7 +23,7 @@ export async function runToken(command: TokenCommand, around: Surroundings): Pro
       const { name, role, forMs, form } = command;
       const token = tokenPrefix + (await programs.openSetup()).newSecret();
       const params = { name, role, forMs, hash: hashToken(token) };
-      const { tokens, missing } = await askAgent(cluster, {
+      const { tokens, missing } = await requestLocal(cluster, {
         ...call,
         method: "token.create",
         params,
@@ -40,7 +40,7 @@ export async function runToken(command: TokenCommand, around: Surroundings): Pro
       }, { form, world });
     }
     case "list": {
-      const { tokens, missing } = await askAgent(cluster, {
+      const { tokens, missing } = await requestLocal(cluster, {
         ...call,
         method: "token.list",
         params: {},
@@ -56,7 +56,7 @@ export async function runToken(command: TokenCommand, around: Surroundings): Pro
     }
     case "expire": {
       const { name, inMs } = command;
-      const { tokens, missing } = await askAgent(cluster, {
+      const { tokens, missing } = await requestLocal(cluster, {
         ...call,
         method: "token.expire",
         params: { name, inMs },
@@ -69,7 +69,7 @@ export async function runToken(command: TokenCommand, around: Surroundings): Pro
     }
     case "revoke": {
       const { name } = command;
-      const { missing } = await askAgent(cluster, {
+      const { missing } = await requestLocal(cluster, {
         ...call,
         method: "token.revoke",
         params: { name },

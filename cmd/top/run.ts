@@ -5,7 +5,7 @@ import { factsDeadlineMs, openCluster } from "../calls/open.ts";
 import { type Outcome, success } from "../exit.ts";
 import { askHistory } from "../../agent/cluster/history.ts";
 import { watch } from "../output/watch.ts";
-import type { Surroundings } from "../ports.ts";
+import type { CommandContext } from "../ports.ts";
 import { TopView } from "./view.ts";
 import type { TopCommand } from "./command.ts";
 
@@ -14,7 +14,7 @@ const refreshMs = 1_000;
 const historyRefreshMs = 5_000;
 const defaultColumns = 80;
 
-export async function runTop({ common }: TopCommand, around: Surroundings): Promise<Outcome> {
+export async function runTop({ common }: TopCommand, around: CommandContext): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(common, around);
   const deadlineMs = factsDeadlineMs(common);

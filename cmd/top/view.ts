@@ -9,7 +9,7 @@ import { wrap } from "../output/blocks.ts";
 /** With three nodes, the screen then fits 24 rows. */
 const eventsMax = 8;
 
-export interface Moment {
+export interface RefreshState {
   /** The latest failover or switchover. */
   readonly last: Change | null;
   readonly date: Date;
@@ -23,7 +23,7 @@ export class TopView {
   /** Newest first. */
   #events: readonly string[] = [];
 
-  page(seen: Gathered | Unanswered, { last, date, columns }: Moment): string {
+  page(seen: Gathered | Unanswered, { last, date, columns }: RefreshState): string {
     this.#recordEvents(seen, date);
     const away = seen.view?.away ?? null;
     const estimate = away === null ? [] : wrap(

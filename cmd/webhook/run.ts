@@ -4,7 +4,7 @@ import { changeDeadlineMs, factsDeadlineMs, openCluster } from "../calls/open.ts
 import { withFailure } from "../calls/wait.ts";
 import { CommandError, type Outcome } from "../exit.ts";
 import { type Facts, printFacts } from "../output/facts.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import type { WebhookCommand } from "./command.ts";
 import { callAgent } from "../../agent/cluster/agents.ts";
 import type { WebhookTestResults } from "../../agent/rpc/wire_node.ts";
@@ -18,7 +18,7 @@ interface NodeResult {
 
 export async function runWebhook(
   { nodes, common, form }: WebhookCommand,
-  around: Surroundings,
+  around: CommandContext,
 ): Promise<Outcome> {
   const cluster = await openCluster(common, around);
   const ids = await nodesOf(cluster, nodes, factsDeadlineMs(common));

@@ -5,7 +5,7 @@ import { askObserved } from "../cluster/observed.ts";
 import { CommandError, exitCodes, type Outcome } from "../exit.ts";
 import { printFacts } from "../output/facts.ts";
 import { askHistory } from "../../agent/cluster/history.ts";
-import type { Cluster, Surroundings } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { explainCluster } from "../../agent/cluster/explain_cluster.ts";
 import { explainNode } from "../../agent/cluster/explain_node.ts";
 import { explainObserved } from "./observed.ts";
@@ -13,7 +13,7 @@ import { renderSections } from "./sections.ts";
 import type { WhyCommand } from "./command.ts";
 import type { ClusterView } from "../../agent/cluster/gather.ts";
 
-export async function runWhy(command: WhyCommand, around: Surroundings): Promise<Outcome> {
+export async function runWhy(command: WhyCommand, around: CommandContext): Promise<Outcome> {
   const { world } = around;
   const cluster = await openCluster(command.common, around);
   const deadlineMs = factsDeadlineMs(command.common);

@@ -110,13 +110,16 @@ export class TemporaryAccounts {
   }
 
   /** Logs in to another server as a replica would. Never rejects. */
-  async visit({ host, port, user }: ProbedServer, deadlineMs: number): Promise<LoginProbeResult> {
+  async probeLogin(
+    { host, port, user }: ProbedServer,
+    deadlineMs: number,
+  ): Promise<LoginProbeResult> {
     const { password } = this.#parts.replication;
     return await probeLogin({ host, port, user, password, deadlineMs });
   }
 
   /** The address on which this server listens. */
-  door(): Promise<ListenAddress> {
+  listenAddress(): Promise<ListenAddress> {
     return readListenAddress((sql) => this.#ask(sql));
   }
 

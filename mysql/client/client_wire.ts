@@ -26,7 +26,7 @@ export interface Endpoint {
   readonly host?: string;
   readonly port?: number;
   /** Fallback addresses of the same server. */
-  readonly elsewhere?: readonly Place[];
+  readonly elsewhere?: readonly TcpAddress[];
   /** By default, TLS is used if the server offers it. */
   readonly transport?: Transport;
 }
@@ -54,8 +54,8 @@ export interface Wire {
   readonly offersTls: boolean;
 }
 
-export type Place = { readonly host: string; readonly port: number };
-type Address = Place | { readonly path: string };
+export type TcpAddress = { readonly host: string; readonly port: number };
+type Address = TcpAddress | { readonly path: string };
 
 const portDefault = 3306;
 /** The first packet is a short greeting or an error. */

@@ -25,18 +25,18 @@ const remedies: ReadonlyMap<number, string> = new Map([
 
 /** The error message with its number and remedy. */
 export function refusalOf(error: DatabaseError): string {
-  const { because, cure } = explainRefusal(error);
-  return `${because}: ${cure}`;
+  const { because, remedy } = explainRefusal(error);
+  return `${because}: ${remedy}`;
 }
 
 /** The same in two parts. */
 export function explainRefusal(
   error: DatabaseError,
-): { readonly because: string; readonly cure: string } {
+): { readonly because: string; readonly remedy: string } {
   const number = error.errno > 0 ? ` (error ${error.errno})` : "";
   return {
     because: `${error.message}${number}`,
-    cure: `${loginAdvice(error)}${clientHostAdvice(error)}`,
+    remedy: `${loginAdvice(error)}${clientHostAdvice(error)}`,
   };
 }
 

@@ -73,7 +73,7 @@ export class Logins {
     const { now, sessions } = this.#parts;
     const begunAt = now();
     try {
-      await sessions.prove();
+      await sessions.probeLogin();
       const loggedInMs = now() - begunAt;
       return { kind: "in", serverUuid: "", serverId: 0, greetingMs: loggedInMs, loggedInMs };
     } catch (error) {

@@ -31,8 +31,8 @@ const killsMax = 16;
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
 export async function killOrphanedSessions(sessions: Sessions, deadlineMs: number): Promise<void> {
-  if (sessions.strays.size === 0) return;
-  const strays = new Set(sessions.strays);
+  if (sessions.orphans.size === 0) return;
+  const strays = new Set(sessions.orphans);
   await killAll(sessions, { deadlineMs, chosen: (id) => strays.has(id) });
   sessions.forget(strays);
 }
@@ -43,7 +43,7 @@ export async function killOrphanedSessions(sessions: Sessions, deadlineMs: numbe
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
 export async function killOtherAgents(sessions: Sessions, deadlineMs: number): Promise<void> {
-  const strays = new Set(sessions.strays);
+  const strays = new Set(sessions.orphans);
   await killAll(sessions, { deadlineMs, chosen: () => true });
   sessions.forget(strays);
 }

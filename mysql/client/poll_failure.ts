@@ -1,6 +1,6 @@
 /** Classifies a failed poll by what it implies about the server's health. */
 
-import type { BinaryLogEnd } from "../binary_log/end.ts";
+import type { BinaryLogEnd } from "../binary_log/position.ts";
 import { DatabaseError } from "./client_error.ts";
 import type { FailedPoll } from "../database_types.ts";
 import { refusalOf, unreachableReason } from "./login_advice.ts";
@@ -9,8 +9,8 @@ import type { Sessions } from "./sessions.ts";
 
 /** The connections that a poll uses. */
 export interface ConnectionState {
-  readonly sessions: Pick<Sessions, "stalls" | "enters">;
-  readonly log: Pick<BinaryLogEnd, "unheard">;
+  readonly sessions: Pick<Sessions, "stalls" | "awaitsGreeting">;
+  readonly log: Pick<BinaryLogEnd, "awaitsFirstResult">;
 }
 
 /** A poll in progress. */
@@ -22,7 +22,8 @@ export interface PollState extends ConnectionState {
 
 /** Whether a poll depends on a login that is waiting for the server's greeting. */
 export function isLoggingIn({ sessions, log }: ConnectionState): boolean {
-  return sessions.enters("look") || (log.unheard && sessions.enters("log"));
+  return sessions.awaitsGreeting("look") ||
+    (log.awaitsFirstResult && sessions.awaitsGreeting("log"));
 }
 
 export function explainPollFailure(error: unknown, poll: PollState): FailedPoll {

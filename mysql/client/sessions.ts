@@ -57,7 +57,7 @@ const orphansMax = 64;
 export class Sessions implements AsyncDisposable {
   /** Server stalls caused by these sessions. */
   readonly stalls = new OwnStalls(() => performance.now());
-  readonly endedAppliers: KilledAppliers;
+  readonly killedAppliers: KilledAppliers;
   readonly threads: ReplicationThreads | undefined;
   readonly #settings: SessionSettings;
   readonly #kept = new Map<SessionName, Connection>();
@@ -79,7 +79,7 @@ export class Sessions implements AsyncDisposable {
   constructor(settings: SessionSettings) {
     this.#settings = settings;
     this.threads = settings.threads;
-    this.endedAppliers = new KilledAppliers(() => settings.threads?.applierKilled());
+    this.killedAppliers = new KilledAppliers(() => settings.threads?.applierKilled());
     const usual = {
       ...settings,
       connect: (options: ConnectOptions) => Connection.connect(options),
@@ -105,7 +105,7 @@ export class Sessions implements AsyncDisposable {
   }
 
   /** Whether this login is waiting for the greeting, for no longer than a DNS lookup can take. */
-  enters(name: SessionName): boolean {
+  awaitsGreeting(name: SessionName): boolean {
     const since = this.#silentSince;
     return this.#opening.has(name) && since !== null && performance.now() - since < loginMsMax;
   }
@@ -121,7 +121,7 @@ export class Sessions implements AsyncDisposable {
   }
 
   /** Abandoned sessions that are not yet confirmed gone. */
-  get strays(): ReadonlySet<number> {
+  get orphans(): ReadonlySet<number> {
     return this.#orphans;
   }
 
@@ -134,7 +134,7 @@ export class Sessions implements AsyncDisposable {
   }
 
   /** Logs in once more and disconnects, subject to the usual backoff. */
-  async prove(): Promise<void> {
+  async probeLogin(): Promise<void> {
     const connection = await this.#connect();
     await connection.close();
   }
@@ -219,7 +219,7 @@ export class Sessions implements AsyncDisposable {
   }
 
   /** Closes all persistent connections. They reopen on demand. */
-  async letGo(): Promise<void> {
+  async closeAll(): Promise<void> {
     const all = [...this.#kept.values()];
     this.#kept.clear();
     await Promise.all(all.map((connection) => connection.close()));

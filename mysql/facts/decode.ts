@@ -4,6 +4,7 @@ import { dialectOf } from "../sql/dialect.ts";
 import { parse } from "../gtid.ts";
 import { allPrivileges } from "../accounts/privileges.ts";
 import {
+  enumValue,
   flag,
   flagOf,
   integer,
@@ -11,7 +12,6 @@ import {
   type Row,
   rowsOf,
   text,
-  words,
 } from "../sql/rows.ts";
 import { parseVersion, type Version } from "../version.ts";
 import type { ReplicationFacts, ServerFacts } from "./facts.ts";
@@ -142,7 +142,7 @@ function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
   return {
     semiSyncSource: {
       installed: names.has(source.enabled),
-      words: dialect.semiSyncWords,
+      words: dialect.semiSyncNames,
       enabled: flagOf(value(source.enabled)),
       waitForCount: Number(value(source.waitCount) || 1),
       timeoutMs: Number(value(source.timeout) || 10_000),
@@ -154,7 +154,7 @@ function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
     },
     semiSyncReplica: {
       installed: names.has(replica.enabled),
-      ...(ofReplica === undefined || ofReplica === dialect.semiSyncWords
+      ...(ofReplica === undefined || ofReplica === dialect.semiSyncNames
         ? {}
         : { words: ofReplica }),
       enabled: flagOf(value(replica.enabled)),
@@ -171,8 +171,8 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
     sourcePort: integer(row, columns.sourcePort),
     sourceUser: text(row, columns.sourceUser, ""),
     sourceUuid: text(row, columns.sourceUuid, "").toLowerCase(),
-    receiver: words(row, columns.receiverRunning, receiverStates),
-    applier: words(row, columns.applierRunning, applierStates),
+    receiver: enumValue(row, columns.receiverRunning, receiverStates),
+    applier: enumValue(row, columns.applierRunning, applierStates),
     receiverError: text(row, "Last_IO_Error", ""),
     receiverErrorNumber: integerOrNull(row, "Last_IO_Errno") ?? 0,
     applierError: text(row, "Last_SQL_Error", ""),

@@ -1,6 +1,6 @@
 /** Polls a server: all facts, or only the few that are needed quickly before a vote. */
 
-import type { BinaryLogEnd } from "../binary_log/end.ts";
+import type { BinaryLogEnd } from "../binary_log/position.ts";
 import type { Connection, QueryOptions, Row } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { type Dialect, dialectOf } from "../sql/dialect.ts";
@@ -22,7 +22,7 @@ export interface PollContext {
   readonly connection: Connection;
   readonly log: BinaryLogEnd;
   /** Omitted if the applier's state is not of interest. */
-  readonly sessions?: Pick<Sessions, "endedAppliers" | "threads">;
+  readonly sessions?: Pick<Sessions, "killedAppliers" | "threads">;
 }
 
 /** Reads all facts. The binary log position is null if its query is slow or fails. */
@@ -47,7 +47,7 @@ export async function pollServer(
   const read = readFacts({ settings, semiSync, replication, binaryLog });
   const named = namedSemiSyncQuery(read);
   if (named !== null) namedQueries.set(connection, named);
-  const told = sessions?.endedAppliers.told(read) ?? read;
+  const told = sessions?.killedAppliers.withoutKillError(read) ?? read;
   const facts = await withWorker(
     sessions?.threads?.observe(told, mark) ?? told,
     (sql) => connection.query(sql, limits),

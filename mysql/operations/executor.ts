@@ -3,7 +3,7 @@
  * statements are killed before the next change, and facts count as stale once a change has run.
  */
 import { missingPrivileges } from "../accounts/privileges.ts";
-import { BinaryLogEnd } from "../binary_log/end.ts";
+import { BinaryLogEnd } from "../binary_log/position.ts";
 import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { DatabaseSettings, Leadership } from "../database_types.ts";

@@ -182,5 +182,5 @@ class FenceRun {
 }
 
 function orphanIds(sessions: Sessions): ReadonlySet<number> {
-  return new Set([...sessions.strays, ...sessions.waiting]);
+  return new Set([...sessions.orphans, ...sessions.waiting]);
 }

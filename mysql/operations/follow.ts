@@ -70,7 +70,7 @@ export class ReplicaReconciler {
       }
       if (plan.kind === "run") {
         await runner.run(plan.statements);
-        if (request.source !== null) this.#channel.told(plan, { ...request.source, user });
+        if (request.source !== null) this.#channel.recordApplied(plan, { ...request.source, user });
       }
       for (const message of warnings) this.#settings.warn?.(message);
       return { settled: plan.kind === "done", because: warnings[0] ?? null };

@@ -3,7 +3,7 @@
  * `plan_apply.ts`.
  */
 
-import type { BinaryLogEnd } from "../binary_log/end.ts";
+import type { BinaryLogEnd } from "../binary_log/position.ts";
 import type { Connection } from "../client/client.ts";
 import { heldSet, type ServerFacts } from "../facts/facts.ts";
 import { contains, format, parse } from "../gtid.ts";
@@ -13,7 +13,7 @@ import { refresh } from "../facts/read_facts.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { freeze } from "../plans/plan_apply.ts";
 
-export interface FreezingParts {
+export interface FreezeParts {
   readonly runner: StatementRunner;
   readonly work: Connection;
   readonly log: BinaryLogEnd;
@@ -40,7 +40,7 @@ const receivedPollMs = 3;
  * @throws {Error} if the set does not arrive or the receiver does not stop.
  */
 export async function freezeOnce(
-  { runner, work, log, base, told, statementMs, now }: FreezingParts,
+  { runner, work, log, base, told, statementMs, now }: FreezeParts,
   request: { readonly until: string; readonly endsAt: number },
 ): Promise<FreezeResult> {
   let facts = base;

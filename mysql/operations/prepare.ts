@@ -10,14 +10,14 @@ import { preparePlan } from "../plans/plan_prepare.ts";
 import { has } from "../capabilities.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 
-export interface PreparingParts {
+export interface PrepareParts {
   readonly runner: StatementRunner;
   readonly work: Connection;
   readonly statementMs: number;
 }
 
 /** @throws {Error} with the plan's reason, or the failed statement's. */
-export async function runPreparation(parts: PreparingParts, facts: ServerFacts): Promise<void> {
+export async function runPreparation(parts: PrepareParts, facts: ServerFacts): Promise<void> {
   const plan = preparePlan(facts);
   if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.because}`);
   if (plan.kind === "run") await parts.runner.run(plan.statements);
@@ -28,7 +28,7 @@ export async function runPreparation(parts: PreparingParts, facts: ServerFacts):
  * The first use of each query opens tables, which takes milliseconds. This does it before a
  * failover.
  */
-async function warmUp(parts: PreparingParts, facts: ServerFacts): Promise<void> {
+async function warmUp(parts: PrepareParts, facts: ServerFacts): Promise<void> {
   const { runner, work, statementMs: deadlineMs } = parts;
   const queries = [shortPoll(facts), serverLocksQuery];
   if (has(facts.version, "the applier's current transaction")) {

@@ -37,7 +37,7 @@ export interface PromotionParts {
   readonly runner: StatementRunner;
   readonly work: Connection;
   /** Connections for work that runs alongside a blocked statement. */
-  readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "endedAppliers">;
+  readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "killedAppliers">;
   readonly goal: PromoteGoal;
   readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave">;
   /**
@@ -112,7 +112,7 @@ async function stopApplier(
   const how = { version: facts.version, deadlineMs: statementMs };
   const what = "kill appliers that wait for the rest of a partial transaction";
   const end = async (connection: Connection) => {
-    spare.endedAppliers.note(await killPartialAppliers(connection, how));
+    spare.killedAppliers.note(await killPartialAppliers(connection, how));
   };
   await runner.guarded(work, { what, run: () => end(work) });
   const stopped = runner.run(plan.statements);

@@ -79,12 +79,12 @@ async function restoreSettings(
     const isAnswer = error instanceof Error && error.cause instanceof DatabaseError &&
       (error.cause.kind === "sql" || error.cause.kind === "timeout");
     if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, goal.k)) throw error;
-    const mended =
+    const corrected =
       `Fencing the primary because it commits without replica acknowledgements: ${error.message}`;
-    return unsettled({ mended, mustClose: true });
+    return unsettled({ corrected, mustClose: true });
   }
   const all = plan.statements.map(({ what }) => what).join(", ");
-  return unsettled({ mended: `Reverted an external change to the primary's settings: ${all}` });
+  return unsettled({ corrected: `Reverted an external change to the primary's settings: ${all}` });
 }
 
 function cleanupPlan(facts: ServerFacts, { clusterUuid, term }: PrimaryGoal): Plan {

@@ -3,7 +3,7 @@
  * replicas.
  */
 
-import type { BinaryLogEnd } from "../binary_log/end.ts";
+import type { BinaryLogEnd } from "../binary_log/position.ts";
 import { noopCommit, purposeUuid } from "../sql/empty_transaction.ts";
 import {
   connectionsOf,

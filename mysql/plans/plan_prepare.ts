@@ -29,7 +29,7 @@ export function preparePlan(facts: ServerFacts): Plan {
     return refuse("super_read_only must be ON first: fence the server");
   }
   const dialect = dialectOfFacts(facts);
-  const persist = dialect.persistClosed.map((sql) =>
+  const persist = dialect.persistReadOnly.map((sql) =>
     statement(sql, "make the next start read-only")
   );
   const { replicaNetTimeout } = dialect.variables;
@@ -56,7 +56,7 @@ export function preparePlan(facts: ServerFacts): Plan {
 
 /** For a primary that was adopted while it ran: only its next start is affected. */
 export function persistReadOnly(facts: ServerFacts): readonly Statement[] {
-  return dialectOfFacts(facts).persistClosed.map((sql) =>
+  return dialectOfFacts(facts).persistReadOnly.map((sql) =>
     statement(sql.replace("SET PERSIST ", "SET PERSIST_ONLY "), "make the next start read-only", {
       mayFail: true,
     })

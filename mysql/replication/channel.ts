@@ -49,11 +49,14 @@ export class Channel {
   }
 
   /** Records the settings that a completed plan gave the channel. */
-  told(plan: Plan, source: SourceName): void {
+  recordApplied(plan: Plan, source: SourceName): void {
     if (isLonger(plan)) this.#timeoutRaised = true;
     if (!points(plan)) return;
     this.#parts.accounts.pointed(source);
-    this.#tls.told({ ...source, ...this.#tls.options(source, this.#parts.sessions.offersTls) });
+    this.#tls.recordApplied({
+      ...source,
+      ...this.#tls.options(source, this.#parts.sessions.offersTls),
+    });
   }
 
   /** Called after `prepare` has reset replica_net_timeout. */

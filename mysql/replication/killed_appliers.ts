@@ -22,7 +22,7 @@ export class KilledAppliers {
   }
 
   /** The facts without that error. Errors count again once the applier has restarted. */
-  told(facts: ServerFacts): ServerFacts {
+  withoutKillError(facts: ServerFacts): ServerFacts {
     const { replication } = facts;
     if (this.#state === "none" || replication === null) return facts;
     if (replication.applier === "running") {

@@ -12,21 +12,21 @@ function gaveUp(facts: typeof torn): boolean {
 
 Deno.test("the error of an applier that the agent killed is ignored until it runs again", () => {
   const ended = new KilledAppliers();
-  assert.equal(gaveUp(ended.told(torn)), true, "nobody ended it");
+  assert.equal(gaveUp(ended.withoutKillError(torn)), true, "nobody ended it");
   ended.note(0);
-  assert.equal(gaveUp(ended.told(torn)), true);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), true);
   ended.note(2);
   // A poll that started before the kill.
-  ended.told(running);
-  assert.equal(gaveUp(ended.told(torn)), false);
-  assert.equal(gaveUp(ended.told(torn)), false);
-  ended.told(running);
-  assert.equal(gaveUp(ended.told(torn)), true, "another run of the applier");
+  ended.withoutKillError(running);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), false);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), false);
+  ended.withoutKillError(running);
+  assert.equal(gaveUp(ended.withoutKillError(torn)), true, "another run of the applier");
 });
 
 Deno.test("the error is not ignored if received transactions remain unapplied", () => {
   const ended = new KilledAppliers();
   ended.note(1);
   const received = followerFacts.executed.replace("-10", "-11");
-  assert.equal(gaveUp(ended.told({ ...torn, received })), true);
+  assert.equal(gaveUp(ended.withoutKillError({ ...torn, received })), true);
 });

@@ -63,7 +63,7 @@ export class SourceTls {
   }
 
   /** Records the setting given to the channel. */
-  told(source: Source & Pick<SourceAddress, "ssl">): void {
+  recordApplied(source: Source & Pick<SourceAddress, "ssl">): void {
     this.#configured.clear();
     this.#configured.set(keyOf(source), source.ssl === true);
   }

@@ -15,10 +15,10 @@ Deno.test("the channel uses TLS if the local server does, and is corrected once 
   assert.deepEqual(tls.options(source, true), { ssl: true });
   assert.equal(tls.renews(refusedWith(0), source), false, "one that works is left alone");
 
-  tls.told({ ...source, ssl: true });
+  tls.recordApplied({ ...source, ssl: true });
   assert.equal(tls.renews(refusedWith(2026), source), true);
   assert.deepEqual(tls.options(source, true), { ssl: false });
-  tls.told({ ...source, ssl: false });
+  tls.recordApplied({ ...source, ssl: false });
   assert.equal(tls.renews(refusedWith(2026), source), false, "the error is from before");
 
   assert.equal(tls.renews(refusedWith(3159), source), true);
@@ -36,7 +36,7 @@ Deno.test("an explicit TLS mode is applied once after each agent start", () => {
     const tls = new SourceTls({ mode, caFile: "/ca.pem" });
     assert.equal(tls.renews(refusedWith(0), source), true);
     const said = tls.options(source, false);
-    tls.told({ ...source, ...said });
+    tls.recordApplied({ ...source, ...said });
     assert.equal(tls.renews(refusedWith(2026), source), false);
     return said;
   };

@@ -4,7 +4,7 @@
  */
 import { dialectOf } from "../sql/dialect.ts";
 import { formatLine, parse } from "../gtid.ts";
-import { flag, flagOf, integer, integerOrNull, type Row, text, words } from "../sql/rows.ts";
+import { enumValue, flag, flagOf, integer, integerOrNull, type Row, text } from "../sql/rows.ts";
 import { has } from "../capabilities.ts";
 import { parseVersion, type Version } from "../version.ts";
 import { ownedOf } from "../facts/decode.ts";
@@ -171,7 +171,7 @@ function channelOf(given: Row): ChannelState {
     sourceServerId: integerOrNull(row, "source_server_id") ?? 0,
     user: text(row, "source_user", ""),
     autoPosition: flag(row, "auto_position"),
-    receiver: words(row, "replica_io_running", receivers),
+    receiver: enumValue(row, "replica_io_running", receivers),
     applier: flagOf(text(row, "replica_sql_running")) ? "running" : "stopped",
     receiverError: text(row, "last_io_error", ""),
     applierError: text(row, "last_sql_error", ""),

@@ -47,15 +47,15 @@ const scarceBytes = 2 ** 30;
 const scarceShare = 0.05;
 
 /** True if the directory's disk is nearly full. */
-export async function isScarce(directory: string): Promise<boolean> {
+export async function isNearlyFull(directory: string): Promise<boolean> {
   const { freeBytes, totalBytes } = await diskSpace(directory);
   return isLittle(freeBytes, totalBytes);
 }
 
 /** The first of these directories whose disk is nearly full. One that cannot be read is skipped. */
-export async function firstScarce(directories: readonly string[]): Promise<string | null> {
+export async function firstNearlyFull(directories: readonly string[]): Promise<string | null> {
   for (const directory of directories) {
-    if (await isScarce(directory).catch(() => false)) return directory;
+    if (await isNearlyFull(directory).catch(() => false)) return directory;
   }
   return null;
 }

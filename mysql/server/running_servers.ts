@@ -4,7 +4,7 @@ import { isEnding } from "./process_stat.ts";
 import { findStart, type ServerStart } from "./server_location.ts";
 import { argumentsOf, homeOf, isBelow, readStat } from "./server_process.ts";
 import { readUnit, type UnitState } from "./server_service.ts";
-import { serverArguments } from "./which_process.ts";
+import { serverArguments } from "./choose_process.ts";
 
 export interface RunningServer extends ServerStart {
   readonly pid: number;

@@ -1,7 +1,7 @@
 /**
  * Manages this node's mysqld process: find, start, stop and kill.
  *
- * The server is the process that works in the data directory (which_process.ts), and the server at
+ * The server is the process that works in the data directory (choose_process.ts), and the server at
  * the configured address reports which directory that is. mysqld is started in its own session, so
  * that it outlives the agent. A pid is trusted only together with its start time. If mysqld runs as
  * a service, systemctl starts and stops it.
@@ -49,7 +49,7 @@ const killedMs = 30_000;
 const zombieMs = 2_000;
 
 /** Checks whether this process is still alive; takes about 20 µs. */
-export function look(process: ServerProcess): Liveness {
+export function checkProcess(process: ServerProcess): Liveness {
   return livenessOf(readStat(process.pid), process.startTime);
 }
 
@@ -75,7 +75,7 @@ export class MysqlServer {
   /** The running server, regardless of who started it, or null. */
   async identify(): Promise<ServerProcess | null> {
     // A server that this agent started is known, even before it has entered its data directory.
-    if (this.#started !== null && look(this.#started) !== "dead") return this.#started;
+    if (this.#started !== null && checkProcess(this.#started) !== "dead") return this.#started;
     return await this.#finder.find();
   }
 
@@ -166,7 +166,7 @@ export class MysqlServer {
   }
 
   /**
-   * Waits until the process has released its files, which is later than `look` reports it dead.
+   * Waits until the process has released its files, which is later than `checkProcess` reports it dead.
    * False on timeout.
    */
   waitGone(process: ServerProcess, deadlineMs: number): Promise<boolean> {
@@ -183,14 +183,14 @@ export class MysqlServer {
     }
     await this.terminate(process);
     // A process stopped by SIGSTOP will not handle SIGTERM, so it is not waited for.
-    if (await goneWithin(process, limits.termMs, () => look(process) === "stopped")) {
+    if (await goneWithin(process, limits.termMs, () => checkProcess(process) === "stopped")) {
       return { kind: "stopped", afterMs: Math.round(performance.now() - startedAt) };
     }
     this.kill(process);
     if (!await this.waitGone(process, killedMs)) {
       throw new Error(
         `Cannot stop mysqld ${process.pid}: it did not exit within ${killedMs} ms of SIGKILL` +
-          ` and is probably blocked on I/O; check its disk (state: "${look(process)}")`,
+          ` and is probably blocked on I/O; check its disk (state: "${checkProcess(process)}")`,
       );
     }
     return { kind: "killed", afterMs: Math.round(performance.now() - startedAt) };
@@ -240,11 +240,11 @@ export class MysqlServer {
 
   /** The check and the signal are synchronous, so the pid cannot be reused in between. */
   #signal(process: ServerProcess, signal: Deno.Signal): void {
-    if (look(process) === "dead") return;
+    if (checkProcess(process) === "dead") return;
     try {
       Deno.kill(process.pid, signal);
     } catch (cause) {
-      if (look(process) === "dead") return;
+      if (checkProcess(process) === "dead") return;
       throw new Error(
         `Cannot send ${signal} to mysqld ${process.pid}: run the agent as the user of mysqld,` +
           ` or give it the capability CAP_KILL`,

@@ -3,7 +3,7 @@
  * reports its data directory, and the process working there is the one. If no server responds, the
  * option files determine the directory.
  */
-import type { Answer, ReportedIdentity } from "./server_identity.ts";
+import type { IdentityResult, ReportedIdentity } from "./server_identity.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 
@@ -11,7 +11,7 @@ export interface FinderSettings {
   /** The paths according to the current option files. */
   readonly written: () => Promise<ServerPaths>;
   /** Queries the server at the configured address; null if there is no account to do so. */
-  readonly ask: (() => Promise<Answer>) | null;
+  readonly ask: (() => Promise<IdentityResult>) | null;
   /** Called if the running server's paths differ from the option files. */
   readonly warn: (sentence: string) => void;
 }
@@ -26,7 +26,7 @@ export class ServerFinder {
   readonly #settings: FinderSettings;
   /** The last report from a local server at the configured address. */
   #reported: ReportedIdentity | null = null;
-  #answer: Answer = { kind: "silent" };
+  #answer: IdentityResult = { kind: "silent" };
   #askAt = -Infinity;
   #refusedMs = askAgainMs;
   /** The paths at which the process was last found. Its option file may since have been removed. */
@@ -139,7 +139,7 @@ export class ServerFinder {
   }
 }
 
-function addressInUse(answer: Answer): string | null {
+function addressInUse(answer: IdentityResult): string | null {
   switch (answer.kind) {
     case "silent":
       return null;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Answer } from "./server_identity.ts";
+import type { IdentityResult } from "./server_identity.ts";
 import { ServerFinder } from "./server_finder.ts";
 
 const paths = {
@@ -13,7 +13,7 @@ Deno.test("concurrent searches share one login attempt", async () => {
   let logins = 0;
   const finder = new ServerFinder({
     written: () => Promise.resolve(paths),
-    ask: async (): Promise<Answer> => {
+    ask: async (): Promise<IdentityResult> => {
       logins++;
       await Promise.resolve();
       return { kind: "shut", because: "Access denied" };

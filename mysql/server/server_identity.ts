@@ -15,7 +15,7 @@ export interface ReportedIdentity extends ServerPaths {
   readonly address: string;
 }
 
-export type Answer =
+export type IdentityResult =
   /** Nothing is listening. */
   | { readonly kind: "silent" }
   /** Something is listening, but the query failed. */
@@ -27,13 +27,13 @@ const sql =
   "SELECT @@datadir AS folder, @@pid_file AS pid, @@log_error AS log, @@socket AS socket," +
   " @@hostname AS host, @@server_uuid AS uuid";
 
-export interface AnswerParts {
+export interface IdentityQueryParts {
   /** Runs a query on an agent session. A separate login could add to an account lockout. */
   readonly ask: (sql: string) => Promise<readonly Row[]>;
   readonly endpoint: Pick<Endpoint, "socketPath" | "elsewhere" | "host" | "port">;
 }
 
-export async function askServer({ ask, endpoint }: AnswerParts): Promise<Answer> {
+export async function askServer({ ask, endpoint }: IdentityQueryParts): Promise<IdentityResult> {
   const late = () =>
     new DatabaseError(`no answer within ${askMs} ms`, { kind: "timeout", code: "", errno: 0 });
   try {
@@ -67,7 +67,7 @@ function identityOf(value: (name: string) => string, address: string): ReportedI
 
 /** Whether any of the endpoint's addresses accepts connections. */
 async function listens(
-  { socketPath, elsewhere = [], host = "localhost", port = 3306 }: AnswerParts["endpoint"],
+  { socketPath, elsewhere = [], host = "localhost", port = 3306 }: IdentityQueryParts["endpoint"],
 ): Promise<boolean> {
   const addresses = socketPath === undefined
     ? [{ host, port }]

@@ -1,7 +1,7 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
 import { readServerOptions } from "./option_files.ts";
 import { errorLogBelow, pathsOf } from "./server_paths.ts";
-import { serverArguments } from "./which_process.ts";
+import { serverArguments } from "./choose_process.ts";
 
 const host = { hostname: "db1.example.com", dataFolder: "/var/lib/mysql/", basedir: "/usr/" };
 

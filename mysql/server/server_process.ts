@@ -6,7 +6,7 @@
 import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
 import { findStart } from "./server_location.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
+import { type Candidate, chooseServer, serverArguments } from "./choose_process.ts";
 
 /** One mysqld process. Every start is a new incarnation, even if the pid is reused. */
 export interface ServerProcess {

@@ -51,10 +51,10 @@ export async function readJournal(service: string): Promise<string> {
 /**
  * A warning and its remedy if systemd starts mysqld before the agent can rewind it; otherwise null.
  */
-export function startsByItself(
+export function autoStartWarning(
   service: string,
   { enabled, restart }: Pick<UnitState, "enabled" | "restart">,
-): { readonly because: string; readonly cure: string } | null {
+): { readonly because: string; readonly remedy: string } | null {
   if (!enabled && restart === "") return null;
   const unit = service.replace(/\.service$/, "");
   const directory = `/etc/systemd/system/${unit}.service.d`;
@@ -62,7 +62,7 @@ export function startsByItself(
     ...restart === "" ? [] : [`Restart=${restart}`],
     ...enabled ? ["at every boot"] : [],
   ];
-  const cure = [
+  const remedy = [
     ...restart === "" ? [] : [
       `write "[Service]" and "Restart=no" into ${directory}/xenon.conf, run "systemctl daemon-reload"`,
     ],
@@ -71,7 +71,7 @@ export function startsByItself(
   const because =
     `systemd starts ${unit} automatically (${when.join(", ")}), before the agent can ` +
     "rewind unacknowledged transactions: a former primary may then need a rebuild";
-  return { because, cure: cure.join(", and ") };
+  return { because, remedy: remedy.join(", and ") };
 }
 
 /** Requests a start. systemd's start limit is reset, because the agent has its own backoff. */

@@ -2,11 +2,11 @@
  * How a server is started (directly or by systemd), and the command line and paths that follow from
  * that.
  */
-import type { Answer } from "./server_identity.ts";
+import type { IdentityResult } from "./server_identity.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { readPaths, type StartedBy } from "./server_location.ts";
 import { readUnit, type Unit } from "./server_service.ts";
-import { serverArguments } from "./which_process.ts";
+import { serverArguments } from "./choose_process.ts";
 
 interface CommonSettings {
   /** Null for the pid file in the server's options. */
@@ -14,7 +14,7 @@ interface CommonSettings {
   /** Where the server writes its errors. Its last lines explain a start that failed. */
   readonly errorLog: string;
   /** Queries the server at the configured address. Without it the option files are trusted. */
-  readonly ask?: () => Promise<Answer>;
+  readonly ask?: () => Promise<IdentityResult>;
   /** Called if the running server and its option files disagree. */
   readonly warn?: (sentence: string) => void;
 }

@@ -3,7 +3,7 @@
  * off. A server becomes writable only by winning an election.
  */
 
-import { dialectOf, type SemiSyncHalf, type SemiSyncNames } from "../sql/dialect.ts";
+import { dialectOf, type SemiSyncNames, type SemiSyncPluginNames } from "../sql/dialect.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 
@@ -40,7 +40,10 @@ export function readOnlyStartOptions(version: Version, libraries = ""): readonly
 }
 
 /** From 8.0.26 on each plugin has an old and a new library. A server given both loads neither. */
-function load({ library }: SemiSyncHalf, named: SemiSyncNames | undefined): readonly string[] {
+function load(
+  { library }: SemiSyncPluginNames,
+  named: SemiSyncNames | undefined,
+): readonly string[] {
   return named === undefined ? [`--plugin-load-add=${library}`] : [];
 }
 

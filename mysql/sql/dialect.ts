@@ -11,7 +11,7 @@ import { quoteString } from "./quote.ts";
 import type { Version } from "../version.ts";
 
 /** The names of one semi-sync plugin. */
-export interface SemiSyncHalf {
+export interface SemiSyncPluginNames {
   readonly plugin: string;
   readonly library: string;
   readonly enabled: string;
@@ -19,7 +19,7 @@ export interface SemiSyncHalf {
 }
 
 /** The source plugin also has wait settings and counters. */
-export interface SemiSyncSourceNames extends SemiSyncHalf {
+export interface SemiSyncSourceNames extends SemiSyncPluginNames {
   readonly timeout: string;
   readonly waitCount: string;
   readonly waitNoReplica: string;
@@ -92,10 +92,10 @@ export interface Dialect {
   /**
    * Makes the next start read-only and, from 8.0.24 on, skip replication. 5.7 needs both in my.cnf.
    */
-  readonly persistClosed: readonly string[];
-  readonly semiSyncWords: SemiSyncNames;
+  readonly persistReadOnly: readonly string[];
+  readonly semiSyncNames: SemiSyncNames;
   readonly semiSyncSource: SemiSyncSourceNames;
-  readonly semiSyncReplica: SemiSyncHalf;
+  readonly semiSyncReplica: SemiSyncPluginNames;
   readonly columns: ReplicaColumns;
   /** System variables under their present names; undefined where the version has no such variable. */
   readonly variables: {
@@ -121,7 +121,7 @@ export function dialectOf(
   const hasBinaryLogKeyword = has(version, "SHOW BINARY LOG STATUS");
   const replica = hasReplicaKeyword ? "REPLICA" : "SLAVE";
   const defaultNames = newNames ? "source" : "master";
-  const semiSyncWords = names ?? defaultNames;
+  const semiSyncNames = names ?? defaultNames;
   return {
     version,
     showReplicaStatus: `SHOW ${replica} STATUS`,
@@ -135,9 +135,9 @@ export function dialectOf(
     resetReplica: `RESET ${replica} FOR CHANNEL ''`,
     resetReplicaAll: `RESET ${replica} ALL FOR CHANNEL ''`,
     resetBinaryLogs: hasBinaryLogKeyword ? "RESET BINARY LOGS AND GTIDS" : "RESET MASTER",
-    persistClosed: persistClosed(version),
-    semiSyncWords,
-    semiSyncSource: semiSyncSourceNames(semiSyncWords),
+    persistReadOnly: persistClosed(version),
+    semiSyncNames,
+    semiSyncSource: semiSyncSourceNames(semiSyncNames),
     semiSyncReplica: semiSyncReplicaNames(replicaNames ?? defaultNames),
     columns: hasReplicaKeyword ? newColumns : oldColumns,
     variables: {
@@ -241,7 +241,7 @@ function semiSyncSourceNames(names: SemiSyncNames): SemiSyncSourceNames {
   };
 }
 
-function semiSyncReplicaNames(names: SemiSyncNames): SemiSyncHalf {
+function semiSyncReplicaNames(names: SemiSyncNames): SemiSyncPluginNames {
   const role = names === "source" ? "replica" : "slave";
   return {
     plugin: `rpl_semi_sync_${role}`,

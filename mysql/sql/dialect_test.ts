@@ -18,7 +18,7 @@ function spell(it: Dialect): readonly string[] {
     `${it.stopReplica} | ${it.startReplica} | ${it.resetReplica} | ${it.resetReplicaAll}`,
     changeSource(it, { ...source, autoPosition: true, heartbeatPeriodSeconds: 0.5, ssl: true }),
     changeSource(it, { ...source, getPublicKey: false }),
-    it.persistClosed.join(" | "),
+    it.persistReadOnly.join(" | "),
     Object.values(it.semiSyncSource).join(" "),
     Object.values(it.semiSyncReplica).join(" "),
     `${it.columns.receiverRunning} ${it.columns.sourceHost} ${it.columns.secondsBehind}`,

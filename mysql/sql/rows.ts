@@ -57,7 +57,7 @@ export function flagOf(value: string): boolean {
 }
 
 /** Maps a column with a fixed set of values. */
-export function words<T>(row: Row, name: string, known: Readonly<Record<string, T>>): T {
+export function enumValue<T>(row: Row, name: string, known: Readonly<Record<string, T>>): T {
   const value = text(row, name);
   const found = known[value.toLowerCase()];
   if (found !== undefined) return found;

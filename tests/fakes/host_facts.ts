@@ -4,7 +4,7 @@ import { followerWith } from "./mysql_server.ts";
 import { parseConfig } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import type { HostFacts, LoginFacts } from "../../agent/checks/host_facts.ts";
-import type { OptionPlace } from "../../agent/checks/host_facts.ts";
+import type { OptionFiles } from "../../agent/checks/host_facts.ts";
 import type { ServerSettingFacts } from "../../agent/checks/host_facts.ts";
 
 export function configOf(text = ""): Config {
@@ -37,7 +37,7 @@ export function serverWith(
     otherEngines: [],
     account: "root@localhost",
     knownByName: false,
-    startsClosed: true,
+    startsReadOnly: true,
     address: "10.0.0.1",
     followerSets: new Set(),
     ...changes,
@@ -46,7 +46,7 @@ export function serverWith(
 
 export const ownFile = "/etc/mysql/mysql.conf.d/zz-xenon.cnf";
 
-export function placeWith(changes: Partial<OptionPlace> = {}): OptionPlace {
+export function placeWith(changes: Partial<OptionFiles> = {}): OptionFiles {
   return {
     file: "/etc/mysql/my.cnf",
     ownFile,
@@ -67,19 +67,19 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     login: loginWith(),
     reachable: true,
     semiSync: true,
-    copies: { clone: true, xtrabackup: null, ssh: false, xbstream: false },
-    scarceFolder: null,
+    rebuildTools: { clone: true, xtrabackup: null, ssh: false, xbstream: false },
+    fullDirectory: null,
     addresses: [{ interface: "eth0", address: "10.0.0.1", prefix: 24, validSeconds: Infinity }],
     addressPrograms: [],
     refusesClients: true,
-    clockKept: true,
+    clockSynchronized: true,
     port: null,
     unit: { after: ["network-online.target", "mysql.service"], user: "", capabilities: [] },
     service: "mysql",
     ownStart: null,
     rewind: null,
     stopHook: null,
-    closedFolders: [],
+    unwritableDirectories: [],
     ...changes,
   };
 }

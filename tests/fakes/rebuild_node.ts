@@ -122,9 +122,9 @@ export function methodOf(
   return {
     name: "clone",
     check: () => Promise.resolve([]),
-    begin: ({ workFolder }) => {
+    begin: ({ workDirectory }) => {
       node.calls.push("begin");
-      node.disk.files.set(`${workFolder}/scratch`, "ready");
+      node.disk.files.set(`${workDirectory}/scratch`, "ready");
     },
     copy: ({ target }, { signal }) => {
       node.calls.push("copy");

@@ -5,7 +5,7 @@ import type { World } from "../../cmd/ports.ts";
 export function createFakeWorld(changes: Partial<World> = {}): World {
   let nowMs = 0;
   return {
-    workingFolder: "/home/op",
+    workingDirectory: "/home/op",
     executable: "/opt/xenon",
     version: "0.1.0",
     colour: false,

@@ -12,7 +12,7 @@ import { run, startDetached, succeeded } from "../../lib/process.ts";
 import { noWill } from "./address_holder.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
 import { must } from "./hosts_sweep.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { whyNotRealRoot } from "../programs.ts";
 
 /** Long enough for a renewal on a busy machine. */
@@ -298,7 +298,7 @@ await testWithHosts("an IPv6 address is not the source of the host's own connect
 for (const mute of [[], ["mute"]]) {
   const how = mute.length === 0 ? "and its clients are reset" : "by the kernel alone";
   await testWithHosts(`a frozen or killed holder loses the address, ${how}`, async () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     await using network = await HostNetwork.open(1);
     const [host, address] = [network.host(1), network.virtual.four];
     const outputFile = `${folder.path}/holder`;
@@ -334,7 +334,7 @@ for (const mute of [[], ["mute"]]) {
 await testWithHosts(
   "an agent that renews late serves clients again immediately",
   async () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     await using network = await HostNetwork.open(1);
     const [host, address] = [network.host(1), network.virtual.four];
     const program = new URL("address_holder.ts", import.meta.url).pathname;

@@ -63,13 +63,13 @@ export async function assertAdopted(topology: ExistingTopology, writer: Writer):
 /** Kills the primary's server, and compares all data once it is a replica. */
 export async function assertFailover(topology: ExistingTopology): Promise<void> {
   const { primary, lab, nodes } = topology;
-  assert.ok(await lab.waitWhole(waitMs), "The cluster is not healthy");
+  assert.ok(await lab.waitHealthy(waitMs), "The cluster is not healthy");
   const count = async (node: LabNode) =>
     Number((await sql(node, "SELECT COUNT(*) AS n FROM shop.writes"))[0]?.["n"]);
   const before = await count(primary);
   await primary.signalServer("SIGKILL");
   const next = await lab.waitForLeader(waitMs, [primary]) ?? assert.fail("No failover");
   assertSafe(await count(next) === before, "The new primary lacks acknowledged writes");
-  assert.ok(await lab.waitWhole(waitMs), "The former primary did not rejoin");
+  assert.ok(await lab.waitHealthy(waitMs), "The former primary did not rejoin");
   await assertSameData([next, ...nodes.filter((node) => node !== next)]);
 }

@@ -107,14 +107,14 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   await assertAdopted(topology, writer);
   assert.equal((await channelOf(db1))?.applier, "stopped");
   await sql(db1, "START REPLICA SQL_THREAD");
-  assert.ok(await topology.lab.waitWhole(waitMs));
+  assert.ok(await topology.lab.waitHealthy(waitMs));
   const steps = /Run (".*") there/.exec(printed)?.[1]?.matchAll(/"xenon (.*?)"/g) ?? [];
   Deno.writeTextFileSync(primary.sandbox.myCnfPath, "log_replica_updates=ON\n", { append: true });
   for (const [, command = ""] of steps) {
     outputOf(await topology.xenon(primary, ...command.split(" ")));
   }
   assert.equal((await replicationOf(primary)).logReplicaUpdates, true);
-  assert.ok(await topology.lab.waitWhole(waitMs));
+  assert.ok(await topology.lab.waitHealthy(waitMs));
   await assertSameData([await topology.lab.leader() ?? db3, ...topology.nodes]);
 });
 

@@ -67,8 +67,8 @@ async function changePassword(step: Step, [a, b]: Pair): Promise<void> {
       assert.ok(!facts.executed.includes(facts.serverUuid), "it is no transaction");
       const wish = { clusterUuid, term: 2, k: 1, replicas: promotion([b, a], 2).replicas };
       await b.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 1);
-      await b.database.settle(wish, await b.facts());
-      assert.ok((await b.database.settle(wish, await b.facts())).settled);
+      await b.database.reconcilePrimary(wish, await b.facts());
+      assert.ok((await b.database.reconcilePrimary(wish, await b.facts())).settled);
       assert.equal(b.costs.filter((cost) => cost.includes("replicate the password")).length, 1);
       await endReaders(b);
       await b.until(
@@ -160,8 +160,8 @@ async function exhaust(step: Step, [a, b]: Pair): Promise<void> {
     const waiting = client.query("INSERT INTO mysql.lab VALUES (2)", { deadlineMs: 60_000 });
     waiting.catch(() => {});
     await b.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
-    for (let time = 0; time < 2; time++) await assert.rejects(b.database.nudge(2_000));
-    for (let time = 0; time < 3; time++) await b.database.nudge(2_000);
+    for (let time = 0; time < 2; time++) await assert.rejects(b.database.commitNoop(2_000));
+    for (let time = 0; time < 3; time++) await b.database.commitNoop(2_000);
     const facts = await b.facts();
     const nudges = ofSource(parse(facts.owned), purposeUuid(facts.serverUuid));
     assert.equal(count(nudges), 2n, facts.owned);
@@ -169,10 +169,10 @@ async function exhaust(step: Step, [a, b]: Pair): Promise<void> {
   });
 
   await step("replicas can connect when waiting clients hold all connections", async () => {
-    assert.equal(await b.database.makeRoom(3), null);
+    assert.equal(await b.database.raiseConnectionLimit(3), null);
     await using root = await b.client();
     await root.query("SET GLOBAL max_connections = 4", quick);
-    assert.equal(await b.database.makeRoom(3), 7);
+    assert.equal(await b.database.raiseConnectionLimit(3), 7);
     const [row] = await root.query("SELECT @@GLOBAL.max_connections AS n", quick);
     assert.equal(Number(row?.["n"]), 7);
     await root.query("SET GLOBAL max_connections = 151", quick);
@@ -187,7 +187,7 @@ function upkeep(nodes: Pair) {
 
 async function settleAll(node: DatabaseNode, nodes: Pair): Promise<void> {
   for (let round = 0; round < 50; round++) {
-    if ((await node.database.settle(upkeep(nodes), await node.facts())).settled) return;
+    if ((await node.database.reconcilePrimary(upkeep(nodes), await node.facts())).settled) return;
   }
   throw new Error("upkeep does not settle");
 }
@@ -204,12 +204,15 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
       "rpl_semi_sync_source_wait_no_replica = OFF",
     ];
     for (const change of changes) await root.query(`SET GLOBAL ${change}`, quick);
-    const { settled, mended } = await b.database.settle(upkeep([b, a]), await b.facts());
-    assert.ok(!settled && mended?.includes("sync the binary log at each commit"), mended);
+    const { settled, corrected } = await b.database.reconcilePrimary(
+      upkeep([b, a]),
+      await b.facts(),
+    );
+    assert.ok(!settled && corrected?.includes("sync the binary log at each commit"), corrected);
     const facts = await b.facts();
     assert.deepEqual(facts.durability, strong.durability);
     assert.deepEqual(facts.semiSyncSource, strong.semiSyncSource);
-    const after = await b.database.settle(upkeep([b, a]), facts);
+    const after = await b.database.reconcilePrimary(upkeep([b, a]), facts);
     assert.deepEqual(after, { settled: true, because: null });
   });
 
@@ -220,15 +223,15 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
     await backup.query("LOCK INSTANCE FOR BACKUP", quick);
     const joined = { id: "127.0.0.1:1", since: 9 };
     const wish = { ...upkeep([b, a]), replicas: [b.replica, a.replica, joined] };
-    await b.database.settle(wish, await b.facts());
+    await b.database.reconcilePrimary(wish, await b.facts());
     const { semiSyncSource } = await b.facts();
     assert.ok(semiSyncSource.enabled && semiSyncSource.status);
     await assert.rejects(
-      b.database.settle(wish, await b.facts()),
+      b.database.reconcilePrimary(wish, await b.facts()),
       /Cannot create replication account/,
     );
     await backup.query("UNLOCK INSTANCE", quick);
-    assert.ok((await b.database.settle(wish, await b.facts())).settled);
+    assert.ok((await b.database.reconcilePrimary(wish, await b.facts())).settled);
   });
 }
 
@@ -276,8 +279,8 @@ async function loseSemiSync(step: Step, [a, b]: Pair): Promise<void> {
     await b.until("the replica left", (facts) => facts.semiSyncSource.clients === 0);
     await root.query("UNINSTALL PLUGIN rpl_semi_sync_source", quick);
     await backup.query("LOCK INSTANCE FOR BACKUP", quick);
-    const { mended } = await b.database.settle(upkeep([b, a]), await b.facts());
-    assert.match(mended ?? "", /^Fencing the primary.*install the plugin rpl_semi_sync_source/);
+    const { corrected } = await b.database.reconcilePrimary(upkeep([b, a]), await b.facts());
+    assert.match(corrected ?? "", /^Fencing the primary.*install the plugin rpl_semi_sync_source/);
     const facts = await b.facts();
     assert.ok(facts.superReadOnly && facts.readOnly);
   });

@@ -2,7 +2,7 @@
 import { Lab, type LabOptions } from "../../lab/lab.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { verifyWrites } from "../../lab/verdict.ts";
-import { cacheFolder, findMysqld, program } from "./lab.ts";
+import { cacheDirectory, findMysqld, program } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 import { setupError, SetupTimeout } from "./setup_timeout.ts";
 
@@ -15,11 +15,11 @@ export async function openAgents(
 ): Promise<Lab> {
   const { mysqld = await findMysqld(), ...rest } = options;
   const say = () => {};
-  const lab = new Lab({ mysqld, cacheFolder, program, timing: "default", say, ...rest });
+  const lab = new Lab({ mysqld, cacheDirectory, program, timing: "default", say, ...rest });
   try {
     await lab.open();
-    if (await lab.waitWhole(patienceMs)) return lab;
-    throw new SetupTimeout(`The new cluster is not healthy in time:\n${await sentencesOf(lab)}`);
+    if (await lab.waitHealthy(patienceMs)) return lab;
+    throw new SetupTimeout(`The new cluster is not healthy in time:\n${await statusLines(lab)}`);
   } catch (error) {
     await lab.close();
     throw setupError(error);
@@ -27,7 +27,7 @@ export async function openAgents(
 }
 
 /** The status message of each node, one per line. */
-export async function sentencesOf(lab: Lab): Promise<string> {
+export async function statusLines(lab: Lab): Promise<string> {
   const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
   return lab.nodes.map(({ id }, index) => {
     const status = statuses[index];
@@ -41,7 +41,7 @@ export async function sentencesOf(lab: Lab): Promise<string> {
  */
 export async function assertNothingLost(lab: Lab, ledger: Ledger): Promise<void> {
   const { lost, examples, ghosts, behind, checked } = await verifyWrites(lab, ledger);
-  const states = await sentencesOf(lab);
+  const states = await statusLines(lab);
   assertSafe(lost === 0, `${lost} acknowledged writes are lost, such as ${examples}\n${states}`);
   assertSafe(ghosts === 0, `${ghosts} refused writes are present\n${states}`);
   assertSafe(behind.length === 0, `${behind} did not catch up\n${states}`);

@@ -5,7 +5,7 @@ import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { ApiError, type ClusterDocument, createApiClient, createClient } from "../../mod.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { Contract, send } from "./api_checks.ts";
 import { program } from "./lab.ts";
 import { assertSameData } from "./safety.ts";
@@ -48,7 +48,7 @@ Deno.test("the API, tokens and the audit log work on every member", async (t) =>
 });
 
 async function rolesOf(lab: Lab) {
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   const primary = await lab.waitForLeader(patienceMs);
   const [replica, other] = lab.nodes.filter((node) => node !== primary);
   assert.ok(primary && replica && other);
@@ -194,7 +194,7 @@ async function hostileRow({ lab, viewer: token }: Scene): Promise<void> {
   await source.query(insert, limit);
   const shown = async () =>
     (await send(primary.id, "/api/v1/cluster", { token })).text.includes("ann@example.com") || null;
-  assert.ok(await poll(patienceMs, shown), await sentencesOf(lab));
+  assert.ok(await poll(patienceMs, shown), await statusLines(lab));
   for (const { id } of lab.nodes) {
     for (const path of ["/status", "/metrics", "/replica", "/primary", "/leader"]) {
       const { text } = await send(id, path);
@@ -244,7 +244,7 @@ async function failover({ lab, contract, viewer }: Scene): Promise<void> {
   async function until(holds: (document: ClusterDocument) => boolean): Promise<void> {
     for (;;) {
       const { done, value } = await events.next();
-      assert.ok(!done, await sentencesOf(lab));
+      assert.ok(!done, await statusLines(lab));
       contract.check("/events", 200, value);
       if (holds(value)) return;
     }

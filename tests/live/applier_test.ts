@@ -5,7 +5,7 @@ import type { LabNode } from "../../lab/lab_node.ts";
 import { withDefaultApplier } from "../../lab/sandbox_options.ts";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { cacheFolder, findMysqld, program } from "./lab.ts";
+import { cacheDirectory, findMysqld, program } from "./lab.ts";
 import { assertSameData } from "./safety.ts";
 import { testWithSeries } from "./series.ts";
 
@@ -23,7 +23,7 @@ for (const series of ["5.7", "8.0"] as const) {
 async function check(test: Deno.TestContext, mysqld: string): Promise<void> {
   await using lab = new Lab({
     mysqld,
-    cacheFolder,
+    cacheDirectory,
     program,
     timing: "guide",
     // Sizing starts disabled, so that the agents meet running appliers, as in an adoption.
@@ -129,7 +129,7 @@ async function throttle(lab: Lab) {
 }
 
 async function cast(lab: Lab) {
-  assert.ok(await lab.waitWhole(deadlineMs), "the cluster is not healthy");
+  assert.ok(await lab.waitHealthy(deadlineMs), "the cluster is not healthy");
   const leader = await lab.leader() as LabNode;
   return { leader, replicas: lab.nodes.filter((node) => node !== leader) as [LabNode, LabNode] };
 }
@@ -154,7 +154,7 @@ async function restartServer(lab: Lab, node: LabNode): Promise<void> {
     const now = await node.serverProcess();
     return now !== null && now.pid !== before?.pid && await runningWorkers(node).catch(() => 0) > 0;
   });
-  assert.ok(await lab.waitWhole(deadlineMs));
+  assert.ok(await lab.waitHealthy(deadlineMs));
 }
 
 async function xenon(lab: Lab, node: LabNode, line: string): Promise<void> {

@@ -16,13 +16,13 @@ import {
   type Sandbox,
   startSandbox,
 } from "../../lab/sandbox.ts";
-import { cacheFolder, findMysqld, program } from "./lab.ts";
+import { cacheDirectory, findMysqld, program } from "./lab.ts";
 
 const startMs = 60_000;
 const commandMs = 60_000;
 const statementMs = 5_000;
 
-const lookEveryMs = 50;
+const pollEveryMs = 50;
 const goneMs = 60_000;
 /** More nodes than any test here has. */
 const nodesMax = 16;
@@ -93,7 +93,7 @@ interface NodePlace {
 
 export class WardNode extends AgentClient {
   readonly configPath: string;
-  readonly metaFolder: string;
+  readonly stateDirectory: string;
   readonly statePath: string;
   readonly logPath: string;
   readonly #place: NodePlace;
@@ -108,8 +108,8 @@ export class WardNode extends AgentClient {
     this.#options = options;
 
     this.configPath = `${folder}/node${number}.toml`;
-    this.metaFolder = `${folder}/meta${number}`;
-    this.statePath = `${this.metaFolder}/state.json`;
+    this.stateDirectory = `${folder}/meta${number}`;
+    this.statePath = `${this.stateDirectory}/state.json`;
     this.logPath = `${folder}/node${number}.log`;
     Deno.writeTextFileSync(this.configPath, this.#configText(), { mode: 0o600 });
   }
@@ -126,7 +126,7 @@ export class WardNode extends AgentClient {
     this.#sandbox = await createSandbox({
       mysqld,
       folder: `${folder}/mysql${number}`,
-      cacheFolder,
+      cacheDirectory,
       serverId: number,
       port: mysqlPort,
       extraLines: this.#options.myCnf ?? [],
@@ -212,7 +212,7 @@ export class WardNode extends AgentClient {
     const { witness = false, edit = (config: string) => config } = this.#options;
     const text = nodeConfigText({
       id: this.id,
-      metaFolder: this.metaFolder,
+      stateDirectory: this.stateDirectory,
       mysqlPort,
       mysqld,
       defaultsFile: `${folder}/mysql${number}/my.cnf`,
@@ -248,5 +248,5 @@ function isListed(pid: number): boolean {
 }
 
 function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+  return new Promise((resolve) => setTimeout(resolve, pollEveryMs));
 }

@@ -232,7 +232,8 @@ Deno.test("two agents cannot share a directory or a port", async () => {
   const first = await ward.start({ witness: true });
   const sameFolder = await ward.create({
     witness: true,
-    edit: (config) => config.replace(/meta-datadir = .*/, `meta-datadir = "${first.metaFolder}"`),
+    edit: (config) =>
+      config.replace(/meta-datadir = .*/, `meta-datadir = "${first.stateDirectory}"`),
   });
   const samePort = await ward.create({
     witness: true,

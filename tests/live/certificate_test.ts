@@ -4,7 +4,7 @@ import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { openAgents } from "./agents_lab.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 
 const patienceMs = 120_000;
 
@@ -20,7 +20,7 @@ openssl ca -batch -notext -config ca.cnf -md sha256 -cert ca.pem -keyfile ca.key
   -enddate "$(date -u -d "$1" +%y%m%d%H%M%SZ)" -in server.csr -out server.pem`;
 
 Deno.test("certificates are watched, and renewed without a restart", async (test) => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const issue = async (validFor: string) => {
     const result = await run(["sh", "-c", issueScript, "sh", validFor], {
       deadlineMs: patienceMs,

@@ -19,7 +19,7 @@ import { median } from "../../lab/ledger.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { ambiguousCommits, haproxyOnClient, outputOf, patienceMs, written } from "./clients_lab.ts";
 import { HostsLab } from "./hosts_lab.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
@@ -63,7 +63,7 @@ const unsafe = rows.filter((row) => row.version === "now" && row.event === "swit
 assertSafe(unsafe.every(({ ambiguous }) => ambiguous === 0), "A committed write got an error");
 
 async function measureVersion(version: string): Promise<void> {
-  using sources = new TemporaryFolder();
+  using sources = new TemporaryDirectory();
   const released = version === "now" ? {} : { agentModule: await checkOut(version, sources.path) };
   await using lab = await HostsLab.open(3, { ownDisks: false, ...released });
   for (const way of values.ways.split(",")) {

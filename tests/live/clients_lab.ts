@@ -8,7 +8,7 @@ import { Connection } from "../../mysql/client/client.ts";
 import type { Host } from "./hosts.ts";
 import type { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 
 export const patienceMs = 60_000;
@@ -21,7 +21,7 @@ function haproxyUserFlags(): readonly string[] {
 }
 
 function startHaproxy(config: string, host: Host): AsyncDisposable {
-  const folder = new TemporaryFolder();
+  const folder = new TemporaryDirectory();
   const path = `${folder.path}/haproxy.cfg`;
   Deno.writeTextFileSync(path, config);
   // With -db it stays in the foreground.

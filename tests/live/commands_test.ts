@@ -4,7 +4,7 @@ import { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { stackPrograms } from "../../cmd/mysql/stacks.ts";
 import { type ProcessResult, run as runProgram } from "../../lib/process.ts";
-import { cacheFolder, findMysqld } from "./lab.ts";
+import { cacheDirectory, findMysqld } from "./lab.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 const program = new URL("../../dist/xenon", import.meta.url).pathname;
@@ -23,13 +23,13 @@ async function withCluster(test: (lab: Lab, leader: LabNode) => Promise<void>): 
   const mysqld = await findMysqld();
   await using lab = new Lab({
     mysqld,
-    cacheFolder,
+    cacheDirectory,
     program: [program],
     timing: "default",
     say: () => {},
   });
   await lab.open();
-  assert.ok(await lab.waitWhole(waitMs), "the cluster is healthy");
+  assert.ok(await lab.waitHealthy(waitMs), "the cluster is healthy");
   const leader = await lab.waitForLeader(waitMs);
   assert.ok(leader !== null);
   await test(lab, leader);

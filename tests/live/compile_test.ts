@@ -4,13 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { run } from "../../lib/process.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 
 const script = new URL("../../packaging/compile.sh", import.meta.url).pathname;
 
 /** Expects a failure that names both remedies and leaves no output file. Returns stderr. */
 async function failedCompile(baseBinary: string): Promise<string> {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const command = ["env", `DENORT_BIN=${baseBinary}`, script, `${folder.path}/xenon`];
   const { stderrTail, ended } = await run(command, { deadlineMs: 180_000 });
   assert.deepEqual(ended, { how: "exit", code: 1 }, stderrTail);

@@ -6,7 +6,7 @@ import { LabNode } from "../../lab/lab_node.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { findFreePorts } from "../../lab/sandbox.ts";
-import { cacheFolder, program } from "./lab.ts";
+import { cacheDirectory, program } from "./lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 
 /** For a command that follows a job. */
@@ -75,7 +75,7 @@ export async function emptyHost(
     agentPort,
     mysqlPort,
     mysqld: lab.nodes[0]?.sandbox.mysqld ?? "",
-    cacheFolder,
+    cacheDirectory,
     timing: "guide",
     rootPassword: "",
     program: [...wrapper, ...program],

@@ -25,7 +25,7 @@ Deno.test("a clone loses no data silently", async (test) => {
   await using lab = await openAgents(patienceMs, { timing: "guide", edit: withoutSsh });
   for (const [name, step] of Object.entries(steps)) {
     await test.step(name, async () => {
-      assert.ok(await lab.waitWhole(patienceMs));
+      assert.ok(await lab.waitHealthy(patienceMs));
       const primary = await lab.waitForLeader(patienceMs);
       const [replica, ...others] = lab.nodes.filter((node) => node !== primary);
       assert.ok(primary !== null && replica !== undefined);
@@ -97,7 +97,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
         "INSERT INTO shop.late VALUES (1)",
       ).finally(resume);
       assert.match(refusal(await running), /The copy is incomplete: .*shop\.late \(MyISAM\)/);
-      assert.ok(await lab.waitWhole(patienceMs));
+      assert.ok(await lab.waitHealthy(patienceMs));
       await assertSameData([primary, replica]);
       await sql(primary, "DROP TABLE shop.late");
     }
@@ -166,16 +166,16 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
 
 /** Makes a backup look like one that xenon 0.2.0 took of a server with a MyISAM table. */
 async function addEmptyTable(backup: string, mysqld: string): Promise<void> {
-  const workFolder = Deno.makeTempDirSync();
-  const statements = `${workFolder}/create.sql`;
+  const workDirectory = Deno.makeTempDirSync();
+  const statements = `${workDirectory}/create.sql`;
   const dataFolder = `${backup}/data`;
-  const answers = [0, 1, 2, 3, 4].map((n) => `${workFolder}/answer-${n}`);
+  const answers = [0, 1, 2, 3, 4].map((n) => `${workDirectory}/answer-${n}`);
   for (const answer of answers) Deno.writeTextFileSync(answer, "");
   Deno.writeTextFileSync(statements, "CREATE TABLE shop.old (n INT) ENGINE=MyISAM;\nSHUTDOWN;\n");
   const options = [`--init-file=${statements}`, "--super-read-only=OFF"];
   const uid = Deno.uid() ?? 0;
-  await startOnce({ mysqld, options, dataFolder, workFolder, uid, memoryBytes: 2 ** 26 });
-  Deno.removeSync(workFolder, { recursive: true });
+  await startOnce({ mysqld, options, dataFolder, workDirectory, uid, memoryBytes: 2 ** 26 });
+  Deno.removeSync(workDirectory, { recursive: true });
   const manifest = decodeManifest(Deno.readTextFileSync(`${backup}/manifest.json`));
   const control = { signal: new AbortController().signal, progress: () => {} };
   const contents = await contentsOf(dataFolder, control);

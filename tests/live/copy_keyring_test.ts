@@ -6,12 +6,12 @@ import { argumentsOf } from "../../mysql/server/server_process.ts";
 import { openAgents } from "./agents_lab.ts";
 import { beforeFirstStart, jobLimit, namesIn, ok, refusal, sql } from "./copy_data_lab.ts";
 import { holdCopyBelow } from "./held_copy.ts";
-import { LabServer, TemporaryFolder } from "./lab.ts";
+import { LabServer, TemporaryDirectory } from "./lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
 
 Deno.test("temporary servers leave the keyring of the real server alone", async (test) => {
-  using installation = new TemporaryFolder();
+  using installation = new TemporaryDirectory();
   const { mysqld, basedir, plugins } = await installOwnProgram(installation.path);
   const manifest = '{"components": "file://component_keyring_file"}';
   // The templates of the test servers are initialised without a manifest.
@@ -71,7 +71,7 @@ Deno.test("temporary servers leave the keyring of the real server alone", async 
 async function restart(lab: Lab, node: Lab["nodes"][number]): Promise<void> {
   await node.end();
   await node.startAgent();
-  assert.ok(await lab.waitWhole(patienceMs));
+  assert.ok(await lab.waitHealthy(patienceMs));
 }
 
 /** A manifest must be beside the server program, so the test needs its own copy of that program. */

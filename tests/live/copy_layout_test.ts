@@ -14,7 +14,7 @@ import {
 } from "./copy_data_lab.ts";
 import { holdCopyBelow } from "./held_copy.ts";
 import { testWithHosts } from "./hosts.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
 
@@ -44,7 +44,7 @@ function spreadOut(directory: string, disk = directory): readonly string[] {
 const rebuild = ["mysql", "rebuildme"];
 
 await testWithHosts("copies are right in every directory layout", async (test) => {
-  using shared = new TemporaryFolder();
+  using shared = new TemporaryDirectory();
   const edit = beforeFirstStart((directory) => [
     ...spreadOut(directory),
     `innodb_directories=${shared.path}`,
@@ -104,7 +104,7 @@ async function externalTablespaces(
     );
   await create("far");
   const from = ["--from", primary.id];
-  using own = new TemporaryFolder();
+  using own = new TemporaryDirectory();
   const bind = ["sh", "-c", 'mount --bind "$1" "$2" && shift 2 && exec "$@"', "sh"];
   await using fresh = await emptyHost(lab, {
     prepare: () => [`innodb_directories=${shared}`],

@@ -6,9 +6,9 @@ import type { LabNode } from "../../lab/lab_node.ts";
 import { succeeded } from "../../lib/process.ts";
 import grafana from "../../packaging/grafana/xenon.json" with { type: "json" };
 import { skippable, whyMissing } from "../programs.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { assertAccessible, launchBrowser, openPage } from "./browser.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { Prometheus, prometheusIsThere } from "./prometheus.ts";
 import { assertSameData } from "./safety.ts";
 
@@ -31,7 +31,7 @@ Deno.test({
   sanitizeOps: false,
   sanitizeResources: false,
   async fn(t) {
-    using repository = new TemporaryFolder();
+    using repository = new TemporaryDirectory();
     const edit = (config: string) => `${config}[repository]\nurl = "${repository.path}"\n`;
     await using lab = await openAgents(timeoutMs, { edit });
     await using monitor = prometheusIsThere
@@ -69,7 +69,7 @@ async function xenon(lab: Lab, node: LabNode, ...args: string[]): Promise<string
 }
 
 async function rolesOf(lab: Lab, except?: LabNode) {
-  assert.ok(await lab.waitWhole(timeoutMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(timeoutMs), await statusLines(lab));
   const primary = await lab.waitForLeader(timeoutMs);
   const replica = lab.nodes.find((node) => node !== primary && node !== except);
   assert.ok(primary && replica);

@@ -126,11 +126,11 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
   });
 
   await test.step("a no-op commit covers a lost acknowledgement, and the wait count can change", async () => {
-    await a.database.nudge(20_000);
-    await a.database.arrange({ k: 1, cutOff: null }, endless);
+    await a.database.commitNoop(20_000);
+    await a.database.setWaitCount({ k: 1, cutOff: null }, endless);
     const before = await readers(client);
     const cutOff = { replica: c.replica, staying: [b.replica] };
-    await timed("arrange", () => a.database.arrange({ k: 1, cutOff }, endless));
+    await timed("arrange", () => a.database.setWaitCount({ k: 1, cutOff }, endless));
     const after = await readers(client);
     assert.deepEqual(after, before.filter((id) => after.includes(id)));
     assert.equal(after.length, 1);
@@ -138,15 +138,15 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const refused = (seen: ServerFacts) => seen.replication?.receiverErrorNumber === 3118;
     await c.until("its account is locked", refused);
     assert.equal((await a.facts()).semiSyncSource.clients, 1);
-    await timed("arrange again", () => a.database.arrange({ k: 1, cutOff }, endless));
-    await assert.rejects(c.database.nudge(20_000), /no-op commit: super_read_only is ON/);
+    await timed("arrange again", () => a.database.setWaitCount({ k: 1, cutOff }, endless));
+    await assert.rejects(c.database.commitNoop(20_000), /no-op commit: super_read_only is ON/);
   });
 
   await test.step("a replica that is added again uses a new account", async () => {
     c.replica = { ...c.replica, since: 7 };
     const wish = { clusterUuid, term: 1, k: 1, replicas: replicas() };
-    await a.database.settle(wish, await a.facts());
-    assert.ok((await a.database.settle(wish, await a.facts())).settled);
+    await a.database.reconcilePrimary(wish, await a.facts());
+    assert.ok((await a.database.reconcilePrimary(wish, await a.facts())).settled);
     await c.followUntilSettled(a);
     await c.until("it is connected", (seen) => seen.replication?.receiver === "running");
     await a.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 2);
@@ -213,10 +213,13 @@ async function leadNext(
 
   await test.step("reconciliation resets the old source and then does nothing", async () => {
     const wish = { clusterUuid, term: 2, k: 1, replicas: replicas() };
-    assert.equal((await b.database.settle(wish, await b.facts())).settled, false);
+    assert.equal((await b.database.reconcilePrimary(wish, await b.facts())).settled, false);
     const facts = await b.facts();
     assert.equal(facts.replication, null);
-    assert.deepEqual(await b.database.settle(wish, facts), { settled: true, because: null });
+    assert.deepEqual(await b.database.reconcilePrimary(wish, facts), {
+      settled: true,
+      because: null,
+    });
   });
 }
 
@@ -230,7 +233,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
     const waiting = settledAs(writer.query("INSERT INTO lab.t VALUES (4)", quick));
     await b.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
     await assert.rejects(
-      b.database.close(200, endless),
+      b.database.demote(200, endless),
       /a replica's acknowledgement; it is writable again/,
     );
     const facts = await b.facts();
@@ -241,7 +244,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
   });
 
   await test.step("a demotion returns gtid_executed, and semi-sync can then be turned off", async () => {
-    const [executed] = await timed("close", () => b.database.close(20_000, endless));
+    const [executed] = await timed("close", () => b.database.demote(20_000, endless));
     const facts = await b.facts();
     assert.ok(facts.readOnly && facts.superReadOnly);
     assert.equal(facts.executed, executed);
@@ -303,7 +306,7 @@ async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
     const process = await c.lab.sandbox.server.identify();
     assert.ok(process !== null);
     Deno.kill(process.pid, "SIGSTOP");
-    const [look, lookedMs] = await timed("poll a frozen server", () => c.database.look(200));
+    const [look, lookedMs] = await timed("poll a frozen server", () => c.database.poll(200));
     const [fenced, fencedMs] = await timed("fence a frozen one", () => c.database.fence(300));
     Deno.kill(process.pid, "SIGCONT");
     assert.equal(look.kind === "failed" ? look.reason : "", "timeout");
@@ -317,7 +320,7 @@ async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
     assert.ok(process !== null);
     c.lab.sandbox.server.kill(process);
     await c.lab.sandbox.server.waitGone(process, 60_000);
-    const look = await c.database.look(20_000);
+    const look = await c.database.poll(20_000);
     assert.match(look.kind === "failed" ? look.reason : "", /^(?:refused|lost)$/);
     const [fenced] = await timed("fence a dead server", () => c.database.fence(20_000));
     assert.equal(fenced.kind, "mustKill");
@@ -345,12 +348,12 @@ async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Prom
   await replica.database.freeze({ until: "", untilMs: 0 });
   const wish = { clusterUuid, term: 12, k: 1, replicas: replicas() };
   await assert.rejects(
-    node.database.settle(wish, await node.facts()),
+    node.database.reconcilePrimary(wish, await node.facts()),
     /Cannot write the marker of term 3, which this server lacks/,
   );
   const facts = await node.facts();
   assert.equal(facts.owned, `${clusterUuid}:3`);
-  const again = assert.rejects(node.database.settle(wish, facts), /marker of term 4/);
+  const again = assert.rejects(node.database.reconcilePrimary(wish, facts), /marker of term 4/);
   await pause(100);
   assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });
   await again.catch(() => {});

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import {
   acknowledges,
   countRows,
@@ -40,7 +40,7 @@ Deno.test("a delayed replica is a member that never becomes the primary", async 
   for (const [name, step] of steps) {
     const passed = await test.step(name, async () => {
       await step(lab, c);
-      assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+      assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
       await until(lab, "it stops acknowledging", async () => !await acknowledges(c));
       assertSafe((await replica(c)).delay === delay, "the delay was reset");
     });
@@ -58,7 +58,7 @@ Deno.test("a delayed replica is a member that never becomes the primary", async 
     await xenon(lab, c, "mysql", "release", "--clear-delay");
     assertSafe(await countRows(await primaryOf(lab)) === rows, "acknowledged rows were lost");
     await a.startAgent();
-    assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+    assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
     await assertSameData(await rolesOf(lab));
   });
 });

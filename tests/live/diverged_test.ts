@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { assertSafe } from "./safety.ts";
 
 const patienceMs = 60_000;
@@ -35,7 +35,7 @@ Deno.test("a rewound commit does not overwrite a later one", async () => {
   await unanswered;
 
   const second = await lab.waitForLeader(patienceMs, [first]);
-  assert.ok(second, await sentencesOf(lab));
+  assert.ok(second, await statusLines(lab));
   await tell(second, ["UPDATE shop.price SET is_now = 'acknowledged'"]);
   await shows(stray, "acknowledged");
 
@@ -49,12 +49,12 @@ Deno.test("a rewound commit does not overwrite a later one", async () => {
     const leader = (await stray.status())?.leader;
     return lab.nodes.find(({ id }) => id === leader) ?? null;
   });
-  assert.ok(elected && sound.includes(elected), await sentencesOf(lab));
+  assert.ok(elected && sound.includes(elected), await statusLines(lab));
 
   // Commits need two replicas.
   await second.startAgent();
   const third = await lab.waitForLeader(patienceMs);
-  assert.ok(third, await sentencesOf(lab));
+  assert.ok(third, await statusLines(lab));
   for (const node of sound) {
     assertSafe(await priceOn(node) === "acknowledged", `${node.id} lost an acknowledged write`);
   }

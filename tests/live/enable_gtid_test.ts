@@ -67,7 +67,7 @@ async function enableAndAdopt(mysqld?: string): Promise<void> {
     result = await add();
   }
   assert.ok(succeeded(result), result.stderrTail);
-  assert.ok(await lab.waitWhole(60_000));
+  assert.ok(await lab.waitHealthy(60_000));
   assert.equal(await lab.leader(), primary);
   assert.deepEqual((await writer.stop()).errors, []);
   await existing.assertSameData();

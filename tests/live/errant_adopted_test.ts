@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { succeeded } from "../../lib/process.ts";
-import { sentencesOf } from "./agents_lab.ts";
+import { statusLines } from "./agents_lab.ts";
 import { ExistingTopology, replicationOf, sql } from "./existing_topology.ts";
 import { assertSameData } from "./safety.ts";
 
@@ -28,7 +28,7 @@ Deno.test("errant transactions from before the adoption", async (test) => {
       const known = troubles.some(({ name }) => name === "diverged");
       return role === "FOLLOWER" && errant === "" && mysql?.receiverRunning && known || null;
     });
-    assert.ok(replicates, await sentencesOf(topology.lab));
+    assert.ok(replicates, await statusLines(topology.lab));
     const accepted = await topology.xenon(diverged, "errant", "accept");
     assert.match(accepted.stderrTail, /stays ineligible/);
     await xenon(topology, primary, `cluster switchover --yes --to ${flushed.id}`);

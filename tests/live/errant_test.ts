@@ -4,7 +4,7 @@ import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { succeeded } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 
 const timeoutMs = 90_000;
@@ -139,7 +139,7 @@ async function divergedAhead({ lab, primary, one, other }: Cluster): Promise<voi
   await sql(primary, "INSERT INTO shop.sale VALUES (100)");
   await primary.end();
   await other.startAgent();
-  assert.equal(await lab.waitForLeader(timeoutMs), other, await sentencesOf(lab));
+  assert.equal(await lab.waitForLeader(timeoutMs), other, await statusLines(lab));
   const kept = await value(other, "SELECT COUNT(*) FROM shop.sale WHERE id = 100");
   assertSafe(kept === "1", "an acknowledged write was lost");
   await primary.startAgent();
@@ -162,7 +162,7 @@ async function allDiverged({ lab, primary, one, other }: Cluster): Promise<void>
   const command = `errant accept ${one.id} --force`;
   assert.ok(why.includes(`xenon ${command}`), why);
   await xenon(lab, one, command);
-  assert.equal(await lab.waitForLeader(timeoutMs), one, await sentencesOf(lab));
+  assert.equal(await lab.waitForLeader(timeoutMs), one, await statusLines(lab));
   await primary.startAgent();
   await until(primary, ({ mysql }) => mysql.receiverRunning);
   assertSafe(await value(one, "SELECT COUNT(*) FROM shop.item") === "3", "the INSERT spread");
@@ -184,7 +184,7 @@ async function conflict({ lab, primary, one, other }: Cluster): Promise<void> {
   assertSafe(await lab.leader() === null, "a primary was elected without the last write");
   await writeByHand(one, "INSERT INTO shop.item VALUES (3, 30)");
   await sql(one, `START ${await isOld(one) ? "SLAVE" : "REPLICA"} SQL_THREAD`);
-  assert.equal(await lab.waitForLeader(timeoutMs), other, await sentencesOf(lab));
+  assert.equal(await lab.waitForLeader(timeoutMs), other, await statusLines(lab));
   const stock = await value(other, "SELECT stock FROM shop.item WHERE id = 3");
   assertSafe(stock === "31", "an acknowledged write was lost");
   await primary.startAgent();
@@ -216,7 +216,7 @@ async function memoryTable({ lab, primary, one, other }: Cluster): Promise<void>
   await primary.end();
   await sql(other, `START ${receiver}`);
   await other.startAgent();
-  assert.equal(await lab.waitForLeader(timeoutMs), one, await sentencesOf(lab));
+  assert.equal(await lab.waitForLeader(timeoutMs), one, await statusLines(lab));
   await sql(one, "INSERT INTO shop.sale VALUES ()");
   await catchUp(other, one);
   assertSafe(await value(other, rows) === "2", "the emptying spread");
@@ -243,7 +243,7 @@ function isDiverged({ troubles }: NodeStatus): boolean {
 
 /** Waits until all members replicate and count, and compares their tables. */
 async function healthy(lab: Lab): Promise<Cluster> {
-  assert.ok(await lab.waitWhole(timeoutMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(timeoutMs), await statusLines(lab));
   const primary = await lab.leader();
   const [one, other] = lab.nodes.filter((node) => node !== primary);
   assert.ok(primary && one && other);
@@ -254,7 +254,7 @@ async function healthy(lab: Lab): Promise<Cluster> {
 async function failOver(lab: Lab, primary: LabNode): Promise<LabNode> {
   await primary.end();
   const next = await lab.waitForLeader(timeoutMs, [primary]);
-  assert.ok(next, await sentencesOf(lab));
+  assert.ok(next, await statusLines(lab));
   await sql(next, "INSERT INTO shop.sale VALUES ()");
   await primary.startAgent();
   await healthy(lab);

@@ -36,7 +36,7 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
   const keep = async (node: DatabaseNode, term: number) => {
     const wish = { clusterUuid, term, k: 0, replicas };
     const settled = async () => {
-      const round = await node.database.settle(wish, await node.facts());
+      const round = await node.database.reconcilePrimary(wish, await node.facts());
       return round.settled ? round : null;
     };
     const round = await poll(patienceMs, settled);

@@ -14,7 +14,7 @@ import { readReplicationState, type ReplicationState } from "../../mysql/replica
 import { startSandbox } from "../../lab/sandbox.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { cacheFolder, findMysqld, program } from "./lab.ts";
+import { cacheDirectory, findMysqld, program } from "./lab.ts";
 
 export interface TopologyOptions {
   /** The server of `findMysqld` unless given. */
@@ -96,7 +96,7 @@ export class ExistingTopology implements AsyncDisposable {
   static async open(options: TopologyOptions = {}): Promise<ExistingTopology> {
     const lab = new Lab({
       mysqld: options.mysqld ?? await findMysqld(),
-      cacheFolder,
+      cacheDirectory,
       program,
       timing: "default",
       voters: options.servers ?? 3,

@@ -4,7 +4,7 @@ import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
 import { assertSameData } from "./safety.ts";
 
@@ -115,9 +115,9 @@ async function crashWithReadersAhead(
   assert.ok(await poll(quick.deadlineMs, received));
   await primary.end();
   await waiting;
-  assert.ok(await lab.waitForLeader(patienceMs, [primary]), await sentencesOf(lab));
+  assert.ok(await lab.waitForLeader(patienceMs, [primary]), await statusLines(lab));
   await primary.startAgent();
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 }
 
 async function startReader({ sandbox }: LabNode): Promise<Deno.ChildProcess> {

@@ -8,7 +8,7 @@ import { Locator } from "../../lab/locator.ts";
 import { tableName, Workload } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertNothingLost, openAgents, statusLines } from "./agents_lab.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 /** Generous for a busy machine; failover speed is measured in bench/. */
@@ -63,7 +63,7 @@ Deno.test("a cluster survives primary failures without losing a write", async (t
         const status = await former.status();
         return status?.role === "FOLLOWER" && status.mysql.receiverRunning ? status : null;
       });
-      assert.ok(follows, await sentencesOf(lab));
+      assert.ok(follows, await statusLines(lab));
       assert.equal((await former.serverProcess())?.incarnation, server?.incarnation);
     });
   });
@@ -93,7 +93,7 @@ Deno.test("a cluster survives primary failures without losing a write", async (t
       const others = lab.nodes.filter((node) => node !== former);
       await using _locks = await lockTables(others);
       await former.signalServer("SIGKILL");
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
+      assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
     });
   });
   await test.step("a deliberately lost write is detected", () => losesWrite(lab, ledger));
@@ -101,7 +101,7 @@ Deno.test("a cluster survives primary failures without losing a write", async (t
 
 async function losesWrite(lab: Lab, ledger: Ledger): Promise<void> {
   const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null, await sentencesOf(lab));
+  assert.ok(leader !== null, await statusLines(lab));
   await using root = await leader.root(statementMs);
   await root.query(`DELETE FROM ${tableName} WHERE number = ?`, {
     deadlineMs: statementMs,
@@ -119,7 +119,7 @@ async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
   await test.step("kill -9 of the leader's agent after the pause", async () => {
     await act(stage, async ({ lab, former }) => {
       former.signalAgent("SIGKILL");
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
+      assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
       await former.startAgent();
     });
   });
@@ -131,7 +131,7 @@ async function pauses(test: Deno.TestContext, stage: Stage): Promise<void> {
  */
 async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
   const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null, await sentencesOf(lab));
+  assert.ok(leader !== null, await statusLines(lab));
   const [before, server] = [await leader.status(), await leader.serverProcess()];
   const words = ["cluster", "pause", "--for", "10m", "--reason", "new agents"];
   const paused = await lab.xenon(leader, words);
@@ -151,7 +151,7 @@ async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
       // Longer than an election without a pause would take.
       if (node === leader) await pause(2_000);
       await node.startAgent();
-      assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+      assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
       await writesAt(leader, ledger, performance.now());
     }
     const after = await leader.status();
@@ -188,7 +188,7 @@ async function refusesLarge(lab: Lab): Promise<void> {
   const limits = { deadlineMs: statementMs };
   const leader = await lab.waitForLeader(patienceMs);
   const candidate = lab.nodes.find((node) => node !== leader);
-  assert.ok(leader !== null && candidate !== undefined, await sentencesOf(lab));
+  assert.ok(leader !== null && candidate !== undefined, await statusLines(lab));
   const refused = async (why: RegExp) => {
     const { ended, stderrTail } = await lab.xenon(candidate, ["raft", "trytoleader"]);
     assert.ok(ended.how === "exit" && ended.code !== 0);
@@ -236,7 +236,7 @@ async function lockTables(nodes: readonly LabNode[]): Promise<AsyncDisposable> {
 async function act(stage: Stage, fault: (act: Act) => Promise<void>): Promise<void> {
   const { lab, ledger, locator } = stage;
   const former = await lab.waitForLeader(patienceMs);
-  assert.ok(former !== null, await sentencesOf(lab));
+  assert.ok(former !== null, await statusLines(lab));
   const workload = new Workload({ locator, ledger, account: lab.account, writers: 2, everyMs: 20 });
   workload.start();
   try {
@@ -244,7 +244,7 @@ async function act(stage: Stage, fault: (act: Act) => Promise<void>): Promise<vo
     const faultAt = performance.now();
     await fault({ lab, ledger, former });
     const leader = await lab.waitForLeader(patienceMs, [former]);
-    assert.ok(leader !== null, await sentencesOf(lab));
+    assert.ok(leader !== null, await statusLines(lab));
     await writesAt(leader, ledger, faultAt);
     await pause(writeAgainMs);
   } finally {
@@ -267,10 +267,10 @@ async function returns(lab: Lab, former: LabNode): Promise<void> {
       status.mysql.applierRunning;
     return following || status?.role === "INVALID" ? status : null;
   });
-  assert.ok(role !== undefined, await sentencesOf(lab));
+  assert.ok(role !== undefined, await statusLines(lab));
   if (role.role === "INVALID") {
     assert.match(role.sentence, /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}:\d+/);
-    await former.replaceCopy();
+    await former.resetDataDirectory();
   }
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 }

@@ -4,7 +4,7 @@ import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import type { Connection } from "../../mysql/client/client.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { xenon } from "./holds_lab.ts";
 import { assertSafe } from "./safety.ts";
 
@@ -37,15 +37,15 @@ Deno.test("a server whose relay log was renamed elects no primary that lacks the
     if (status?.role === "LEADER") return "won";
     return status?.sentence.includes("needs the votes of all voters") ? "lost" : null;
   });
-  assert.equal(outcome, "lost", await sentencesOf(lab));
+  assert.equal(outcome, "lost", await statusLines(lab));
 
   await leader.startAgent();
   const next = await lab.waitForLeader(patienceMs);
-  assert.ok(next !== null, await sentencesOf(lab));
+  assert.ok(next !== null, await statusLines(lab));
   assertSafe(await countRows(next) === rows, `${next.id} lost acknowledged writes`);
   // Replication was reconfigured automatically on the server that lost its relay log.
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
-  assert.ok(await hasRows(keeper), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  assert.ok(await hasRows(keeper), await statusLines(lab));
 
   // A manual reset on a running server is detected too, and repaired once replication is released.
   const follower = lab.nodes.find((node) => node !== next);
@@ -56,9 +56,9 @@ Deno.test("a server whose relay log was renamed elects no primary that lacks the
     const status = await follower.status();
     return status?.sentence.includes("uncertain: its relay log was purged") ? true : null;
   });
-  assert.ok(noticed, await sentencesOf(lab));
+  assert.ok(noticed, await statusLines(lab));
   await xenon(lab, follower, "mysql", "release");
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 });
 
 async function writeRows(leader: LabNode): Promise<void> {

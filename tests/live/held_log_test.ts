@@ -7,7 +7,7 @@ import { poll } from "../../lab/lab.ts";
 import type { ServerView } from "../../raft/types.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
-import { look } from "../../mysql/server/server.ts";
+import { checkProcess } from "../../mysql/server/server.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
 import { reasonMessage } from "../../raft/reason_messages.ts";
@@ -90,10 +90,10 @@ class Seen implements Disposable {
       hungMs: () => hungMs,
       stillMs: () => 0,
       clock: createClock(),
-      database: { look: (ms) => node.database.look(ms) } as Partial<Database> as Database,
+      database: { poll: (ms) => node.database.poll(ms) } as Partial<Database> as Database,
       server: {
         identify: () => server.identify(),
-        glance: look,
+        checkProcess,
         start: () => Promise.resolve(),
         kill: () => {},
         terminate: () => Promise.resolve(),

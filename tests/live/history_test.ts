@@ -5,7 +5,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { Prometheus, prometheusIsThere } from "./prometheus.ts";
 import { skippable, whyMissing } from "../programs.ts";
 
@@ -29,7 +29,7 @@ Deno.test("every member records each leadership change with its cause", async (t
   await t.step("a dead server", async () => {
     await first.signalServer("SIGKILL");
     const next = await leading(lab, [first]);
-    assert.ok(await lab.waitWhole(leadMs), await sentencesOf(lab));
+    assert.ok(await lab.waitHealthy(leadMs), await statusLines(lab));
     const change = await remembered(
       lab,
       next,
@@ -50,7 +50,7 @@ Deno.test("every member records each leadership change with its cause", async (t
   await t.step("a switchover", () => handedOver(lab, { first, second }));
 
   await t.step("a lost host, as reported by the other members", async () => {
-    assert.ok(await lab.waitWhole(leadMs), await sentencesOf(lab));
+    assert.ok(await lab.waitHealthy(leadMs), await statusLines(lab));
     // A leader that dies before it reports its part leaves an incomplete record.
     const [term = 0] = await terms(lab, first);
     for (const node of lab.nodes) await writtenDown(lab, node, [term]);
@@ -182,7 +182,7 @@ async function writtenDown(lab: Lab, node: LabNode, wanted: readonly number[]): 
 
 async function leading(lab: Lab, except: readonly LabNode[] = []): Promise<LabNode> {
   const leader = await lab.waitForLeader(leadMs, except);
-  assert.ok(leader !== null, await sentencesOf(lab));
+  assert.ok(leader !== null, await statusLines(lab));
   return leader;
 }
 

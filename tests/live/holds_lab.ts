@@ -5,7 +5,7 @@ import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import type { Row } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { sentencesOf } from "./agents_lab.ts";
+import { statusLines } from "./agents_lab.ts";
 
 export const patienceMs = 90_000;
 const logBytes = 4_000;
@@ -64,7 +64,7 @@ export async function until(lab: Lab, what: string, holds: () => Promise<boolean
   const reached = await poll(patienceMs, async () => await holds() || null);
   if (reached) return;
   const logs = lab.nodes.map(({ logPath }) => Deno.readTextFileSync(logPath).slice(-logBytes));
-  assert.fail([`Not in time: ${what}`, await sentencesOf(lab), ...logs].join("\n"));
+  assert.fail([`Not in time: ${what}`, await statusLines(lab), ...logs].join("\n"));
 }
 
 /** Waits until the status message of a node matches. */
@@ -76,13 +76,13 @@ export function untilStatus(lab: Lab, node: LabNode, pattern: RegExp): Promise<v
 /** Runs a command that must succeed, and returns its output. */
 export async function xenon(lab: Lab, node: LabNode, ...words: string[]): Promise<string> {
   const result = await lab.xenon(node, words, { deadlineMs: 2 * patienceMs });
-  assert.ok(succeeded(result), `${describeResult(result)}\n${await sentencesOf(lab)}`);
+  assert.ok(succeeded(result), `${describeResult(result)}\n${await statusLines(lab)}`);
   return result.stdoutTail;
 }
 
 export async function primaryOf(lab: Lab): Promise<LabNode> {
   const primary = await lab.waitForLeader(patienceMs);
-  assert.ok(primary !== null, await sentencesOf(lab));
+  assert.ok(primary !== null, await statusLines(lab));
   return primary;
 }
 

@@ -4,7 +4,7 @@ import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { describeResult } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import {
   acknowledges,
   countRows,
@@ -34,7 +34,7 @@ Deno.test("the agent leaves replication threads as an operator set them", async 
   for (const [name, step] of steps) {
     const passed = await test.step(name, async () => {
       await step(lab);
-      assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+      assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
       await assertSameData(await rolesOf(lab));
     });
     if (!passed) return;

@@ -3,7 +3,7 @@
  */
 import { poll } from "../../lab/lab.ts";
 import { type Account, tableName } from "../../lab/workload.ts";
-import { papersName, papersTable } from "../../bench/heavy_load.ts";
+import { largeRowsTable, largeRowsTableName } from "../../bench/heavy_load.ts";
 import { probesName } from "../../bench/watchers.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import type { HostNetwork } from "./hosts.ts";
@@ -97,8 +97,8 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
       `CREATE USER ${user} IDENTIFIED BY '${password}'`,
       `GRANT SELECT, INSERT ON ${tableName} TO ${user}`,
       `GRANT INSERT ON ${probesName} TO ${user}`,
-      papersTable,
-      `GRANT INSERT ON ${papersName} TO ${user}`,
+      largeRowsTable,
+      `GRANT INSERT ON ${largeRowsTableName} TO ${user}`,
     ];
     for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });
   }

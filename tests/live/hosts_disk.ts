@@ -15,7 +15,7 @@ const plentyBytes = 16 * 2 ** 30;
 const commandMs = 30_000;
 const fullMs = 10_000;
 const releasedMs = 10_000;
-const lookEveryMs = 20;
+const pollEveryMs = 20;
 
 export class HostDisk {
   /** The mount point. */
@@ -117,7 +117,7 @@ export class HostDisk {
     const endsAt = performance.now() + releasedMs;
     while (await must(["losetup", "-j", this.#image]) !== "") {
       if (performance.now() > endsAt) throw new Error(`${this.folder} is still in use`);
-      await pause(lookEveryMs);
+      await pause(pollEveryMs);
     }
   }
 

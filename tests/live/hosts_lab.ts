@@ -6,7 +6,7 @@ import { type Host, HostNetwork } from "./hosts.ts";
 import { Cluster, newSecret } from "./hosts_cluster.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { HostNode } from "./hosts_lab_node.ts";
-import { findMysqld, TemporaryFolder } from "./lab.ts";
+import { findMysqld, TemporaryDirectory } from "./lab.ts";
 import { setupError } from "./setup_timeout.ts";
 
 const countDefault = 3;
@@ -28,12 +28,12 @@ export interface HostsLabOptions {
 
 export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
   readonly nodes: readonly HostNode[];
-  readonly #folder: TemporaryFolder;
+  readonly #folder: TemporaryDirectory;
 
   private constructor(
     network: HostNetwork,
     parts: HostsLabOptions & {
-      readonly folder: TemporaryFolder;
+      readonly folder: TemporaryDirectory;
       readonly mysqld: string;
       readonly disks: readonly HostDisk[];
     },
@@ -69,7 +69,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       await network[Symbol.asyncDispose]();
       throw error;
     }
-    const folder = new TemporaryFolder();
+    const folder = new TemporaryDirectory();
     const lab = new HostsLab(network, { ...options, folder, mysqld, disks });
     for (const node of lab.nodes) node.agentModule = options.agentModule ?? node.agentModule;
     try {

@@ -9,7 +9,7 @@ import { type Host, hostInterface } from "./hosts.ts";
 import { clockVariables } from "./hosts_clock.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { Member, mysqlPort } from "./hosts_member.ts";
-import { cacheFolder, isBuilt, program } from "./lab.ts";
+import { cacheDirectory, isBuilt, program } from "./lab.ts";
 
 export interface HostNodeOptions {
   readonly host: Host;
@@ -88,7 +88,7 @@ export class HostNode extends Member {
     const made = await createSandbox({
       mysqld,
       folder: `${this.#stored}-mysql${copy}`,
-      cacheFolder,
+      cacheDirectory,
       // A server skips events with its own server_id, but a replacement needs its predecessor's
       // writes.
       serverId: number + serverIdStep * copy,
@@ -260,7 +260,7 @@ export class HostNode extends Member {
   }
 
   /** The agent's state directory. */
-  get metaFolder(): string {
+  get stateDirectory(): string {
     return `${this.#stored}-meta`;
   }
 
@@ -315,11 +315,11 @@ export class HostNode extends Member {
 
   #writeConfig(made: Sandbox): void {
     const { folder, address, moreConfig = "" } = this.#options;
-    const metaFolder = `${this.#stored}-meta`;
-    Deno.mkdirSync(metaFolder, { recursive: true, mode: 0o700 });
+    const stateDirectory = `${this.#stored}-meta`;
+    Deno.mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
     const text = nodeConfigText({
       id: this.id,
-      metaFolder,
+      stateDirectory,
       mysqlPort,
       mysqld: `${this.#base}-bin/mysqld`,
       defaultsFile: made.myCnfPath,

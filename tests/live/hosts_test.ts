@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { connectAsRoot, createSandbox, startSandbox } from "../../lab/sandbox.ts";
-import { look } from "../../mysql/server/server.ts";
+import { checkProcess } from "../../mysql/server/server.ts";
 import { succeeded } from "../../lib/process.ts";
 import { type Host, hostInterface, HostNetwork, testWithHosts } from "./hosts.ts";
 import { isolated, lossy, oneWay, parted, portCut } from "./hosts_faults.ts";
 import { listDisks, listNamespaces, must, sweepDeadRuns } from "./hosts_sweep.ts";
-import { cacheFolder, findMysqld, TemporaryFolder } from "./lab.ts";
+import { cacheDirectory, findMysqld, TemporaryDirectory } from "./lab.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 /** A busy machine is slow. */
@@ -199,13 +199,13 @@ await testWithHosts("a small disk fills up", async () => {
 });
 
 await testWithHosts("a MySQL server runs in a host and clients reach it there", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   await using network = await HostNetwork.open(1);
   const host = network.host(1);
   const made = await createSandbox({
     mysqld: await findMysqld(),
     folder: `${folder.path}/server`,
-    cacheFolder,
+    cacheDirectory,
     serverId: 1,
     port: 3306,
     bindAddress: "0.0.0.0",
@@ -221,7 +221,7 @@ await testWithHosts("a MySQL server runs in a host and clients reach it there", 
   });
   assert.ok(succeeded(knocked), knocked.stderrTail);
   await host.powerOff();
-  assert.equal(look(server), "dead");
+  assert.equal(checkProcess(server), "dead");
   assert.ok(await sandbox.server.waitGone(server, startMs));
 });
 

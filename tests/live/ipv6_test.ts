@@ -8,7 +8,7 @@ import { backupSection, whyNoCopies } from "./hosts_copies.ts";
 import { HostNode } from "./hosts_lab_node.ts";
 import { Sshd, SshKeys } from "./hosts_sshd.ts";
 import { must } from "./hosts_sweep.ts";
-import { findMysqld, TemporaryFolder } from "./lab.ts";
+import { findMysqld, TemporaryDirectory } from "./lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
 
@@ -16,7 +16,7 @@ const jobMs = 300_000;
 
 class Ipv6Cluster extends Cluster<HostNode> {
   readonly nodes: HostNode[] = [];
-  readonly directory = new TemporaryFolder();
+  readonly directory = new TemporaryDirectory();
 
   async start(): Promise<void> {
     const { network, directory: { path: folder } } = this;

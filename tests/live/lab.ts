@@ -10,7 +10,7 @@ const fetchMs = 900_000;
 const startMs = 60_000;
 
 /** Initialised data directories are cached here between runs. */
-export const cacheFolder = `${root}.cache/templates`;
+export const cacheDirectory = `${root}.cache/templates`;
 
 const built = Deno.env.get("XENON_PROGRAM") ?? "";
 export const isBuilt = built !== "";
@@ -34,7 +34,7 @@ export async function findMysqld(): Promise<string> {
 }
 
 /** A directory that is removed when disposed of. */
-export class TemporaryFolder implements Disposable {
+export class TemporaryDirectory implements Disposable {
   readonly path = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
 
   [Symbol.dispose](): void {
@@ -59,7 +59,7 @@ export class LabServer implements AsyncDisposable {
     const folder = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
     const [port = 0] = findFreePorts(1);
     const mysqld = program ?? await findMysqld();
-    const wish = { mysqld, folder, cacheFolder, serverId, port, extraLines };
+    const wish = { mysqld, folder, cacheDirectory, serverId, port, extraLines };
     const sandbox = await createSandbox(wish);
     const server = new LabServer(sandbox);
     try {

@@ -14,7 +14,7 @@ import { isBroken } from "../proof/outcome.ts";
 import { testWithHosts } from "./hosts.ts";
 import { HostsLab } from "./hosts_lab.ts";
 import { mysqlPort } from "./hosts_member.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { whyNotNow } from "./thorough.ts";
 import { assertSafe } from "./safety.ts";
 
@@ -95,7 +95,7 @@ async function everywhere(
 }
 
 async function backUp({ leader }: Scene): Promise<void> {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const result = await leader.xenon(["mysql", "backup", "--to", folder.path], patienceMs);
   assert.ok(succeeded(result), describeResult(result));
 }

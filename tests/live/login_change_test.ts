@@ -4,7 +4,7 @@ import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs } as const;
@@ -61,28 +61,28 @@ Deno.test("a cluster fails over although its logins were changed", async (test) 
 
   await test.step("the password file is corrected without restarting an agent", async () => {
     await Deno.writeTextFile(`${lab.folder}/root.password`, `${password}\n`);
-    assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+    assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
     await failOver(lab);
   });
 });
 
 async function leaderOf(lab: Lab): Promise<LabNode> {
   const leader = await lab.leader();
-  assert.ok(leader !== null, await sentencesOf(lab));
+  assert.ok(leader !== null, await statusLines(lab));
   return leader;
 }
 
 async function failOver(lab: Lab): Promise<void> {
   const former = await leaderOf(lab);
   await former.signalServer("SIGKILL");
-  assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 }
 
 async function until(holds: () => Promise<boolean>, lab: Lab): Promise<void> {
   const endsAt = performance.now() + patienceMs;
   while (!await holds()) {
-    assert.ok(performance.now() < endsAt, await sentencesOf(lab));
+    assert.ok(performance.now() < endsAt, await statusLines(lab));
     await pause(50);
   }
 }

@@ -4,7 +4,7 @@ import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { assertSafe } from "./safety.ts";
 
 const patienceMs = 60_000;
@@ -88,7 +88,7 @@ async function returned({ lab, led, last }: Cast): Promise<void> {
     const [reason] = seen?.reasons ?? [];
     return reason?.name === "left_out" && reason.transactions !== null ? seen : null;
   });
-  assert.ok(status !== undefined, await sentencesOf(lab));
+  assert.ok(status !== undefined, await statusLines(lab));
   assert.match(
     status.sentence,
     /^Not a member: .*only this server has .*xenon mysql rebuildme --from=/,
@@ -106,11 +106,11 @@ async function takenBack({ lab, led, burned, last }: Cast): Promise<void> {
   const words = ["mysql", "rebuildme", `--from=${last.id}`, "--force"];
   const rebuilt = await lab.xenon(led, words, long);
   assert.ok(succeeded(rebuilt), describeResult(rebuilt));
-  await burned.replaceCopy();
+  await burned.resetDataDirectory();
   assert.ok(await poll(patienceMs, async () => await burned.healthy() || null));
   const added = await lab.xenon(last, ["cluster", "add", `${led.id},${burned.id}`, "--wait"], long);
   assert.ok(succeeded(added), describeResult(added));
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 }
 
 async function execute(node: LabNode, sql: string) {

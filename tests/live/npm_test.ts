@@ -1,7 +1,7 @@
 /** `npm install -g` and `deno install -g`: each gives a xenon that works outside the checkout. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { findMysqld, TemporaryFolder } from "./lab.ts";
+import { findMysqld, TemporaryDirectory } from "./lab.ts";
 import { skippable } from "../programs.ts";
 import { assertSafe } from "./safety.ts";
 
@@ -18,7 +18,7 @@ Deno.test({
     succeeded(commit) ? null : "this is not a git checkout; run: git clone, and test there",
   ),
   fn: async () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     const address = `git+file://${root.replace(/\/$/, "")}#${commit.stdoutTail.trim()}`;
     const xenon = await install(folder.path, address);
     const demo = await xenon(["demo", "--mysqld", await findMysqld(), "--writers", "2"], demoMs);
@@ -27,7 +27,7 @@ Deno.test({
 });
 
 Deno.test("npm installs xenon from its own tarball", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   await must(["npm", "pack", "--silent", "--pack-destination", folder.path], root);
   const [tarball] = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
   const xenon = await install(folder.path, `${folder.path}/${tarball}`);
@@ -35,7 +35,7 @@ Deno.test("npm installs xenon from its own tarball", async () => {
 });
 
 Deno.test("deno installs xenon from its unpacked tarball", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   await must(["npm", "pack", "--silent", "--pack-destination", folder.path], root);
   const [tarball] = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
   await must(["tar", "-xzf", `${tarball}`], folder.path);

@@ -184,7 +184,7 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
       return now !== null && now.pid !== before?.pid ? true : null;
     });
     assert.ok(again, "the monitor starts another server");
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
   });
 
   await test.step("without the monitor a killed server stays dead, also for the next agent", async () => {
@@ -212,7 +212,7 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
     await Deno.writeTextFile(myCnfPath, good);
     await succeed(node, ["mysql", "start"]);
     assert.match(await succeed(node, ["mysql", "startmonitor"]), /restarted after a crash/);
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
   });
 }
 
@@ -234,7 +234,7 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     const held = await lab.nodes.find((node) => node !== leader)?.status();
     assert.equal(held?.mysqld.monitor, "ON");
     await succeed(leader, ["mysql", "start"]);
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
   });
 
   await test.step("without a successor a leader's server is stopped only by force", async () => {
@@ -247,7 +247,7 @@ async function shutdowns(test: Deno.TestContext, lab: Lab): Promise<void> {
     const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
     assert.match(forced, /^mysqld is stopped/);
     await Promise.all(lab.nodes.map((node) => succeed(node, ["mysql", "start"])));
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
   });
 }
 
@@ -270,7 +270,7 @@ async function binaryLogs(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.ok(before >= 6, `there are ${before} binary logs`);
     await succeed(leader, ["raft", "disablepurgebinlog"]);
     await succeed(away, ["mysql", "start"]);
-    assert.ok(await lab.waitWhole(patienceMs), "the cluster is healthy again");
+    assert.ok(await lab.waitHealthy(patienceMs), "the cluster is healthy again");
     await rotate(other, 3);
     await untilLogs(other, (count) => count === 2);
     assert.ok(await countLogs(leader) >= before, "a node with purging disabled keeps its logs");
@@ -303,7 +303,7 @@ async function semiSync(test: Deno.TestContext, lab: Lab): Promise<void> {
 async function emptyCopy(test: Deno.TestContext, lab: Lab): Promise<void> {
   await test.step("a replica that needs purged binary logs is told to rebuild", async () => {
     const [node] = await followersOf(lab);
-    await node.replaceCopy();
+    await node.resetDataDirectory();
     const because =
       /the primary has purged binary logs that this server needs \(13114: .*rebuildme/;
     await settled(node, ({ sentence }) => because.test(sentence));

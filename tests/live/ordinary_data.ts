@@ -5,7 +5,7 @@
  */
 import { run, succeeded } from "../../lib/process.ts";
 import { must } from "./hosts_sweep.ts";
-import { cacheFolder } from "./lab.ts";
+import { cacheDirectory } from "./lab.ts";
 import type { OrdinaryHost } from "./ordinary_host.ts";
 
 const makeMs = 120_000;
@@ -61,9 +61,9 @@ innodb_data_home_dir = /var/db/system
 
 async function copyData(host: OrdinaryHost): Promise<void> {
   const version = (await host.must(["mysqld", "--version"])).replace(/^.*Ver (\S+).*$/s, "$1");
-  const template = `${cacheFolder}/ordinary-${version}`;
-  Deno.mkdirSync(cacheFolder, { recursive: true });
-  using lock = Deno.openSync(`${cacheFolder}/ordinary.lock`, { write: true, create: true });
+  const template = `${cacheDirectory}/ordinary-${version}`;
+  Deno.mkdirSync(cacheDirectory, { recursive: true });
+  using lock = Deno.openSync(`${cacheDirectory}/ordinary.lock`, { write: true, create: true });
   // The kernel releases this lock with its holder, so a killed run blocks no later one.
   await lock.lock(true);
   const data = host.path("/var/lib/mysql");

@@ -102,8 +102,8 @@ async function mendedByDoctor(node: OrdinaryNode): Promise<void> {
   for (const name of ["bind_address", "server_id", "skip_name_resolve", "sync_relay_log"]) {
     assert.ok(packaged.includes(name), packaged.join());
   }
-  const mended = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
-  assert.match(mended.stderrTail, /\/etc\/mysql\/mysql\.conf\.d\/zz-xenon\.cnf/);
+  const corrected = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
+  assert.match(corrected.stderrTail, /\/etc\/mysql\/mysql\.conf\.d\/zz-xenon\.cnf/);
   const again = await node.xenon(["doctor", "--fix", "--yes"], commandMs);
   assert.equal(again.stderrTail, "", "there is nothing left to write");
   await restartServer(node);

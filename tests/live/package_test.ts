@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { skippable } from "../programs.ts";
-import { findMysqld, TemporaryFolder } from "./lab.ts";
+import { findMysqld, TemporaryDirectory } from "./lab.ts";
 import { accounts } from "./ordinary_data.ts";
 import { documentedOptions, ownOptionFile, packagedFiles } from "./ordinary_files.ts";
 import { furnish } from "./ordinary_host.ts";
@@ -217,7 +217,7 @@ async function installMysql(host: SystemdHost): Promise<void> {
 
 /** The same package under the next version. */
 async function repack(output: string): Promise<void> {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const script = `set -e
     dpkg-deb --raw-extract "$1" "$2/tree"
     sed -i 's/^Version: .*/&+next/' "$2/tree/DEBIAN/control"

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 
 const patienceMs = 60_000;
 
@@ -23,7 +23,7 @@ Deno.test("a new replication password survives every leader change", async (test
     }
     former.signalAgent("SIGTERM");
     await former.agentGone();
-    assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
+    assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
     await former.startAgent();
     await whole(lab);
   });
@@ -46,5 +46,5 @@ async function restartAgent(node: LabNode): Promise<void> {
 }
 
 async function whole(lab: Lab): Promise<void> {
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 }

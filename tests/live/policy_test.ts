@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { assertSafe } from "./safety.ts";
 
 /** A busy machine is slow. */
@@ -44,7 +44,7 @@ Deno.test("a node with priority 0 passes on the last writes, and never becomes w
     other.signalAgent("SIGCONT");
     await lab.xenon(other, ["mysql", "release"]);
     const next = await lab.waitForLeader(patienceMs);
-    assert.equal(next, other, await sentencesOf(lab));
+    assert.equal(next, other, await statusLines(lab));
     assertSafe(await rowsOf(other) === writes, "acknowledged writes are lost");
     assert.equal(await opened.end(), false, "the node with priority 0 was writable");
   });
@@ -52,7 +52,7 @@ Deno.test("a node with priority 0 passes on the last writes, and never becomes w
   await test.step("the writes are kept, and the switchover is reported", async () => {
     await leader.agentGone();
     await leader.startAgent();
-    assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+    assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
     const { stdoutTail } = await lab.xenon(other, ["history"]);
     assert.match(stdoutTail, new RegExp(`${closed.id} switched over to ${other.id}`));
     assertSafe(await rowsOf(leader) === writes, "acknowledged writes are lost");

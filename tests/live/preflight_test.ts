@@ -7,7 +7,7 @@ import { poll } from "../../lab/lab.ts";
 import { describeResult, type ProcessResult } from "../../lib/process.ts";
 import { HostNetwork, testWithHosts } from "./hosts.ts";
 import { HostNode } from "./hosts_lab_node.ts";
-import { findMysqld, TemporaryFolder } from "./lab.ts";
+import { findMysqld, TemporaryDirectory } from "./lab.ts";
 
 const commandMs = 40_000;
 const upMs = 30_000;
@@ -23,7 +23,7 @@ await testWithHosts(
   "a bootstrap changes nothing until every node reaches every other one",
   async (test) => {
     const network = await HostNetwork.open(3);
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     await using lab = new Hosts(network, { folder: folder.path, mysqld: await findMysqld() });
     const [first, packaged, copy] = lab.nodes;
     assert.ok(first !== undefined && packaged !== undefined && copy !== undefined);

@@ -21,7 +21,7 @@ Deno.test("without PROCESS a server is ineligible and a fence kills it; a role c
   const ask = async (user: string) => {
     const database = databaseOf(node, user);
     await database.prepare();
-    const look = await database.look(limitMs);
+    const look = await database.poll(limitMs);
     assert.ok(look.kind === "seen");
     await open();
     return { database, reasons: whyIneligible(look.facts, "manage") };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { findFreePorts } from "../../lab/sandbox.ts";
 import { isThere } from "../programs.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 
 const rules = new URL("../../packaging/prometheus/xenon.rules.yml", import.meta.url).pathname;
 const seenMs = 30_000;
@@ -18,11 +18,11 @@ export interface Found {
 }
 
 export class Prometheus implements AsyncDisposable {
-  readonly #folder: TemporaryFolder;
+  readonly #folder: TemporaryDirectory;
   readonly #process: Deno.ChildProcess;
   readonly #address: string;
 
-  private constructor(folder: TemporaryFolder, process: Deno.ChildProcess, address: string) {
+  private constructor(folder: TemporaryDirectory, process: Deno.ChildProcess, address: string) {
     this.#folder = folder;
     this.#process = process;
     this.#address = address;
@@ -30,7 +30,7 @@ export class Prometheus implements AsyncDisposable {
 
   /** Scrapes these agents four times a second, because a failover takes less than a second. */
   static start(agents: readonly string[]): Prometheus {
-    const folder = new TemporaryFolder();
+    const folder = new TemporaryDirectory();
     const [port = 0] = findFreePorts(1);
     const address = `127.0.0.1:${port}`;
     const settings = {

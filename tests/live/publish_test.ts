@@ -11,7 +11,7 @@ import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { skippable, whyMissing } from "../programs.ts";
 import { DnsServer, whyNoDns } from "./dns_server.ts";
-import { cacheFolder, findMysqld, program } from "./lab.ts";
+import { cacheDirectory, findMysqld, program } from "./lab.ts";
 import { assertSameData } from "./safety.ts";
 
 const deadlineMs = 60_000;
@@ -39,7 +39,7 @@ Deno.test({
       const leader = await writeThroughDns(lab, dns, 1);
       const address = `${publicHost(lab.nodes.indexOf(leader))}:${publicPort}`;
       assert.equal((await leader.status())?.mysql.endpoint, address);
-      assert.ok(await lab.waitWhole(deadlineMs));
+      assert.ok(await lab.waitHealthy(deadlineMs));
       for (const node of lab.nodes.filter((node) => node !== leader)) {
         await using root = await node.root(deadlineMs);
         const sql = "SELECT CONCAT(HOST, ':', PORT) AS source FROM " +
@@ -57,7 +57,7 @@ Deno.test({
       assert.ok(await lab.waitForLeader(deadlineMs, [former]));
       await writeThroughDns(lab, dns, 2);
       assert.equal((await former.status())?.publish, undefined);
-      assert.ok(await lab.waitWhole(deadlineMs));
+      assert.ok(await lab.waitHealthy(deadlineMs));
     });
 
     await test.step("a DNS outage is reported, and does not stop a switchover", () =>
@@ -84,7 +84,7 @@ async function createLab(dns: DnsServer): Promise<Lab> {
       `[publish]\ncommand = "${dns.recipe("db").join(" ")}"\n`;
   };
   const mysqld = await findMysqld();
-  return new Lab({ mysqld, cacheFolder, program, timing: "guide", edit, say: () => {} });
+  return new Lab({ mysqld, cacheDirectory, program, timing: "guide", edit, say: () => {} });
 }
 
 async function switchOverWithoutDns(lab: Lab, dns: DnsServer): Promise<void> {

@@ -10,7 +10,7 @@ import { Ledger } from "../../lab/ledger.ts";
 import { Locator } from "../../lab/locator.ts";
 import { Workload, type WorkloadOptions } from "../../lab/workload.ts";
 import { callAgent } from "./agent_call.ts";
-import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
+import { assertNothingLost, openAgents, statusLines } from "./agents_lab.ts";
 import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "./thorough.ts";
 
@@ -122,7 +122,7 @@ export class RebuildLab implements AsyncDisposable {
    */
   async whole(): Promise<void> {
     for (let tries = 0; tries < 3; tries++) {
-      if (await this.lab.waitWhole(patienceMs / 3)) return;
+      if (await this.lab.waitHealthy(patienceMs / 3)) return;
       for (const node of this.lab.nodes) {
         if ((await node.status())?.role !== "INVALID") continue;
         await this.ended(node, await this.begin(node, { force: true }));
@@ -151,7 +151,7 @@ export class RebuildLab implements AsyncDisposable {
   }
 
   sentences(): Promise<string> {
-    return sentencesOf(this.lab);
+    return statusLines(this.lab);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

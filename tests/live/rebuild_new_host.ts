@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { LabNode } from "../../lab/lab_node.ts";
 import { findFreePorts } from "../../lab/sandbox.ts";
-import { cacheFolder, program } from "./lab.ts";
+import { cacheDirectory, program } from "./lab.ts";
 import { onlyTls, patienceMs, type RebuildLab } from "./rebuild_lab.ts";
 import { installServiceManager, type ServiceManager, serviceName } from "./service_manager.ts";
 
@@ -50,7 +50,7 @@ export class NewHost implements AsyncDisposable {
       agentPort,
       mysqlPort,
       mysqld: other.sandbox.mysqld,
-      cacheFolder,
+      cacheDirectory,
       timing: "guide",
       rootPassword: Deno.readTextFileSync(`${lab.folder}/root.password`).trim(),
       program: ["env", path, ...program],

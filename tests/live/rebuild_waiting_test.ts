@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { Ward } from "./bad_input_lab.ts";
 import { jobLimit, ok, refusal, sql, withoutSsh } from "./copy_data_lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
@@ -32,7 +32,7 @@ Deno.test("rebuildme clones an elected leader that waits for a replica, and writ
     const [row] = await sql(b, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%_wait_sessions'");
     return Number(row?.["Value"]) > 0 || null;
   });
-  assert.ok(waits, await sentencesOf(lab));
+  assert.ok(waits, await statusLines(lab));
 
   const rebuild = ["mysql", "rebuildme", `--from=${b.id}`];
   const said = refusal(await lab.xenon(c, rebuild, jobLimit));
@@ -41,13 +41,13 @@ Deno.test("rebuildme clones an elected leader that waits for a replica, and writ
   await sql(b, ...remedy.split("; "));
   ok(await lab.xenon(c, rebuild, jobLimit));
   const primary = await lab.waitForLeader(patienceMs);
-  assert.ok(primary !== null, await sentencesOf(lab));
+  assert.ok(primary !== null, await statusLines(lab));
   await sql(primary, "INSERT INTO xenon_demo.probes VALUES (4)");
   await assertSameData(primary === b ? [b, c] : [c, b]);
 
   // The former primary has neither the converted table nor the account for clones.
   await a.startAgent();
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   await sql(primary, "ALTER TABLE xenon_demo.old ENGINE=InnoDB");
   await assertSameData([primary, a]);
   ok(await lab.xenon(c, ["mysql", "rebuildme", `--from=${a.id}`, "--dry-run"], jobLimit));

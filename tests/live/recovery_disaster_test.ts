@@ -14,8 +14,8 @@ import { Connection } from "../../mysql/client/client.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../programs.ts";
 import { callAgent } from "./agent_call.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
-import { cacheFolder, program } from "./lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
+import { cacheDirectory, program } from "./lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
 import {
   clientFileIn,
@@ -85,7 +85,7 @@ Deno.test({
 });
 
 async function primaryOf(lab: Lab): Promise<LabNode> {
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   return (await lab.waitForLeader(patienceMs))!;
 }
 
@@ -161,7 +161,7 @@ async function outage(scene: Scene): Promise<void> {
     async () =>
       (await rebuilt.status())?.troubles.some(({ name }) => name === "archive_lagging") || null,
   );
-  assert.ok(warned, await sentencesOf(lab));
+  assert.ok(warned, await statusLines(lab));
   assert.match(
     (await lab.xenon(rebuilt, ["doctor"])).stdoutTail,
     /binary log archive is more than/,
@@ -287,7 +287,7 @@ async function destroyAndRebuild(scene: Scene, workload: Workload): Promise<void
 async function emptyHost({ lab, section }: Scene, number: number): Promise<LabNode> {
   const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
   const { mysqld, rootPassword } = lab.nodes[0]!.sandbox;
-  const place = { number, folder: lab.folder, agentPort, mysqlPort, mysqld, cacheFolder };
+  const place = { number, folder: lab.folder, agentPort, mysqlPort, mysqld, cacheDirectory };
   const node = new LabNode({
     ...place,
     timing: "guide",

@@ -6,7 +6,7 @@ import type { Target } from "../../backup/recovery/target.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { ArchivedServer, connectToRestored, labRestoreHost } from "../../lab/archived_server.ts";
 import { dialectOf, sourceKeyword } from "../../mysql/sql/dialect.ts";
-import { cacheFolder } from "./lab.ts";
+import { cacheDirectory } from "./lab.ts";
 import type { Server } from "./safety.ts";
 
 export const latest: Target = { kind: "latest" };
@@ -28,7 +28,7 @@ export class RecoveryLab implements AsyncDisposable {
   }
 
   async server(prepare?: (dataDirectory: string) => Promise<void>): Promise<ArchivedServer> {
-    const options = { mysqld: this.mysqld, cacheFolder, serverId: ++this.#count };
+    const options = { mysqld: this.mysqld, cacheDirectory, serverId: ++this.#count };
     return this.#resources.use(await ArchivedServer.start(options, prepare));
   }
 

@@ -9,7 +9,7 @@ import { type RepositoryOptions, settingsOf } from "../../backup/repository/sett
 import { mapAhead } from "../../backup/repository/streams.ts";
 import { findSeaweedfs, S3Server } from "../../lab/s3_server.ts";
 import { skippable, whyMissing } from "../programs.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { shell } from "./repository_lab.ts";
 
 const weed = await findSeaweedfs();
@@ -19,7 +19,7 @@ const keysIn = async ({ store }: Repository, prefix: string) =>
   (await Array.fromAsync(store.list(prefix))).map(({ key }) => key).sort();
 
 async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<void> {
-  using keys = new TemporaryFolder();
+  using keys = new TemporaryDirectory();
   await shell(`age-keygen -o ${keys.path}/right; age-keygen -o ${keys.path}/wrong`, "");
   const options = { ...plain, keyFile: `${keys.path}/right`, bandwidthMegabytes: 2 };
   const open = (more = {}, create = false) =>
@@ -90,7 +90,7 @@ async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<
 Deno.test({
   ...skippable("a repository in a directory", whyMissing("age")),
   fn: async (t) => {
-    using directory = new TemporaryFolder();
+    using directory = new TemporaryDirectory();
     const unset = {
       s3Endpoint: "",
       s3Region: "",
@@ -148,7 +148,7 @@ Deno.test({
 });
 
 async function withoutZstd(options: RepositoryOptions): Promise<void> {
-  using directory = new TemporaryFolder();
+  using directory = new TemporaryDirectory();
   const { path } = directory;
   await shell(`cd ${path}; mkdir bin repository; ln -s $(command -v cat tee) bin`, "");
   await Deno.writeFile(`${path}/it's in`, data);

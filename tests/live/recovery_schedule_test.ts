@@ -4,7 +4,7 @@ import { timeOfName } from "../../agent/backup/schedule.ts";
 import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { openAgents } from "./agents_lab.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { patienceMs, untilRepository, xenon } from "./repository_lab.ts";
 
 const limits = { deadlineMs: patienceMs };
@@ -23,7 +23,7 @@ async function untilWarning(node: LabNode, pattern: RegExp): Promise<void> {
 }
 
 Deno.test("a repository is added to a running cluster", async (t) => {
-  using directory = new TemporaryFolder();
+  using directory = new TemporaryDirectory();
   const path = `${directory.path}/mounted`;
   const purging = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
   const edit = (config: string) => config.replace("purge-binlog-disabled = true", purging);

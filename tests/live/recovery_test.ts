@@ -5,7 +5,7 @@ import type { Lab } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { tableName } from "../../lab/workload.ts";
 import { openAgents } from "./agents_lab.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
 import { clientFileIn, copyBack, patienceMs, untilRepository, xenon } from "./repository_lab.ts";
 import { assertSameData, tableChecksums } from "./safety.ts";
@@ -13,7 +13,7 @@ import { assertSameData, tableChecksums } from "./safety.ts";
 const limits = { deadlineMs: patienceMs };
 
 Deno.test("a dropped table comes back from the repository", async (t) => {
-  using repository = new TemporaryFolder();
+  using repository = new TemporaryDirectory();
   const edit = (config: string) =>
     `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
   await using lab = await openAgents(patienceMs, { timing: "guide", edit });

@@ -21,7 +21,7 @@ async function xenon(existing: ExistingTopology, node: LabNode, line: string): P
 async function adopt(existing: ExistingTopology): Promise<void> {
   await existing.startAgents();
   await xenon(existing, existing.db(3), `cluster add ${existing.db(1).id},${existing.db(2).id}`);
-  assert.ok(await existing.lab.waitWhole(waitMs), "The cluster is not healthy");
+  assert.ok(await existing.lab.waitHealthy(waitMs), "The cluster is not healthy");
   assert.equal(await existing.lab.leader(), existing.primary);
 }
 
@@ -124,7 +124,7 @@ Deno.test("an interrupted release is finished by a second run, and keeps the ope
   assert.ok(!succeeded(blocked) && blocked.stderrTail.includes(existing.db(1).id));
   assert.equal((await primary.status())?.pause, null);
   await existing.startAgents();
-  assert.ok(await lab.waitWhole(waitMs));
+  assert.ok(await lab.waitHealthy(waitMs));
 
   // The command's first two steps, after which every agent is killed.
   const { cluster, term } = await primary.status() ?? assert.fail("No status");

@@ -38,8 +38,8 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
 
   await test.step("the primary creates the member accounts, and each replica switches to its own", async () => {
     const upkeep = { clusterUuid, term: 1, k: 0, replicas: members };
-    await a.database.settle(upkeep, await a.facts());
-    assert.ok((await a.database.settle(upkeep, await a.facts())).settled);
+    await a.database.reconcilePrimary(upkeep, await a.facts());
+    assert.ok((await a.database.reconcilePrimary(upkeep, await a.facts())).settled);
     await usableOn(b, userOf(b));
     await b.followUntilSettled(a);
     await reads(b, userOf(b));
@@ -48,17 +48,20 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
   await test.step("a removal waits for replicas on the shared account, then locks both accounts", async () => {
     const cutOff = { replica: c.replica, staying: [b.replica] };
     await b.until("it acknowledges", (seen) => seen.semiSyncReplica.status);
-    await a.database.settle({ clusterUuid, term: 1, k: 1, replicas: members }, await a.facts());
+    await a.database.reconcilePrimary(
+      { clusterUuid, term: 1, k: 1, replicas: members },
+      await a.facts(),
+    );
     const { serverUuid } = await b.facts();
     const theirs = await a.database.administration.acknowledgers();
     const ofB = theirs.find((one) => one.serverUuid === serverUuid);
     assert.deepEqual([ofB?.user, ofB?.ofCluster], [userOf(b), true], JSON.stringify(theirs));
     const stranger = { replica: b.replica, staying: [c.replica] };
     await assert.rejects(
-      a.database.arrange({ k: 1, cutOff: stranger }, endless),
+      a.database.setWaitCount({ k: 1, cutOff: stranger }, endless),
       /Cannot remove .* the others use "repl": upgrade xenon on all of them/,
     );
-    await a.database.arrange({ k: 1, cutOff }, endless);
+    await a.database.setWaitCount({ k: 1, cutOff }, endless);
     await c.until("it is refused", (seen) => seen.replication?.receiverErrorNumber === 3118);
     await using root = await a.client();
     const sql =
@@ -108,7 +111,7 @@ Deno.test("a new member gets its account from a leader that never takes writes",
   const sql = `SELECT User AS user FROM mysql.user WHERE User = '${user}'`;
   assert.deepEqual(await root.query(sql, quick), []);
   const upkeep = { clusterUuid, term: 1, k: 0, replicas: [...replicas, added], staysClosed: true };
-  const { settled, because } = await a.database.settle(upkeep, await a.facts());
+  const { settled, because } = await a.database.reconcilePrimary(upkeep, await a.facts());
   assert.deepEqual([settled, because], [true, null]);
   assert.equal((await root.query(sql, quick)).length, 1);
   assert.ok((await a.facts()).readOnly);

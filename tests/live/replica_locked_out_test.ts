@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 
 const patienceMs = 60_000;
 const limits = { deadlineMs: patienceMs } as const;
@@ -32,7 +32,7 @@ Deno.test("replicas that disconnect during a CREATE USER cause a failover", asyn
   await Promise.all(replicas.map((node) => lab.xenon(node, ["mysql", "release"])));
   const acknowledged = await created;
   const leader = acknowledged ? await lab.leader() : await lab.waitForLeader(patienceMs, [former]);
-  assert.ok(leader !== null, await sentencesOf(lab));
+  assert.ok(leader !== null, await statusLines(lab));
   await using open = await connectAsRoot(leader.sandbox, patienceMs);
   const [row] = await open.query(count, limits);
   assert.equal(Number(row?.["n"]), acknowledged ? 1 : 0);

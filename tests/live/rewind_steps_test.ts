@@ -56,7 +56,7 @@ await testWithHosts(
     await test.step("its mysqld is killed during the start that rolls back", async () => {
       const { former, gtid } = await endWhileCommitting(lab, 0);
       const begun = await poll(patienceMs, async () => {
-        return (await listRewound(former.metaFolder)).some((one) => holds(one.gtids, gtid)) ||
+        return (await listRewound(former.stateDirectory)).some((one) => holds(one.gtids, gtid)) ||
           null;
       });
       assert.ok(begun, await lab.sentences());
@@ -125,7 +125,7 @@ async function followsWithout(lab: HostsLab, former: HostNode, gtid: string): Pr
     "the replica has no errant transactions",
   );
   assert.ok(!contains(held, parse(gtid)), `${gtid} is rewound`);
-  const kept = (await listRewound(former.metaFolder)).find((one) => holds(one.gtids, gtid));
+  const kept = (await listRewound(former.stateDirectory)).find((one) => holds(one.gtids, gtid));
   assert.ok(kept, `${gtid} is kept`);
   const folder = kept.file.replace(/\/[^/]*$/, "");
   const index = `${lab.folder}/kept.index`;

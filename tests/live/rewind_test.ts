@@ -11,7 +11,7 @@ import { formatLine, parse } from "../../mysql/gtid.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { connectAsRoot, type Sandbox } from "../../lab/sandbox.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
 import { thorough } from "./thorough.ts";
 
@@ -92,7 +92,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
       const status = await former.status();
       return status?.role === "INVALID" ? status : null;
     });
-    assert.ok(invalid, await sentencesOf(lab));
+    assert.ok(invalid, await statusLines(lab));
     assert.match(Deno.readTextFileSync(former.logPath), /Starting without a rewind.*MyISAM/);
     assert.equal(keptOf(lab, former).length, folders);
   });
@@ -121,7 +121,7 @@ Deno.test("nothing is rewound once another start may have committed it", async (
       assert.ok(await former.sandbox.server.waitGone(server, patienceMs));
       await former.agentGone();
       await start(former.sandbox);
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
+      assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
       await former.startAgent();
       const status = await poll(patienceMs, async () => {
         const status = await former.status();
@@ -129,7 +129,7 @@ Deno.test("nothing is rewound once another start may have committed it", async (
       });
       assert.deepEqual(keptOf(lab, former), []);
       assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
-      await former.replaceCopy();
+      await former.resetDataDirectory();
       await sameEverywhere(lab);
     });
   }
@@ -175,12 +175,12 @@ Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppr
   root.destroy();
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'z')"]);
   await former.signalServer("SIGTERM");
-  assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
   const outcome = await poll(patienceMs, async () => {
     const status = await former.status();
     return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
   });
-  assert.ok(outcome, await sentencesOf(lab));
+  assert.ok(outcome, await statusLines(lab));
   assert.equal(keptOf(lab, former).length > 0, sessions.told() === 0, outcome.sentence);
 });
 
@@ -191,7 +191,7 @@ async function twoInARow(lab: Lab): Promise<void> {
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
   await former.signalServer("SIGKILL");
   const next = await lab.waitForLeader(patienceMs, [former]);
-  assert.ok(next, await sentencesOf(lab));
+  assert.ok(next, await statusLines(lab));
   await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
   await next.signalServer("SIGKILL");
   await followsAgain(lab, next);
@@ -204,7 +204,7 @@ async function twoInARow(lab: Lab): Promise<void> {
 }
 
 async function leaderOf(lab: Lab): Promise<LabNode> {
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   const leader = await lab.waitForLeader(patienceMs);
   assert.ok(leader !== null);
   return leader;
@@ -254,8 +254,8 @@ async function waitingCommits(
 }
 
 async function followsAgain(lab: Lab, former: LabNode): Promise<void> {
-  assert.ok(await lab.waitForLeader(patienceMs, [former]), await sentencesOf(lab));
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   assert.equal((await former.status())?.role, "FOLLOWER");
 }
 

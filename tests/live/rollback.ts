@@ -1,7 +1,7 @@
 /** Runs the rollback commands of docs/maintenance.md, exactly as printed, on a host with systemd. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { assertSafe } from "./safety.ts";
 import type { SystemdHost } from "./systemd_host.ts";
 
@@ -19,7 +19,7 @@ export async function whyNoRollback(): Promise<string | null> {
 /** Rolls a running member back, and checks that the old agent serves the same cluster and data. */
 export async function rollBack(host: SystemdHost, version: "0.1.0" | "0.2.0"): Promise<void> {
   const { build, install } = documentedCommands(version);
-  using workspace = new TemporaryFolder();
+  using workspace = new TemporaryDirectory();
   await runBuild(build, workspace.path, version);
   const directory = `/root/rollback-${version}`;
   await host.must(`mkdir ${directory}`);

@@ -41,7 +41,7 @@ Deno.test("TLS and the secret change online, and secrets stay secret", async (te
   const online = (name: string, work: (fixture: Fixture) => Promise<void>) =>
     test.step(name, async () => {
       await work(fixture);
-      assert.ok(await lab.waitWhole(timeoutMs));
+      assert.ok(await lab.waitHealthy(timeoutMs));
       assert.deepEqual(await identity(), before, "the term and the mysqld process are unchanged");
     });
   await online("the cluster moves to TLS", enableTls);
@@ -128,9 +128,9 @@ async function failOverAndRebuild(fixture: Fixture): Promise<void> {
   await leader.end();
   assert.ok(await lab.waitForLeader(timeoutMs, [leader]));
   await leader.startAgent();
-  assert.ok(await lab.waitWhole(timeoutMs));
+  assert.ok(await lab.waitHealthy(timeoutMs));
   await xenon(fixture, leader, "mysql rebuildme --force");
-  assert.ok(await lab.waitWhole(timeoutMs));
+  assert.ok(await lab.waitHealthy(timeoutMs));
   await assertSameData(lab.nodes);
 }
 

@@ -74,7 +74,7 @@ async function comeBack(former: LabNode): Promise<void> {
     const status = await former.status();
     return status?.role === "INVALID" || status?.mysql.receiverRunning ? status.role : null;
   });
-  if (role === "INVALID") await former.replaceCopy();
+  if (role === "INVALID") await former.resetDataDirectory();
 }
 
 /** The agent removes a throttle that no switchover needs, so the commit follows immediately. */

@@ -10,7 +10,7 @@ import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { createSandbox, findFreePorts, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
 import { connectAsRoot } from "../../lab/sandbox.ts";
-import { look, MysqlServer } from "../../mysql/server/server.ts";
+import { checkProcess, MysqlServer } from "../../mysql/server/server.ts";
 import { askServer } from "../../mysql/server/server_identity.ts";
 import {
   argumentsOf,
@@ -19,7 +19,7 @@ import {
   type ServerFiles,
   type ServerProcess,
 } from "../../mysql/server/server_process.ts";
-import { cacheFolder, findMysqld, LabServer, TemporaryFolder } from "./lab.ts";
+import { cacheDirectory, findMysqld, LabServer, TemporaryDirectory } from "./lab.ts";
 import { installServiceManager, serviceName } from "./service_manager.ts";
 import { skippable, whyNoNamespaces } from "../programs.ts";
 
@@ -27,7 +27,7 @@ const startMs = 60_000;
 
 /** A running server can be in an uninterruptible disk wait at any moment. */
 function stateOf(process: ServerProcess): string {
-  const state = look(process);
+  const state = checkProcess(process);
   return state === "uninterruptible" ? "running" : state;
 }
 
@@ -50,7 +50,7 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
     // The median must be below a tenth of that; the machine may be busy.
     const batches = Array.from({ length: 9 }, () => {
       const startedAt = performance.now();
-      for (let count = 0; count < 50; count++) assert.notEqual(look(first), "dead");
+      for (let count = 0; count < 50; count++) assert.notEqual(checkProcess(first), "dead");
       return (performance.now() - startedAt) / 50;
     });
     const eachMs = batches.sort((a, b) => a - b)[4] ?? Infinity;
@@ -100,10 +100,10 @@ Deno.test("a server is seen, stopped, continued, killed, and started again", asy
   await test.step("the next start is another incarnation", async () => {
     const second = await startSandbox(lab.sandbox, { deadlineMs: startMs });
     assert.notEqual(second.incarnation, first.incarnation);
-    assert.equal(look(first), "dead");
+    assert.equal(checkProcess(first), "dead");
     const result = await server.shutdown({ termMs: 30_000 });
     assert.equal(result.kind, "stopped");
-    assert.equal(look(second), "dead");
+    assert.equal(checkProcess(second), "dead");
     assert.deepEqual(await server.shutdown({ termMs: 1_000 }), { kind: "notRunning" });
   });
 
@@ -242,10 +242,10 @@ function serverAnew(lab: LabServer): MysqlServer {
 }
 
 Deno.test("a server outlives the kill -9 of the agent that started it", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const mysqld = await findMysqld();
   const [port = 0] = findFreePorts(1);
-  const created = { mysqld, folder: folder.path, cacheFolder, serverId: 1, port };
+  const created = { mysqld, folder: folder.path, cacheDirectory, serverId: 1, port };
   const sandbox = await createSandbox(created);
   const settings = {
     kind: "direct",
@@ -270,7 +270,7 @@ Deno.test("a server outlives the kill -9 of the agent that started it", async ()
 });
 
 Deno.test("a server in the middle of exec is waited for", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const [program, dataFolder] = [`${folder.path}/mysqld`, `${folder.path}/data`];
   Deno.writeTextFileSync(program, `#!/bin/bash\ncd "${dataFolder}"\nread -r\n`, { mode: 0o755 });
   Deno.mkdirSync(dataFolder);
@@ -328,11 +328,11 @@ async function firstLine(output: ReadableStream<Uint8Array>): Promise<string> {
 }
 
 Deno.test("a failed start is explained by the error log", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const mysqld = await findMysqld();
   const [port = 0] = findFreePorts(1);
   const extraLines = ["no_such_option_at_all=1"];
-  const created = { mysqld, folder: folder.path, cacheFolder, serverId: 1, port, extraLines };
+  const created = { mysqld, folder: folder.path, cacheDirectory, serverId: 1, port, extraLines };
   const sandbox = await createSandbox(created);
   await assert.rejects(
     () => startSandbox(sandbox, { deadlineMs: startMs }),
@@ -341,7 +341,7 @@ Deno.test("a failed start is explained by the error log", async () => {
 });
 
 Deno.test("a missing mysqld is reported", async () => {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   Deno.writeTextFileSync(`${folder.path}/my.cnf`, `[mysqld]\ndatadir=${folder.path}/data\n`);
   const server = new MysqlServer({
     kind: "direct",

@@ -40,7 +40,7 @@ Deno.test("promotion, demotion and fencing work regardless of global session def
     grants: { kind: "everything" },
   });
   assert.ok((await database.administration.accounts()).some(({ user }) => user === "u"));
-  await database.close(5_000, endless);
+  await database.demote(5_000, endless);
   await database.promote({ ...wish, replicas, term: 2 }, endless);
   const facts = await node.facts();
   assert.ok(facts.semiSyncSource.installed && facts.semiSyncReplica.installed && !facts.readOnly);

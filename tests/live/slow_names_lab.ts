@@ -14,7 +14,7 @@ import {
   startSandbox,
 } from "../../lab/sandbox.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { cacheFolder, findMysqld } from "./lab.ts";
+import { cacheDirectory, findMysqld } from "./lab.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs };
@@ -43,7 +43,7 @@ async function start(number: number): Promise<Sandbox> {
   const sandbox = await createSandbox({
     mysqld: await findMysqld(),
     folder: Deno.makeTempDirSync({ prefix: "xenon-lab-" }),
-    cacheFolder,
+    cacheDirectory,
     serverId: number,
     port: 3306,
     bindAddress: `10.77.0.${number}`,
@@ -76,7 +76,7 @@ async function checkLooks(): Promise<void> {
   const reasons = new Set<string>();
   const startedAt = performance.now();
   for (;;) {
-    const look = await agent.look(1_000);
+    const look = await agent.poll(1_000);
     if (look.kind === "seen") break;
     reasons.add(look.reason);
     assert.ok(performance.now() - startedAt < patienceMs, look.because);
@@ -116,7 +116,7 @@ async function checkReceiver(): Promise<void> {
   await until(leader, ({ semiSyncSource }) => semiSyncSource.waitSessions > 0);
   await receiver.query("START REPLICA IO_THREAD", quick);
   await pause(1_000);
-  const look = await leader.look(patienceMs);
+  const look = await leader.poll(patienceMs);
   assert.ok(look.kind === "seen" && look.replicasEnter, JSON.stringify(look));
   await committed;
 }
@@ -127,7 +127,7 @@ async function until(
 ): Promise<void> {
   const endsAt = performance.now() + patienceMs;
   for (;;) {
-    const look = await database.look(patienceMs);
+    const look = await database.poll(patienceMs);
     if (look.kind === "seen" && await holds(look.facts)) return;
     assert.ok(performance.now() < endsAt, JSON.stringify(look));
     await pause(100);

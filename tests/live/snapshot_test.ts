@@ -5,7 +5,7 @@ import type { LabNode } from "../../lab/lab_node.ts";
 import { lastOf, parse } from "../../mysql/gtid.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { startSandbox } from "../../lab/sandbox.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 import {
   countRows,
   patienceMs,
@@ -25,7 +25,7 @@ Deno.test("reverted voters elect no primary without the writes that they forgot"
     const { a, b, c, rows } = await revert(lab);
     await Promise.all([b, c].map((node) => node.startAgent()));
     assertSafe(await countRows(await primaryOf(lab)) === rows, "acknowledged rows were lost");
-    assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+    assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
     await assertSameData([a, b, c]);
   });
   if (!passed) return;
@@ -77,7 +77,7 @@ async function revert(lab: Lab) {
   await b.end();
   for (const folder of folders) await copy(folder, `${folder}.snapshot`);
   await b.startAgent();
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   assert.equal(await primaryOf(lab), a);
   await c.end();
   const before = await executedNumber(a);

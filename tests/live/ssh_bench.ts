@@ -17,15 +17,15 @@ import {
   whyUnfinished,
 } from "../../backup/xtrabackup/commands.ts";
 import {
+  caughtUpAfter,
   copiedIn,
   CopyBench,
   fill,
-  inStepAfter,
-  shownTimeline,
+  formatTimeline,
   type Timed,
   timeline,
 } from "../../bench/copy_bench.ts";
-import { followByHand } from "../../bench/manual_replica.ts";
+import { replicateManually } from "../../bench/manual_replica.ts";
 import { Ledger } from "../../lab/ledger.ts";
 import { Workload } from "../../lab/workload.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
@@ -34,7 +34,7 @@ import { CopyLab } from "./hosts_copies.ts";
 import { FixedLocator } from "../../lab/locator.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { mysqlPort } from "./hosts_member.ts";
-import { cacheFolder, findMysqld } from "./lab.ts";
+import { cacheDirectory, findMysqld } from "./lab.ts";
 
 const patienceMs = 300_000;
 const copyMs = 1_800_000;
@@ -99,7 +99,7 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
   const made = await createSandbox({
     mysqld: await findMysqld(),
     folder: `${lab.folder}/by-hand`,
-    cacheFolder,
+    cacheDirectory,
     serverId: 99,
     port: 3399,
   });
@@ -117,7 +117,7 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
     const purged = readPosition(Deno.readTextFileSync(`${folder}/${positionFileName}`));
     const copied = { ...receiver, rootPassword: donor.rootPassword };
     await startSandbox(copied, { deadlineMs: patienceMs });
-    await followByHand(copied, { source: mysqlOf(leader), wanted, purged });
+    await replicateManually(copied, { source: mysqlOf(leader), wanted, purged });
     return { seconds: (performance.now() - startedAt) / 1_000, copySeconds };
   } finally {
     await removeSandbox(receiver);
@@ -157,8 +157,8 @@ async function rebuild({ joiner, donor }: Hands): Promise<Timed> {
   const words = ["mysql", "rebuildme", `--from=${donor.id}`, "--method=xtrabackup"];
   const result = await command(joiner, words);
   const lines = timeline(joiner.logPath);
-  shownTimeline(lines).forEach(tell);
-  return { seconds: inStepAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
+  formatTimeline(lines).forEach(tell);
+  return { seconds: caughtUpAfter(lines), copySeconds: copiedIn(result.stdoutTail) };
 }
 
 async function command(node: HostNode, words: readonly string[]): Promise<ProcessResult> {

@@ -15,7 +15,7 @@ const stops: Record<string, (node: DatabaseNode, stop: () => Promise<void>) => P
     await database[Symbol.asyncDispose]();
     await stop();
   },
-  "by its agent": ({ database }, stop) => database.letGo(stop),
+  "by its agent": ({ database }, stop) => database.stopBetweenOperations(stop),
 };
 
 for (const [how, stopIt] of Object.entries(stops)) {

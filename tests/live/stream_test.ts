@@ -32,7 +32,7 @@ import { type Host, HostNetwork, testWithHosts } from "./hosts.ts";
 import { isolated } from "./hosts_faults.ts";
 import { Sshd, SshKeys, whyNoSshd } from "./hosts_sshd.ts";
 import { signalOne } from "./hosts_sweep.ts";
-import { cacheFolder, findMysqld, TemporaryFolder } from "./lab.ts";
+import { cacheDirectory, findMysqld, TemporaryDirectory } from "./lab.ts";
 
 const startMs = 60_000;
 const statementMs = 10_000;
@@ -58,7 +58,7 @@ const preparations = [
 /** Two hosts, a server on the first one, and an sshd on the second. */
 class Lab implements AsyncDisposable {
   readonly network: HostNetwork;
-  readonly folder = new TemporaryFolder();
+  readonly folder = new TemporaryDirectory();
   readonly donor: Host;
   readonly joiner: Host;
   readonly sshd: Sshd;
@@ -107,15 +107,22 @@ class Lab implements AsyncDisposable {
     readonly identity?: SshIdentity;
     readonly limits?: Partial<SendLimits>;
   } = {}): Promise<SendResult> {
-    const workFolder = `${this.folder.path}/send${++this.#sends}`;
-    Deno.mkdirSync(workFolder, { mode: 0o700 });
-    const options = `${workFolder}/options.cnf`;
+    const workDirectory = `${this.folder.path}/send${++this.#sends}`;
+    Deno.mkdirSync(workDirectory, { mode: 0o700 });
+    const options = `${workDirectory}/options.cnf`;
     const text = optionFile(this.server.myCnfPath, password);
     Deno.writeTextFileSync(options, text, { mode: 0o600 });
     const { toolFolder } = this;
     const server = { user: "root", host: "", port: 0, socket: this.server.socket };
     const throttle = wish.throttle ?? fast;
-    const copying = { toolFolder, optionFile: options, server, workFolder, parallel: 2, throttle };
+    const copying = {
+      toolFolder,
+      optionFile: options,
+      server,
+      workDirectory,
+      parallel: 2,
+      throttle,
+    };
     const identity = wish.identity ?? this.keys.identity;
     const { place } = this.sshd;
     const receiving = receiveCommand({ toolFolder, folder: target, parallel: 2 });
@@ -132,10 +139,10 @@ class Lab implements AsyncDisposable {
         sink: this.donor.command(sshCommand(place, identity, receiving)),
         place,
         identity,
-        workFolder,
+        workDirectory,
       }, limits);
     } finally {
-      assert.ok(await removeSoon(workFolder), "nothing writes there any more");
+      assert.ok(await removeSoon(workDirectory), "nothing writes there any more");
     }
   }
 
@@ -147,7 +154,7 @@ class Lab implements AsyncDisposable {
     return await createSandbox({
       mysqld,
       folder,
-      cacheFolder,
+      cacheDirectory,
       serverId: 1,
       port: 3306,
       extraLines,

@@ -7,7 +7,7 @@
  */
 import { poll } from "../../lab/lab.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
-import { TemporaryFolder } from "./lab.ts";
+import { TemporaryDirectory } from "./lab.ts";
 import { newRunName } from "./hosts_sweep.ts";
 import { whyMissing, whyNoNamespaces } from "../programs.ts";
 
@@ -75,12 +75,12 @@ function controlGroups(): string | null {
 }
 
 export class SystemdHost implements AsyncDisposable {
-  readonly #folder: TemporaryFolder;
+  readonly #folder: TemporaryDirectory;
   readonly #group: string;
   readonly #boot: Deno.ChildProcess;
   #first = 0;
 
-  private constructor(folder: TemporaryFolder, group: string, boot: Deno.ChildProcess) {
+  private constructor(folder: TemporaryDirectory, group: string, boot: Deno.ChildProcess) {
     this.#folder = folder;
     this.#group = group;
     this.#boot = boot;
@@ -88,7 +88,7 @@ export class SystemdHost implements AsyncDisposable {
 
   /** Boots the system in a directory, with programs that were unpacked elsewhere. */
   static async open(system: string, unpacked: string | null): Promise<SystemdHost> {
-    const folder = new TemporaryFolder();
+    const folder = new TemporaryDirectory();
     const group = `${controlGroups()}/${newRunName()}-systemd`;
     Deno.mkdirSync(group);
     const args = ["-c", bootScript, "sh", folder.path, group, system, unpacked ?? "", firstSteps];

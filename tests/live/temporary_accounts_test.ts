@@ -26,7 +26,7 @@ Deno.test("temporary accounts", async (test) => {
     const looks = watch(first);
     const user = await first.trials.admit({ member: false });
     assert.ok(user !== null);
-    const visited = await first.trials.visit({ host: "127.0.0.1", port, user }, deadlineMs);
+    const visited = await first.trials.probeLogin({ host: "127.0.0.1", port, user }, deadlineMs);
     assert.equal(visited.kind, "in", JSON.stringify(visited));
     assert.deepEqual(await accounts(), [user]);
     await first.trials.dismiss(user);
@@ -79,7 +79,7 @@ function watch(database: MysqlDatabase): () => Promise<readonly boolean[]> {
   const seen: boolean[] = [];
   const looking = (async () => {
     while (wanted) {
-      const look = await database.look(deadlineMs);
+      const look = await database.poll(deadlineMs);
       if (look.kind === "seen") seen.push(look.facts.superReadOnly);
     }
   })();

@@ -185,7 +185,7 @@ async function install(host: SystemdHost): Promise<void> {
         `ExecStart=/usr/sbin/mysqld --defaults-file=${folder}.cnf\n`,
       [config]: nodeConfigText({
         id,
-        metaFolder: `${folder}-agent`,
+        stateDirectory: `${folder}-agent`,
         mysqlPort: port,
         mysqld: "/usr/sbin/mysqld",
         defaultsFile: `${folder}.cnf`,

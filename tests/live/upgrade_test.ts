@@ -10,8 +10,8 @@ import { Locator } from "../../lab/locator.ts";
 import { Workload } from "../../lab/workload.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { skippable } from "../programs.ts";
-import { assertNothingLost, openAgents, sentencesOf } from "./agents_lab.ts";
-import { program, TemporaryFolder } from "./lab.ts";
+import { assertNothingLost, openAgents, statusLines } from "./agents_lab.ts";
+import { program, TemporaryDirectory } from "./lab.ts";
 import { createApiClient } from "../../agent/api/client.ts";
 
 /** Installations of these releases must keep working with every later version. */
@@ -37,7 +37,7 @@ for (const [version, commit] of Object.entries(releases)) {
 }
 
 async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const old = await releasedProgram(folder.path, commit);
   await using lab = await openAgents(patienceMs, { program: old });
   const ledger = new Ledger();
@@ -70,9 +70,9 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
 
   await test.step("a failover between old agents and a new one", async () => {
     await leader.signalServer("SIGKILL");
-    assert.ok(await lab.waitForLeader(patienceMs, [leader]), await sentencesOf(lab));
+    assert.ok(await lab.waitForLeader(patienceMs, [leader]), await statusLines(lab));
     await writesGoOn(ledger);
-    await mended(lab, leader);
+    await corrected(lab, leader);
   });
 
   await test.step("the other nodes, with the leader last", async () => {
@@ -131,24 +131,24 @@ async function replaceAgent(
   node.signalAgent("SIGTERM");
   await node.agentGone();
   await node.startAgent(next);
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   assert.equal((await node.serverProcess())?.incarnation, server?.incarnation);
 }
 
 /** A former primary may have unacknowledged commits, and is then rebuilt. */
-async function mended(lab: Lab, former: LabNode): Promise<void> {
+async function corrected(lab: Lab, former: LabNode): Promise<void> {
   const role = await poll(patienceMs, async () => {
     const status = await former.status();
     if (status?.role === "INVALID") return "INVALID";
     return status?.role === "FOLLOWER" && status.mysql.receiverRunning ? "FOLLOWER" : null;
   });
-  if (role === "INVALID") await former.replaceCopy();
-  assert.ok(await lab.waitWhole(patienceMs), await sentencesOf(lab));
+  if (role === "INVALID") await former.resetDataDirectory();
+  assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
 }
 
 async function openLeader(lab: Lab): Promise<LabNode> {
   const leader = await lab.waitForLeader(patienceMs);
-  assert.ok(leader !== null, await sentencesOf(lab));
+  assert.ok(leader !== null, await statusLines(lab));
   return leader;
 }
 

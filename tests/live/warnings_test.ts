@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { type Lab, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 
 /** A busy machine is slow. */
 const patienceMs = 60_000;
@@ -95,6 +95,6 @@ async function named(lab: Lab, node: LabNode, name: string): Promise<string> {
     const status = await node.status();
     return status?.troubles.find((trouble) => trouble.name === name)?.sentence ?? null;
   });
-  assert.ok(sentence !== undefined, `${name} is not named:\n${await sentencesOf(lab)}`);
+  assert.ok(sentence !== undefined, `${name} is not named:\n${await statusLines(lab)}`);
   return sentence;
 }

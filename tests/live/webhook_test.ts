@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { WebhookEvent } from "../../agent/webhooks/webhook_event.ts";
-import { openAgents, sentencesOf } from "./agents_lab.ts";
+import { openAgents, statusLines } from "./agents_lab.ts";
 
 const leadMs = 60_000;
 const toldMs = 30_000;
@@ -27,7 +27,7 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
         heard.find((event) => event.type === "leader_changed" && event.leader === leader) ?? null,
       ));
   const first = await lab.waitForLeader(leadMs);
-  assert.ok(first !== null, await sentencesOf(lab));
+  assert.ok(first !== null, await statusLines(lab));
 
   await t.step("the bootstrap, and a test notification from every node", async () => {
     assert.equal((await changed(first.id))?.cause.name, "founding");
@@ -40,8 +40,8 @@ Deno.test("a receiver gets each change once, including one whose first delivery 
     works = false;
     await first.signalServer("SIGKILL");
     const next = await lab.waitForLeader(leadMs, [first]);
-    assert.ok(next !== null, await sentencesOf(lab));
-    assert.ok(await lab.waitWhole(leadMs), await sentencesOf(lab));
+    assert.ok(next !== null, await statusLines(lab));
+    assert.ok(await lab.waitHealthy(leadMs), await statusLines(lab));
     const said = await poll(toldMs, () => {
       const text = Deno.readTextFileSync(next.logPath);
       return Promise.resolve(/Cannot post to .* it answers 503/.exec(text)?.[0] ?? null);

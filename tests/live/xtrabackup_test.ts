@@ -14,7 +14,7 @@ import { installStandin } from "../fixtures/xtrabackup/install.ts";
 import { namesIn, ok, refusal, sql } from "./copy_data_lab.ts";
 import { testWithHosts } from "./hosts.ts";
 import { CopyLab, whyNoCopies } from "./hosts_copies.ts";
-import { cacheFolder, findMysqld, TemporaryFolder } from "./lab.ts";
+import { cacheDirectory, findMysqld, TemporaryDirectory } from "./lab.ts";
 import { patienceMs } from "./rebuild_lab.ts";
 import { assertSameData } from "./safety.ts";
 import { testWithSeries } from "./series.ts";
@@ -80,9 +80,9 @@ await testWithSeries(
   "on 5.7 the tool stops parallel appliers, which run again after it has failed",
   { series: ["5.7"] },
   async (_test, [mysqld = ""]) => {
-    using place = new TemporaryFolder();
+    using place = new TemporaryDirectory();
     const [port = 0] = findFreePorts(1);
-    const wish = { mysqld, folder: `${place.path}/server`, cacheFolder, serverId: 1, port };
+    const wish = { mysqld, folder: `${place.path}/server`, cacheDirectory, serverId: 1, port };
     const sandbox = await createSandbox(wish);
     await using _server = { [Symbol.asyncDispose]: () => removeSandbox(sandbox) };
     await startSandbox(sandbox, { deadlineMs: patienceMs });

@@ -188,7 +188,7 @@ export function drawConfigs(
       heartbeatMs: electionMs / 6,
       electionMs,
       leaseMs: electionMs - 250,
-      handoverMs: 1500,
+      transferMs: 1500,
       lagMsMax: 3_000,
       witness: hasNoServer(shape, index),
       ...policies[index] ?? noPolicy,

@@ -88,11 +88,11 @@ export async function saidTo(
 }
 
 /** A newly installed read-only server, without semi-sync plugins or a replication source. */
-function newServer(version: Version, { semiSyncWords }: Dialect): ServerFacts {
+function newServer(version: Version, { semiSyncNames }: Dialect): ServerFacts {
   const { semiSyncSource } = followerWith({});
   return followerWith({
     version,
-    semiSyncSource: { ...semiSyncSource, installed: false, words: semiSyncWords },
+    semiSyncSource: { ...semiSyncSource, installed: false, words: semiSyncNames },
     semiSyncReplica: { installed: false, enabled: false, status: false },
     replication: null,
   });
@@ -114,7 +114,7 @@ function followed(facts: ServerFacts): readonly string[] {
 
 function ownWords(dialect: Dialect): readonly string[] {
   const source = { host: "b", port: 3306, user: "repl", password: "p" };
-  const { version: _, semiSyncWords: __, persistClosed, ...rest } = dialect;
+  const { version: _, semiSyncNames: __, persistReadOnly: persistClosed, ...rest } = dialect;
   const plain = Object.values(rest).filter((value) => typeof value === "string");
   return [...plain, ...persistClosed, changeSource(dialect, source)];
 }

@@ -37,7 +37,7 @@ export class BinaryLogEnd {
   }
 
   /** True before the first result, which a poll has to wait for. */
-  get unheard(): boolean {
+  get awaitsFirstResult(): boolean {
     return this.#lastRows === null;
   }
 

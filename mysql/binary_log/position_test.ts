@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { BinaryLogEnd } from "./end.ts";
+import { BinaryLogEnd } from "./position.ts";
 import type { Connection, Row } from "../client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../client/client_error.ts";
 import { pause } from "../../lib/real_clock.ts";

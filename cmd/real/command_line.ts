@@ -12,7 +12,7 @@ import { openScreen } from "./screen.ts";
 import { openRemote } from "./remote.ts";
 
 /** Prints the outcome and returns the exit code. */
-export async function runHere(words: readonly string[], version: string): Promise<number> {
+export async function runCommandLine(words: readonly string[], version: string): Promise<number> {
   // The agent starts its backup worker with this hidden command.
   if (words[0] === "__backup-worker") {
     return await (await import("../../agent/backup/worker_main.ts")).runWorker();

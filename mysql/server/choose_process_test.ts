@@ -1,5 +1,5 @@
 import { deepEqual } from "node:assert/strict";
-import { type Candidate, chooseServer, serverArguments } from "./which_process.ts";
+import { type Candidate, chooseServer, serverArguments } from "./choose_process.ts";
 
 const server: Candidate = {
   pid: 7,
