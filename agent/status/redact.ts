@@ -37,13 +37,13 @@ const openKeys = [
     "uptimeSeconds",
     "counters",
   ] as const,
-  ...["ageMs", "agentVersion", "promotion", "repository"] as const,
+  ...["ageMs", "agentVersion", "promotion", "repository", "commitThrottleMs"] as const,
   // Their messages are built from numbers and node ids only.
   ...["margin", "away", "cooldown"] as const,
 ];
 
 export function redactStatus(status: NodeStatus): NodeStatus {
-  const { unfit, troubles, pause, switchover, readers, backup, mysql, members } = status;
+  const { unfit, troubles, pause, switchover, readers, publish, backup, mysql, members } = status;
   const reasonsOf = (reasons: NodeStatus["reasons"]) =>
     reasons.map((reason) => redactReason(reason, members));
   return {
@@ -53,6 +53,7 @@ export function redactStatus(status: NodeStatus): NodeStatus {
       { switchover: switchover && { ...switchover, refused: switchover.refused && redacted } },
     ...readers !== undefined &&
       { readers: readers.map((reader) => ({ ...reader, user: redacted })) },
+    ...publish && { publish: { ...publish, error: publish.error && redacted } },
     sentence: summaryOf(status),
     reasons: reasonsOf(status.reasons),
     unfit: unfit && { sentence: redacted, reasons: reasonsOf(unfit.reasons) },

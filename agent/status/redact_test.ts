@@ -21,6 +21,8 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     troubles: [{ name: "applier_failed", sentence: text }],
     pause: { number: 1, leftMs: 1, until: "", reason: text },
     cooldown: null,
+    commitThrottleMs: 5,
+    publish: { state: "failing", term: 1, error: text, tookMs: null, failures: 1 },
     repository: { at: 1, lagSeconds: 0, lastBackupAt: null, lastDrill: null },
     switchover: { at: "", to: null, refused: text },
     readers: [{ user: text, host: "10.0.0.9", serverUuid: "", connected: true }],
