@@ -70,10 +70,12 @@ export async function run(
   const out = new Tail(options.stdoutBytesMax ?? stdoutBytesMaxDefault);
   const err = new Tail(options.stderrBytesMax ?? stderrBytesMaxDefault);
   const pipes = [collect(child.stdout, out), collect(child.stderr, err)];
+  let exited = false;
   const written = options.stdin === undefined
     ? Promise.resolve()
-    : writeAll(child.stdin, options.stdin);
+    : writeAll(child.stdin, options.stdin, () => exited);
   const ended = await endOf(child, options);
+  exited = true;
   await drain(pipes);
   await valueWithin(written, pipeDrainMs);
   return finish(ended, out, err);
@@ -251,10 +253,12 @@ async function drain(pipes: readonly Pipe[]): Promise<void> {
 async function writeAll(
   stream: WritableStream<Uint8Array>,
   input: string | AsyncIterable<string>,
+  exited: () => boolean,
 ): Promise<void> {
   const writer = stream.getWriter();
   try {
     for await (const text of typeof input === "string" ? [input] : input) {
+      if (exited()) break;
       await writer.write(new TextEncoder().encode(text));
     }
     await writer.close();

@@ -54,8 +54,8 @@ Deno.test("every command reports in one line that its secret differs from the ag
       assert.deepEqual([code, stdout], [1, ""], line);
       assert.match(
         stderr,
-        /^xenon: Cannot .* did not prove that it knows the cluster secret: .*\n$/,
-        line,
+        /^xenon: .* did not prove that it knows the cluster secret: .*\n$/,
+        `${line}: ${stderr}`,
       );
       assert.match(stderr, /; next: .*\n$/, line);
     }

@@ -22,7 +22,7 @@ for (const [key, typed] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
           /^(\S+)\r\n\x1b\[\?1049h([^]*)\x1b\[\?1049lcode (\d+)\r\n(\S+)\r\n$/.exec(shown) ?? [];
         assert.equal(code, "0", JSON.stringify(shown));
         assert.equal(after, before);
-        assert.match(drawn, /\x1b\[H\d\d:\d\d:\d\dZ {2}q ends\x1b\[K\r\n[^]*LEADER/);
+        assert.match(drawn, /\x1b\[H\d\d:\d\d:\d\dZ {2}press q to quit\x1b\[K\r\n[^]*LEADER/);
       }),
   });
 }

@@ -10,7 +10,7 @@ const checkMs = 120_000;
 
 Deno.test("the manual lists every metric, and the alerts use only existing ones", () => {
   const sources = listFiles(root).filter((path) =>
-    /^agent\/(metrics|process)\/\w+\.ts$/.test(path) && !path.endsWith("_test.ts")
+    /^agent\/(backup|metrics|process)\/\w+\.ts$/.test(path) && !path.endsWith("_test.ts")
   );
   const had = new Set(sources.flatMap((path) => namesIn(path)));
   assert.ok(had.size > 20);

@@ -19,6 +19,8 @@ export class Scheduler {
   readonly #queues = new Map<string, Set<() => void>>();
   #backlog = 0;
   #running = false;
+  #closed = false;
+  #pause: ReturnType<typeof setTimeout> | undefined;
   #burst = { startedAt: 0, busyMs: 0, tasks: 0 };
 
   /** Runs the task at once if nothing else is waiting. The result cancels a task that still waits. */
@@ -35,7 +37,15 @@ export class Scheduler {
     if (tasks?.size === 0) this.#queues.delete(queue);
   }
 
+  /** Ends a pause, so that no timer outlives the server. */
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#pause);
+    if (this.#pause !== undefined) this.#runTurn();
+  }
+
   #runTurn(): void {
+    this.#pause = undefined;
     this.#running = this.#backlog > 0;
     if (!this.#running) return;
     const startedAt = performance.now();
@@ -61,8 +71,10 @@ export class Scheduler {
     const burst = this.#burst;
     burst.busyMs += performance.now() - startedAt;
     burst.tasks += tasks;
-    if (burst.tasks < burstTasksMin || burst.busyMs < burstMs) return this.#runTurn();
+    if (this.#closed || burst.tasks < burstTasksMin || burst.busyMs < burstMs) {
+      return this.#runTurn();
+    }
     this.#burst = { startedAt: -Infinity, busyMs: 0, tasks: 0 };
-    setTimeout(() => this.#runTurn(), Math.min(burst.busyMs, pauseMsMax));
+    this.#pause = setTimeout(() => this.#runTurn(), Math.min(burst.busyMs, pauseMsMax));
   }
 }

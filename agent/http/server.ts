@@ -86,6 +86,7 @@ class HttpServer implements Listener {
     await closed;
     clearTimeout(timer);
     clearInterval(this.#expiry);
+    this.#scheduler.close();
   }
 
   #accept(socket: net.Socket): void {

@@ -33,10 +33,9 @@ exec bash -c "$1" 3<&-`;
 export async function runPublishCommand(request: PublishRun): Promise<string | null> {
   const { command, timeoutMs, environment, leaseLeftMs, signal } = request;
   let group: number | null = null;
-  let finished = false;
   const kill = () => group === null ? undefined : killGroup(group);
   async function* leaseEnds(): AsyncIterable<string> {
-    while (!finished) {
+    while (true) {
       // The clock is read first, so that a stall between the two makes the end earlier.
       const now = uptimeCentiseconds();
       const leftMs = Math.max(0, Math.min(leaseLeftMs(), grantMsMax));
@@ -57,7 +56,6 @@ export async function runPublishCommand(request: PublishRun): Promise<string | n
     });
     return succeeded(result) ? null : describeFailure(result);
   } finally {
-    finished = true;
     signal.removeEventListener("abort", kill);
     // Background processes of the command could otherwise publish later.
     if (!signal.aborted) kill();

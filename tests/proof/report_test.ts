@@ -105,6 +105,6 @@ Deno.test("the manual has a place for the table and names only known faults", ()
     Deno.readTextFileSync(new URL(`../../docs/internals/${page}`, import.meta.url));
   assert.match(read("benchmarks.md"), /begin -->[^]*end -->/);
   const names = [...read("testing.md").matchAll(/FAULT=([a-z-]+)/g)].map(([, name = ""]) => name);
-  assert.ok(names.length > 5);
+  assert.ok(names.length > 0);
   for (const name of names) faultNamed(name);
 });

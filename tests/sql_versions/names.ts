@@ -34,6 +34,9 @@ export const everywhere: ReadonlySet<string> = new Set([
     processlist_user received_transaction_set
     repl_slave_priv service_state space state super_priv thread_id time time_zone timer_wait total_extents
     trx_id trx_mysql_thread_id trx_query trx_rows_modified variable_name variable_value`),
+  ...list(`
+    enabled event_id events_statements_history events_transactions_current full localhost log_bin_index
+    message_text mysql_errno setup_consumers setup_instruments sql_text type`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
