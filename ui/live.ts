@@ -49,7 +49,7 @@ export function useLive(session: string, onLoginExpired: () => void): Live {
     };
     // A browser allows six connections to a host, so hidden tabs must not keep theirs.
     const onVisibility = () => {
-      if (!document.hidden) return connect();
+      if (!document.hidden) return void connect();
       pause();
       setLive((last) => ({ ...last, state: "connecting" }));
     };
