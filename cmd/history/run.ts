@@ -26,7 +26,10 @@ export async function runHistory(
     `${id} returned no history: it runs an older version or is busy`
   );
   const complete = seen.nodes.every(({ kind }) => kind === "answered");
-  return printFacts({ ...facts, notes, complete }, { form: command.form, world });
+  // Scripts select TSV columns by the name that they had in version 0.2.0.
+  const header = facts.table.header.map((name) => name === "Write_Downtime" ? "Writes_Away" : name);
+  const table = command.form === "tsv" ? { ...facts.table, header } : facts.table;
+  return printFacts({ ...facts, table, notes, complete }, { form: command.form, world });
 }
 
 function listFacts({ changes }: ClusterHistory): Facts {
