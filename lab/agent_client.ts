@@ -1,7 +1,8 @@
 /** Reads an agent's status and health checks. */
 import { decodeNodeStatus, type NodeStatus } from "../agent/status/wire_status.ts";
 import { getPage, type Page } from "./get_page.ts";
-import { createPeers } from "../agent/rpc/peers.ts";
+import type { Secret } from "../agent/config/secret.ts";
+import { createPeers, type Peers } from "../agent/rpc/peers.ts";
 import { callPeer } from "../agent/rpc/call_peer.ts";
 import { readSecretFile } from "../agent/credentials/secrets.ts";
 
@@ -13,6 +14,8 @@ export abstract class AgentClient {
   /** `host:port` of the agent. */
   readonly id: string;
   #anonymousUntil = 0;
+  #signed: { readonly secret: string; readonly peers: Peers } | null = null;
+  #calls = 0;
 
   constructor(id: string) {
     this.id = id;
@@ -30,9 +33,11 @@ export abstract class AgentClient {
       ? null
       : await readSecretFile(path, "the secret").catch(() => null);
     if (secret !== null) {
-      const peers = createPeers({ self: null, secret });
+      const peers = this.#peersFor(secret);
       const call = { method: "node.status", params: {}, deadlineMs: answerMs } as const;
-      const answer = await callPeer(peers, this.id, call).finally(() => peers.close());
+      this.#calls++;
+      const answer = await callPeer(peers, this.id, call);
+      if (--this.#calls === 0) peers.close();
       if ("ok" in answer) return answer.ok;
       // A test may have given this agent another secret, or require TLS.
       if (answer.failed.kind !== "denied") return null;
@@ -51,6 +56,15 @@ export abstract class AgentClient {
 
   async healthy(): Promise<boolean> {
     return (await this.#page("health"))?.ok ?? false;
+  }
+
+  /** Reused, because a new one needs an extra request for the agent's challenge. */
+  #peersFor(secret: Secret): Peers {
+    if (this.#signed?.secret !== secret.reveal()) {
+      this.#signed?.peers.close();
+      this.#signed = { secret: secret.reveal(), peers: createPeers({ self: null, secret }) };
+    }
+    return this.#signed.peers;
   }
 
   async #page(page: string): Promise<Page | null> {

@@ -40,6 +40,7 @@ const statementMs = 5_000;
 /** Time allowed for the writers' account to reach the replicas. */
 const accountMs = 30_000;
 const pollEveryMs = 20;
+const pollEveryMsMax = 200;
 /** Limit for the slowest startup step: initializing a data directory on a slow disk. */
 const openingMsMax = 60_000;
 const commandMs = 60_000;
@@ -282,12 +283,14 @@ export async function poll<T>(
   deadlineMs: number,
   ask: () => Promise<T | null>,
 ): Promise<T | undefined> {
-  const endsAt = performance.now() + deadlineMs;
+  const startedAt = performance.now();
   while (true) {
     const answer = await ask();
     if (answer !== null) return answer;
-    if (performance.now() >= endsAt) return undefined;
-    await pause(pollEveryMs);
+    const waitedMs = performance.now() - startedAt;
+    if (waitedMs >= deadlineMs) return undefined;
+    // A long wait polls less often, to leave the CPU to what it waits for.
+    await pause(Math.min(pollEveryMsMax, pollEveryMs + waitedMs / 10));
   }
 }
 
