@@ -59,7 +59,8 @@ function roleDeadline(config: Config, state: State): Millis {
         ? Infinity
         : leaseEnd(config, state.durable.membership, state.acks);
       const next = Math.min(state.heartbeatAt, lease);
-      return state.handover === null ? next : Math.min(next, state.handover.giveUpAt);
+      // No tick ends a demotion, so its transfer's deadline could stay in the past.
+      return state.handover?.stage === "pointing" ? Math.min(next, state.handover.giveUpAt) : next;
     }
     case "fencing":
       return state.lookBy ?? Infinity;

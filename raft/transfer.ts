@@ -228,7 +228,11 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   if (!moved && !late) return [state, []];
   const op = state.op + 1;
   const closing: LeaderTransfer = { ...handover, stage: "closing", closeOp: op };
-  return [{ ...state, op, handover: closing }, [{ kind: "close", op }]];
+  // The drain needs its own time: a leave request that expires during it fences the server.
+  const pendingRequest = state.pendingRequest?.kind === "leave"
+    ? { ...state.pendingRequest, giveUpAt: at + config.transferMs }
+    : state.pendingRequest;
+  return [{ ...state, op, pendingRequest, handover: closing }, [{ kind: "close", op }]];
 }
 
 /** After half of the timeout, conditions that only shorten the downtime are dropped. */
