@@ -16,6 +16,8 @@ export interface StrayWriterOptions {
   readonly clock: Pick<Clock, "now">;
   readonly database: Pick<Database, "closeRejectedWriters">;
   readonly log: Log;
+  /** False after the node has left the cluster or was released. */
+  readonly managed: () => boolean;
 }
 
 export class StrayWriters {
@@ -34,8 +36,8 @@ export class StrayWriters {
 
   /** Call this after each poll of a read-only server. Never rejects. */
   async seen(): Promise<void> {
-    const { clock, database } = this.#options;
-    if (clock.now() >= this.#until || clock.now() < this.#nextAt) return;
+    const { clock, database, managed } = this.#options;
+    if (!managed() || clock.now() >= this.#until || clock.now() < this.#nextAt) return;
     this.#nextAt = Infinity;
     try {
       const [first, ...others] = await database.closeRejectedWriters();

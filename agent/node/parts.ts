@@ -82,7 +82,8 @@ export class NodeParts {
     this.#options = options;
     this.#node = node;
     this.traffic = new Traffic(clock);
-    this.strayWriters = new StrayWriters({ clock, log, database: mysql.database });
+    const managed = () => isManaged(this.loop.state.durable);
+    this.strayWriters = new StrayWriters({ clock, log, database: mysql.database, managed });
     // The previous agent process may have ended as the leader.
     if (store.current.durable.votedFor === config.id) this.strayWriters.wasPrimary();
     this.rewind = this.#createRewind();
