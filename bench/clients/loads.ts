@@ -2,6 +2,7 @@
  * Applications that never retry: a mysql2 pool, HikariCP and sysbench. Each request inserts a unique
  * number, alternately with autocommit and in a transaction of five statements.
  */
+import { connect, type Socket } from "node:net";
 import { createPool, type Pool } from "mysql2/promise";
 import { type Account, tableName } from "../../lab/workload.ts";
 import { messageOf } from "../../lib/message_of.ts";
@@ -45,7 +46,14 @@ const jars = ["HikariCP", "mariadb-java-client", "slf4j-api", "slf4j-nop"]
 /** A pool of 16 connections. By default it gets 50 requests a second. */
 export function mysql2Load(target: Target, everyMs = 20): Load {
   const results = new Results();
-  const pool = createPool({ ...target, connectionLimit: 16, connectTimeout: 10_000 });
+  const sockets = new Set<Socket>();
+  function stream(): Socket {
+    const socket = connect(target.port, target.host).setNoDelay(true);
+    sockets.add(socket);
+    socket.on("connect", () => socket.setKeepAlive(true));
+    return socket.on("close", () => sockets.delete(socket));
+  }
+  const pool = createPool({ ...target, stream, connectionLimit: 16, connectTimeout: 10_000 });
   const running = new Set<Promise<unknown>>();
   let next = ++loadCount * numbersPerLoad;
   const timer = setInterval(() => {
@@ -60,6 +68,8 @@ export function mysql2Load(target: Target, everyMs = 20): Load {
       clearInterval(timer);
       await Promise.all(running);
       await pool.end();
+      // mysql2 leaves the closing to the server. If that is gone, the socket keeps this process alive.
+      for (const socket of sockets) socket.destroy();
     },
   };
 }
