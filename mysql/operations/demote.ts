@@ -6,7 +6,13 @@
 
 import { type Connection, killAndVerify } from "../client/client.ts";
 import type { Drain } from "../database_types.ts";
-import { awaitTransactions, closeSessions, type DrainParts } from "./drain.ts";
+import {
+  awaitStatements,
+  awaitTransactions,
+  closeSessions,
+  type DrainParts,
+  withAgentHost,
+} from "./drain.ts";
 import type { SemiSyncNames } from "../sql/dialect.ts";
 import { largeTransaction } from "../facts/large_transaction.ts";
 import { killOrphanedSessions, sessionOf } from "../client/orphaned_sessions.ts";
@@ -16,6 +22,7 @@ import type { Sessions } from "../client/sessions.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { endOf, TimeLeft } from "../../lib/real_clock.ts";
 import { type DemoteFacts, planDemote, planUndoDemote } from "../plans/plan_demote.ts";
+import { drainSql } from "../plans/plan_drain.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";
 
 /**
@@ -25,7 +32,7 @@ export class DemoteRequest {
   #state: FenceFacts["request"] = "none";
   #ended: Promise<void> = Promise.resolve();
   #sessionId = 0;
-  #sessions: unknown;
+  #sessions: readonly unknown[] | undefined;
 
   get state(): FenceFacts["request"] {
     return this.#state;
@@ -46,8 +53,8 @@ export class DemoteRequest {
     if (this.#state === "completed") this.#state = "none";
   }
 
-  /** The process list right after a completed request that was sent with `list`. */
-  get sessions(): unknown {
+  /** The results of `drainSql.sessionsAndXa` after a completed request that was sent with `list`. */
+  get sessions(): readonly unknown[] | undefined {
     return this.#sessions;
   }
 
@@ -56,11 +63,11 @@ export class DemoteRequest {
     if (this.#state === "pending") return;
     this.#state = "pending";
     this.#sessionId = connection.id;
-    const sql = fenceSql.requestSuperReadOnly + (list ? `; ${fenceSql.sessions}` : "");
+    const sql = fenceSql.requestSuperReadOnly + (list ? `; ${drainSql.sessionsAndXa}` : "");
     this.#ended = connection.query(sql, { deadlineMs }).then(
       (results) => {
         this.#state = "completed";
-        this.#sessions = results[1];
+        this.#sessions = list ? results.slice(1) : undefined;
       },
       // The plan sees that no request is pending, and sends another.
       () => void (this.#state = "none"),
@@ -161,7 +168,8 @@ export async function demote(parts: DemoteParts): Promise<string> {
   const { sessions, request, deadlineMs } = parts;
   request.renew();
   const connection = await sessions.get("fence");
-  const draining = { ...parts, connection, check: () => throwIfSuperseded(parts) };
+  const check = () => throwIfSuperseded(parts);
+  const draining = await withAgentHost({ ...parts, connection, check });
   let seen = await readDemoteFacts(connection, request, deadlineMs + undoMs);
   // An interim leader was never writable, and its readers stay.
   const wasWritable = !seen.readOnly;
@@ -205,7 +213,9 @@ async function drain(draining: DrainParts, { drain, deadlineMs }: DemoteParts): 
   draining.check();
   const time = new TimeLeft(drain.timeoutMs);
   await drain.holdConnections();
-  await awaitTransactions(draining, time);
+  if (await awaitTransactions(draining, time)) return;
+  const because = await awaitStatements(draining, new TimeLeft(deadlineMs));
+  if (because !== null) throw new Error(`Cannot demote the primary: ${because}`);
 }
 
 /**

@@ -3,6 +3,7 @@ import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { sessionOf } from "../client/orphaned_sessions.ts";
+import { xaPendingReason } from "../plans/plan_demote.ts";
 import {
   drainSql,
   isApplication,
@@ -11,6 +12,7 @@ import {
   mayOweReply,
   quietWaitMs,
   type RunningSession,
+  type Statement,
 } from "../plans/plan_drain.ts";
 import { fenceSql, type Session } from "../plans/plan_fence.ts";
 import { integer, type Row, rowsOf, text } from "../sql/rows.ts";
@@ -32,11 +34,19 @@ const batchMax = 100;
 const notOwner = 1095;
 const unknownThread = 1094;
 
+/** Adds the agent's host to the kept accounts. Backups connect to the same address as the agent. */
+export async function withAgentHost(parts: DrainParts): Promise<DrainParts> {
+  const [row = {}] = await optionalRows(parts, drainSql.login);
+  const agentHost = text(row, "login", "localhost").replace(/^.*@/s, "");
+  return { ...parts, kept: () => ({ ...parts.kept(), agentHost }) };
+}
+
 /**
  * Returns at a moment when no application is in a transaction. Failing that, it returns soon after the
- * transactions that were open at the start have ended, and at the latest when the time is over.
+ * transactions that were open at the start have ended, and at the latest when the time is over. The
+ * result is true if it is certain that no application is running a statement.
  */
-export async function awaitTransactions(parts: DrainParts, time: TimeLeft): Promise<void> {
+export async function awaitTransactions(parts: DrainParts, time: TimeLeft): Promise<boolean> {
   const recorded = (await optionalRows(parts, drainSql.recordsTransactions)).length > 0;
   let initial: ReadonlySet<string> | undefined;
   let quiet: TimeLeft | undefined;
@@ -48,28 +58,69 @@ export async function awaitTransactions(parts: DrainParts, time: TimeLeft): Prom
       rows.filter((row) => isApplication(sessionOf(row), kept))
         .map((row) => `${text(row, "Id")}:${text(row, "trx", "")}`),
     );
-    if (open.size === 0) return;
+    if (open.size === 0) return recorded;
     initial = initial?.intersection(open) ?? open;
     if (initial.size === 0) quiet ??= new TimeLeft(quietWaitMs);
     await pause(recorded ? pollMs : innodbPollMs);
   }
+  return false;
 }
 
 /**
- * Closes the application sessions of a server whose super_read_only is confirmed. `list` is the
- * process list read after that, if there is one, and the connection must accept batches. Returns null,
- * or the reason why a session was left open.
+ * Waits for the running statements that `closeSessions` could not kill, while the server is still
+ * writable. Returns null, or the reason to refuse the demotion.
+ */
+export async function awaitStatements(parts: DrainParts, time: TimeLeft): Promise<string | null> {
+  let awaited: ReadonlySet<string> | undefined;
+  while (true) {
+    parts.check();
+    const late = time.over;
+    const statements = await runningStatements(parts);
+    const list = await optionalRows(parts, "SHOW FULL PROCESSLIST");
+    const owing = (await byLogin(parts, applications(parts, list)))
+      .filter((session) => mayOweReply(session, statements));
+    const left = statements.filter(({ id, key }) =>
+      (awaited?.has(key) ?? true) && owing.some((session) => session.id === id)
+    );
+    const busy = owing.find(({ id }) => id === left[0]?.id);
+    if (busy === undefined) return null;
+    if (late) {
+      // A commit that lacks its acknowledgement must not be killed; the demotion reports it.
+      const unacknowledged = list.some((row) => text(row, "State", "").includes("semi-sync ACK"));
+      return unacknowledged ? null : stillRunning(busy);
+    }
+    awaited = new Set(left.map(({ key }) => key));
+    await pause(pollMs);
+  }
+}
+
+function stillRunning({ id, user, host }: Session): string {
+  return `a statement of ${user}@${host} may have committed and is still running: ` +
+    `wait for it, or end it with KILL ${id}`;
+}
+
+/**
+ * Closes the application sessions of a server whose super_read_only is confirmed. `results` are
+ * those of `drainSql.sessionsAndXa` after that, if it was sent, and the connection must accept batches.
+ * Returns null, or the reason why a session was left open.
  */
 export async function closeSessions(
   parts: DrainParts,
-  list: unknown,
+  results: readonly unknown[] | undefined,
   time: TimeLeft,
 ): Promise<string | null> {
   const grace = new TimeLeft(graceMs);
   const read = () =>
-    parts.connection.query("SHOW FULL PROCESSLIST", { deadlineMs: parts.statementMs });
-  let left = applications(parts, list ?? await read());
+    parts.connection.query(drainSql.sessionsAndXa, { deadlineMs: parts.statementMs });
+  let ids: ReadonlySet<number> | undefined;
   while (true) {
+    const [xaBefore, list, xaAfter] = results ?? await read();
+    // The session of a prepared transaction looks idle, but XA COMMIT ignores super_read_only.
+    const prepared = Math.max(rowsOf(xaBefore).length, rowsOf(xaAfter).length);
+    if (prepared > 0) return xaPendingReason(prepared);
+    let left: readonly RunningSession[] = applications(parts, list).filter(({ id }) =>
+      ids?.has(id) ?? true
+    );
     parts.check();
     await killTogether(parts, left.filter(({ command }) => command === "Sleep"));
     left = left.filter(({ command }) => command !== "Sleep" && command !== "Killed");
@@ -78,21 +129,19 @@ export async function closeSessions(
     if (left.length > 0 && late) left = await killReads(parts, left);
     const [busy] = left;
     if (busy === undefined) return null;
-    if (time.over && late) {
-      return `a statement of ${busy.user}@${busy.host} may have committed and is still running: ` +
-        `wait for it, or end it with KILL ${busy.id}`;
-    }
+    if (time.over && late) return stillRunning(busy);
     await pause(pollMs);
     // A session that connected after the first list cannot have written.
-    const ids = new Set(left.map(({ id }) => id));
-    left = applications(parts, await read()).filter(({ id }) => ids.has(id));
+    ids = new Set(left.map(({ id }) => id));
+    results = undefined;
   }
 }
 
 /** Closes the sessions that have tried to write on this read-only server, and returns them. */
 export async function closeRejectedWriters(parts: DrainParts): Promise<readonly Session[]> {
   const rows = await optionalRows(parts, drainSql.rejectedWriters);
-  const kept = parts.kept();
+  if (rows.length === 0) return [];
+  const kept = (await withAgentHost(parts)).kept();
   const writers = rows.map(sessionOf).filter((session) => isApplication(session, kept));
   parts.check();
   await kill(parts, writers);
@@ -104,15 +153,21 @@ async function killReads(
   parts: DrainParts,
   busy: readonly RunningSession[],
 ): Promise<readonly RunningSession[]> {
-  const statements = (await optionalRows(parts, drainSql.statements)).map((row) => {
-    return {
-      id: integer(row, "Id"),
-      info: text(row, "Info", ""),
-      program: text(row, "program", ""),
-    };
-  });
+  const statements = await runningStatements(parts);
   await kill(parts, busy.filter((session) => !mayOweReply(session, statements)));
   return busy.filter((session) => mayOweReply(session, statements));
+}
+
+/** `key` identifies one execution of a statement. */
+async function runningStatements(
+  parts: DrainParts,
+): Promise<readonly (Statement & { readonly key: string })[]> {
+  return (await optionalRows(parts, drainSql.statements)).map((row) => ({
+    id: integer(row, "Id"),
+    info: text(row, "Info", ""),
+    program: text(row, "program", ""),
+    key: `${text(row, "Id")}:${text(row, "event")}`,
+  }));
 }
 
 /** The most recently used come first, because a pool is likely to use them next. */

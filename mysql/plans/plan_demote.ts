@@ -22,19 +22,16 @@ export type DemoteFacts = Pick<
  * clients.
  */
 export function planDemote(seen: DemoteFacts, outOfTime: boolean): DemoteAction {
-  if (seen.xaPending > 0) {
-    const pending = plural(
-      seen.xaPending,
-      "prepared XA transaction is",
-      "prepared XA transactions are",
-    );
-    return { kind: "giveUp", because: `${pending} pending` };
-  }
+  if (seen.xaPending > 0) return { kind: "giveUp", because: xaPendingReason(seen.xaPending) };
   if (isReadOnly(seen) && seen.owned === "") return { kind: "done" };
   const because = "commits are still waiting for a replica's acknowledgement";
   if (outOfTime) return { kind: "giveUp", because };
   if (seen.request === "none") return { kind: "requestSuperReadOnly" };
   return { kind: "wait", because };
+}
+
+export function xaPendingReason(count: number): string {
+  return `${plural(count, "prepared XA transaction is", "prepared XA transactions are")} pending`;
 }
 
 /** The next action for undoing a demotion. Allowed only before leadership is transferred. */

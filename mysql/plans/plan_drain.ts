@@ -11,6 +11,8 @@ import { isSystem, type Session } from "./plan_fence.ts";
 /** The accounts whose sessions stay open on a demoted server. */
 export interface KeptAccounts {
   readonly agentUser: string;
+  /** The name or address under which the server sees the agent's connections. */
+  readonly agentHost?: string;
   readonly replicationUser: string;
   /** The user names in `[clients] keep-users`. */
   readonly users: readonly string[];
@@ -26,8 +28,12 @@ export function isApplication(session: Session, kept: KeptAccounts): boolean {
   const { id, user, host, command } = session;
   if (isSystem(session) || command.startsWith("Binlog Dump")) return false;
   if (kept.agentConnectionIds.has(id) || kept.users.includes(user)) return false;
-  if (user === kept.agentUser && localHost.test(host)) return false;
+  if (user === kept.agentUser && isAgentHost(host, kept)) return false;
   return !temporaryAccount.test(user) && !isReplicationAccount(kept.replicationUser, user);
+}
+
+function isAgentHost(host: string, { agentHost }: KeptAccounts): boolean {
+  return localHost.test(host) || host === agentHost || host.replace(/:\d+$/, "") === agentHost;
 }
 
 /**
@@ -59,7 +65,12 @@ export interface Statement {
 }
 
 const leadingComments = /^(?:[\s(]|\/\*(?!!)[^]*?\*\/|(?:--\s|#)[^\n]*\n)*/;
-const readStatement = /^(?:SELECT|WITH|TABLE|SHOW|DO|EXPLAIN|CHECKSUM|HANDLER)\b/i;
+const readStatement = /^(?:SELECT|TABLE|SHOW|DO|EXPLAIN|CHECK|CHECKSUM|HANDLER)\b/i;
+/** The process list puts this before the statements of X Protocol sessions. */
+const pluginPrefix = /^PLUGIN: /;
+/** Quoted text, comments, words and parentheses. Truncated text may end inside a quote or comment. */
+const tokens =
+  /(['"])(?:\\[^]|(?!\1)[^\\])*\1?|`[^`]*`?|\/\*(?!!)[^]*?(?:\*\/|$)|(?:--\s|#).*|[\w$\x80-\uffff]+|[()]/g;
 
 /**
  * Whether a session that is still busy on the read-only server may owe its client the reply to a
@@ -68,18 +79,36 @@ const readStatement = /^(?:SELECT|WITH|TABLE|SHOW|DO|EXPLAIN|CHECKSUM|HANDLER)\b
 export function mayOweReply(session: RunningSession, statements: readonly Statement[]): boolean {
   if (session.command !== "Query" && session.command !== "Execute") return false;
   const own = statements.filter(({ id }) => id === session.id);
-  return !isRead(session.info) ||
-    own.some(({ info, program }) => program === "PROCEDURE" || (info !== "" && !isRead(info)));
+  const current = session.info.replace(pluginPrefix, "");
+  // performance_schema may have only the beginning of the current statement.
+  const isCurrent = (info: string) => current.startsWith(info.replace(/\.{3}$/, ""));
+  return !isRead(current) ||
+    own.some(({ info, program }) => program === "PROCEDURE" || !(isCurrent(info) || isRead(info)));
 }
 
 function isRead(sql: string): boolean {
-  return readStatement.test(sql.replace(leadingComments, ""));
+  const statement = sql.replace(leadingComments, "");
+  return readStatement.test(/^WITH\b/i.test(statement) ? verbAfterWith(statement) : statement);
+}
+
+/** The keyword that follows the common table expressions; empty if there is none. */
+function verbAfterWith(sql: string): string {
+  let depth = 0;
+  for (const [token] of sql.matchAll(tokens)) {
+    if (token === "(") depth++;
+    else if (token === ")") depth--;
+    else if (depth === 0 && /^(?:SELECT|TABLE|UPDATE|DELETE)$/i.test(token)) return token;
+  }
+  return "";
 }
 
 const sessionColumns = "t.PROCESSLIST_ID AS Id, t.PROCESSLIST_USER AS User, " +
   "t.PROCESSLIST_HOST AS Host, t.PROCESSLIST_COMMAND AS Command";
 
 export const drainSql = {
+  login: "SELECT USER() AS login",
+  /** XA RECOVER runs twice, so that no XA PREPARE or XA COMMIT passes unseen beside the list. */
+  sessionsAndXa: "XA RECOVER; SHOW FULL PROCESSLIST; XA RECOVER",
   /** Returns a row if performance_schema records transactions, which 5.7 does not by default. */
   recordsTransactions: "SELECT 1 FROM performance_schema.setup_consumers c " +
     "JOIN performance_schema.setup_instruments i ON i.NAME = 'transaction' AND i.ENABLED = 'YES' " +
@@ -99,8 +128,8 @@ export const drainSql = {
   logins: `SELECT ${sessionColumns} FROM performance_schema.threads t ` +
     "WHERE t.PROCESSLIST_ID IS NOT NULL AND t.PROCESSLIST_USER IS NOT NULL",
   /** Unlike the process list, this has the statement that the client sent, such as a CALL. */
-  statements: "SELECT t.PROCESSLIST_ID AS Id, s.SQL_TEXT AS Info, s.OBJECT_TYPE AS program " +
-    "FROM performance_schema.threads t JOIN performance_schema.events_statements_current s " +
+  statements: "SELECT t.PROCESSLIST_ID AS Id, s.SQL_TEXT AS Info, s.OBJECT_TYPE AS program, " +
+    "s.EVENT_ID AS event FROM performance_schema.threads t JOIN performance_schema.events_statements_current s " +
     "ON s.THREAD_ID = t.THREAD_ID WHERE s.END_EVENT_ID IS NULL AND t.PROCESSLIST_ID IS NOT NULL",
   /** The sessions that got a read-only error for one of their last statements. */
   rejectedWriters: `SELECT DISTINCT ${sessionColumns} FROM performance_schema.threads t ` +

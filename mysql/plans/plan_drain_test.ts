@@ -44,3 +44,23 @@ Deno.test("a busy session is killed only if it is certain to be reading", () => 
   assert.ok(owes("SELECT SLEEP(9)", "", "PROCEDURE"));
   assert.ok(!mayOweReply({ ...session, command: "Connect" }, []));
 });
+
+Deno.test("WITH, CHECK TABLE and X Protocol statements are judged by what they do", () => {
+  const owes = (info: string, sent = info.replace("PLUGIN: ", "")) =>
+    mayOweReply({ ...session, info }, [{ id: 7, info: sent, program: "" }]);
+  const cte = "WITH a (n) AS (SELECT ') UPDATE' /* ) DELETE */), `update` AS (SELECT 2)";
+  const reads = [`${cte} SELECT * FROM a FOR UPDATE`, "CHECK TABLE t", "PLUGIN: SELECT 1"];
+  for (const info of reads) assert.ok(!owes(info), info);
+  const writes = [
+    `${cte} UPDATE t SET n = (SELECT n FROM a)`,
+    `${cte} delete FROM t`,
+    "WITH a AS (SELECT ') SELECT",
+    cte,
+    "PLUGIN: INSERT INTO t VALUES (1)",
+    "PLUGIN",
+  ];
+  for (const info of writes) assert.ok(owes(info), info);
+  // performance_schema truncates long statements.
+  assert.ok(!owes(`${cte} SELECT 1`, `${cte.slice(0, 20)}...`));
+  assert.ok(!owes(`PLUGIN: ${cte} SELECT 1`, cte.slice(0, 20)));
+});

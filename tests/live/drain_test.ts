@@ -31,6 +31,7 @@ await testWithHosts("applications connect through the virtual IP", async (test) 
   await test.step("a transaction finishes and a new connection waits", () => drains(lab));
   await test.step("idle transactions and long reads are closed", () => closesTheRest(lab));
   await test.step("a procedure that has committed gets its reply", () => sparesProcedure(lab));
+  await test.step("an XA transaction prepared in the drain can commit", () => sparesXa(lab));
   await test.step("no committed write gets an error", () =>
     switchesUnderLoad(lab, targetOf(lab), 3));
   await test.step("a failover closes the sessions of a running mysqld", () => failsOver(lab));
@@ -43,11 +44,7 @@ async function drains(lab: HostsLab): Promise<void> {
   await running.query("BEGIN", limit);
   await running.query(`INSERT INTO ${tableName} VALUES (1)`, limit);
   const switched = old.xenon(switchover, patienceMs);
-  const held = await poll(patienceMs, async () => {
-    const { stdoutTail } = await old.host.run(["nft", "list", "ruleset"], limit);
-    return stdoutTail.includes("drop") || null;
-  });
-  assert.ok(held);
+  await holdsConnections(old);
   const connecting = connect(targetOf(lab));
   await running.query("COMMIT", limit);
   await using waited = await connecting;
@@ -89,6 +86,7 @@ async function sparesProcedure(lab: HostsLab): Promise<void> {
   await using caller = await connect(targetOf(lab));
   const called = caller.query("CALL xenon_demo.slow()", { deadlineMs: 90_000 });
   called.catch(() => {});
+  await using idle = await connect(targetOf(lab, old));
   // xenon refuses, rather than cut off the reply to the commit.
   const refused = await old.xenon(switchover, patienceMs);
   await admin.query("DO RELEASE_LOCK('reply')", limit);
@@ -98,6 +96,29 @@ async function sparesProcedure(lab: HostsLab): Promise<void> {
   assert.equal(await primaryOf(lab), old);
   await using next = await connect(targetOf(lab));
   await next.query(`INSERT INTO ${tableName} VALUES (5)`, limit);
+  await idle.query(`INSERT INTO ${tableName} VALUES (7)`, limit);
+}
+
+async function sparesXa(lab: HostsLab): Promise<void> {
+  const old = await primaryOf(lab);
+  await using xa = await connect(targetOf(lab, old));
+  for (const sql of ["XA START 'x'", `INSERT INTO ${tableName} VALUES (8)`, "XA END 'x'"]) {
+    await xa.query(sql, limit);
+  }
+  const switched = old.xenon(switchover, patienceMs);
+  await holdsConnections(old);
+  await xa.query("XA PREPARE 'x'", limit);
+  assert.match((await switched).stderrTail, /prepared XA transaction is pending/);
+  await xa.query("XA COMMIT 'x'", limit);
+  assert.equal(await primaryOf(lab), old);
+}
+
+async function holdsConnections(node: HostNode): Promise<void> {
+  const held = await poll(patienceMs, async () => {
+    const { stdoutTail } = await node.host.run(["nft", "list", "ruleset"], limit);
+    return stdoutTail.includes("drop") || null;
+  });
+  assert.ok(held);
 }
 
 async function failsOver(lab: HostsLab): Promise<void> {
