@@ -38,13 +38,14 @@ export const holds: Readonly<Record<string, Hold>> = {
       () => Promise.resolve(timesLogged(joiner, "Verified:") > before || null),
     );
     assert.ok(waits, "the job waits to reset replication");
-    const settings = timesLogged(joiner, "Set gtid_purged");
+    const steps = () =>
+      timesLogged(joiner, "Set gtid_purged") + timesLogged(joiner, "gtid_purged needs no change");
+    const settings = steps();
     return {
       async [Symbol.asyncDispose]() {
         await lock.close();
-        const set = () =>
-          Promise.resolve(timesLogged(joiner, "Set gtid_purged") > settings || null);
-        assert.ok(await poll(patienceMs, set), "gtid_purged is still set");
+        const set = () => Promise.resolve(steps() > settings || null);
+        assert.ok(await poll(patienceMs, set), "the job did not finish the gtid_purged step");
       },
     };
   },

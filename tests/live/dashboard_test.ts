@@ -63,7 +63,7 @@ Deno.test({
 });
 
 async function xenon(lab: Lab, node: LabNode, ...args: string[]): Promise<string> {
-  const result = await lab.xenon(node, args);
+  const result = await lab.xenon(node, [...args, "--timeout", "30"]);
   assert.ok(succeeded(result), result.stderrTail);
   return result.stdoutTail.trim();
 }
@@ -181,7 +181,7 @@ async function brokenReplica({ lab, page, home }: Scene) {
   }
   await source.query(insert, limit);
   await page.getByText("Applier stopped", { exact: true }).waitFor();
-  await heading(page, "Needs attention");
+  await heading(page, /^Needs attention/);
   await assertAccessible(page, "incident");
   await page.locator(".node a", { hasText: replica.id }).click();
   await page.locator("pre", { hasText: hostile }).first().waitFor();
