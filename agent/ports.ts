@@ -163,7 +163,7 @@ export interface Database {
   ): Promise<{ readonly settled: boolean; readonly because: string | null }>;
   /**
    * Reconciles the primary: wait count, durability settings, accounts, earlier term markers and its
-   * old source. `settled` means that nothing was left to do, and `mended` describes repaired
+   * old source. `settled` means that nothing was left to do, and `corrected` describes repaired
    * settings. A server that commits without acknowledgements and cannot be repaired is made
    * read-only.
    */

@@ -51,7 +51,7 @@ export function Chart({ title, unit, series }: ChartProps) {
             <svg aria-hidden="true">
               <line class={`series-${index % styles}`} x2="22" y1="4" y2="4" />
             </svg>
-            {name}: {points.at(-1)?.value?.toFixed(0) ?? "–"}
+            {name} <span class="muted">(now {points.at(-1)?.value?.toFixed(0) ?? "unknown"})</span>
           </li>
         ))}
       </ul>

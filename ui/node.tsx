@@ -33,10 +33,10 @@ export function NodePage(
             <>
               {errors.map((error) => <Problem key={error}>Cannot read {error}</Problem>)}
               {gtids !== null && <GtidSets gtids={gtids} />}
-              <div class="columns">
-                {errant !== null && <Errant errant={errant} />}
-                <Settings settings={settings.filter(({ differs }) => differs)} />
-              </div>
+
+              {errant !== null && <Errant errant={errant} />}
+              <Settings settings={settings.filter(({ differs }) => differs)} />
+
               <Card title="Agent log, newest first">
                 <pre class="scroll" tabIndex={0}>{log.toReversed().join("\n")}</pre>
               </Card>

@@ -213,7 +213,7 @@ export class Node {
   /** Passes a poll result to the Raft core, then to the parts that act on it. */
   #onPoll(view: ServerView, facts: ServerFacts | null): void {
     const { clock, settings } = this.#options;
-    const { health, reconciler, errants, adoption, strayWriters, post } = this.#parts;
+    const { health, reconciler, errants, adoption, misdirectedWriters, post } = this.#parts;
     health.evaluate(facts);
     const at = clock.now();
     const unappliedMs = this.#parts.downtime.seen(this.state, view, at);
@@ -231,8 +231,8 @@ export class Node {
     if (facts === null) return;
     reconciler.seen(view, facts);
     adoption.seen();
-    if (acceptsWrites(this.state)) strayWriters.wasPrimary();
-    else if (this.state.role === "follower" && facts.readOnly) void strayWriters.seen();
+    if (acceptsWrites(this.state)) misdirectedWriters.wasPrimary();
+    else if (this.state.role === "follower" && facts.readOnly) void misdirectedWriters.seen();
   }
 
   /** Runs after every Raft event: notifies the parts, and logs the status message if it has changed. */

@@ -6,7 +6,7 @@ import { isManaged, type State } from "../../raft/state.ts";
 import { memberOf } from "../../raft/quorum.ts";
 import type { ServerView } from "../../raft/types.ts";
 import { AdoptionSteps } from "../adoption/steps.ts";
-import { StrayWriters } from "../clients/stray_writers.ts";
+import { MisdirectedWriters } from "../clients/misdirected_writers.ts";
 import { Traffic } from "../clients/traffic.ts";
 import { ErrantReconciler } from "../errant/reconciler.ts";
 import { FailoverCalls } from "../members/failover_calls.ts";
@@ -55,7 +55,7 @@ export class NodeParts {
   readonly counters = new Counters();
   readonly downtime = new DowntimeEstimator();
   readonly traffic: Traffic;
-  readonly strayWriters: StrayWriters;
+  readonly misdirectedWriters: MisdirectedWriters;
   readonly rewind: Rewind;
   readonly errants: ErrantReconciler;
   readonly watch: Watch;
@@ -83,9 +83,14 @@ export class NodeParts {
     this.#node = node;
     this.traffic = new Traffic(clock);
     const managed = () => isManaged(this.loop.state.durable);
-    this.strayWriters = new StrayWriters({ clock, log, database: mysql.database, managed });
+    this.misdirectedWriters = new MisdirectedWriters({
+      clock,
+      log,
+      database: mysql.database,
+      managed,
+    });
     // The previous agent process may have ended as the leader.
-    if (store.current.durable.votedFor === config.id) this.strayWriters.wasPrimary();
+    if (store.current.durable.votedFor === config.id) this.misdirectedWriters.wasPrimary();
     this.rewind = this.#createRewind();
     this.errants = this.#createErrants();
     this.watch = this.#createWatch();

@@ -25,7 +25,7 @@ export interface WatchOptions {
   /** Processes a poll and returns the errant transactions. */
   readonly errant: (facts: ServerFacts, following: boolean) => string;
   /** Why the stopped server must not start yet, or null. See rewind.ts. */
-  readonly startBlocker: (wished: boolean) => Promise<string | null>;
+  readonly startBlocker: (requested: boolean) => Promise<string | null>;
   readonly takesConnections: TakesConnections;
   /** Whether this node is a follower with no operation in progress. */
   readonly following: () => boolean;

@@ -32,9 +32,9 @@ const killsMax = 16;
  */
 export async function killOrphanedSessions(sessions: Sessions, deadlineMs: number): Promise<void> {
   if (sessions.orphans.size === 0) return;
-  const strays = new Set(sessions.orphans);
-  await killAll(sessions, { deadlineMs, chosen: (id) => strays.has(id) });
-  sessions.forget(strays);
+  const orphans = new Set(sessions.orphans);
+  await killAll(sessions, { deadlineMs, chosen: (id) => orphans.has(id) });
+  sessions.forget(orphans);
 }
 
 /**
@@ -43,9 +43,9 @@ export async function killOrphanedSessions(sessions: Sessions, deadlineMs: numbe
  * @throws {Error} when one of them is still there after `deadlineMs`.
  */
 export async function killOtherAgents(sessions: Sessions, deadlineMs: number): Promise<void> {
-  const strays = new Set(sessions.orphans);
+  const orphans = new Set(sessions.orphans);
   await killAll(sessions, { deadlineMs, chosen: () => true });
-  sessions.forget(strays);
+  sessions.forget(orphans);
 }
 
 interface KillAll {

@@ -200,10 +200,10 @@ export class Sessions implements AsyncDisposable {
     for (const [name, kept] of this.#kept) {
       if (kept === connection) this.#kept.delete(name);
     }
-    const strays = how === "waits" ? this.#waiting : this.#orphans;
-    strays.add(connection.id);
-    const oldest = [...strays][0];
-    if (strays.size > orphansMax && oldest !== undefined) strays.delete(oldest);
+    const orphans = how === "waits" ? this.#waiting : this.#orphans;
+    orphans.add(connection.id);
+    const oldest = [...orphans][0];
+    if (orphans.size > orphansMax && oldest !== undefined) orphans.delete(oldest);
   }
 
   /** Abandons the "work" connection and all single-use ones. */

@@ -149,9 +149,9 @@ class FenceRun {
   }
 
   #checkOrphans(seen: FenceFacts): boolean {
-    const strays = orphanIds(this.#parts.sessions);
-    const present = new Set(seen.sessions.map(({ id }) => id).filter((id) => strays.has(id)));
-    this.#parts.sessions.forget([...strays].filter((id) => !present.has(id)));
+    const orphans = orphanIds(this.#parts.sessions);
+    const present = new Set(seen.sessions.map(({ id }) => id).filter((id) => orphans.has(id)));
+    this.#parts.sessions.forget([...orphans].filter((id) => !present.has(id)));
     return present.size === 0;
   }
 

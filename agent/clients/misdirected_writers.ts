@@ -12,7 +12,7 @@ const watchMs = 300_000;
 const everyMs = 1_000;
 const reportEveryMs = 60_000;
 
-export interface StrayWriterOptions {
+export interface MisdirectedWriterOptions {
   readonly clock: Pick<Clock, "now">;
   readonly database: Pick<Database, "closeRejectedWriters">;
   readonly log: Log;
@@ -20,13 +20,13 @@ export interface StrayWriterOptions {
   readonly managed: () => boolean;
 }
 
-export class StrayWriters {
-  readonly #options: StrayWriterOptions;
+export class MisdirectedWriters {
+  readonly #options: MisdirectedWriterOptions;
   #until = -Infinity;
   #nextAt = -Infinity;
   #reportedAt = -Infinity;
 
-  constructor(options: StrayWriterOptions) {
+  constructor(options: MisdirectedWriterOptions) {
     this.#options = options;
   }
 

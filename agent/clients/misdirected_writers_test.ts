@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { StrayWriters } from "./stray_writers.ts";
+import { MisdirectedWriters } from "./misdirected_writers.ts";
 
 Deno.test("no session is closed once the agent no longer manages the server", async () => {
   let [now, managed, checks] = [0, true, 0];
-  const writers = new StrayWriters({
+  const writers = new MisdirectedWriters({
     clock: { now: () => now },
     database: { closeRejectedWriters: () => (checks++, Promise.resolve([])) },
     log: { write: () => {} },
