@@ -51,9 +51,15 @@ export function mysql2Load(target: Target, everyMs = 20): Load {
     const socket = connect(target.port, target.host).setNoDelay(true);
     sockets.add(socket);
     socket.on("connect", () => socket.setKeepAlive(true));
-    return socket.on("close", () => sockets.delete(socket));
+    // mysql2's own timer is not cancelled if a proxy closes the connection before the greeting.
+    const timer = setTimeout(() => socket.destroy(new Error("connect ETIMEDOUT")), 10_000);
+    socket.once("data", () => clearTimeout(timer));
+    return socket.on("close", () => {
+      clearTimeout(timer);
+      sockets.delete(socket);
+    });
   }
-  const pool = createPool({ ...target, stream, connectionLimit: 16, connectTimeout: 10_000 });
+  const pool = createPool({ ...target, stream, connectionLimit: 16, connectTimeout: 0 });
   const running = new Set<Promise<unknown>>();
   let next = ++loadCount * numbersPerLoad;
   const timer = setInterval(() => {

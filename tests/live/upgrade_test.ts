@@ -58,13 +58,13 @@ async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
 
   await test.step("a follower is upgraded without disruption", async () => {
     await replaceAgent(lab, first, program);
-    assert.equal(await openLeader(lab), leader);
+    await assertStillLeads(lab, leader);
     await writesGoOn(ledger);
   });
 
   await test.step("a rollback and a second upgrade", async () => {
     for (const one of [old, program]) await replaceAgent(lab, first, one);
-    assert.equal(await openLeader(lab), leader);
+    await assertStillLeads(lab, leader);
     await writesGoOn(ledger);
   });
 
@@ -150,6 +150,15 @@ async function openLeader(lab: Lab): Promise<LabNode> {
   const leader = await lab.waitForLeader(patienceMs);
   assert.ok(leader !== null, await statusLines(lab));
   return leader;
+}
+
+async function assertStillLeads(lab: Lab, leader: LabNode): Promise<void> {
+  const current = await openLeader(lab);
+  const log = Deno.readTextFileSync(leader.logPath).split("\n").slice(-25).join("\n");
+  assert.ok(
+    current === leader,
+    `${current.id} replaced ${leader.id}, whose log ends with:\n${log}`,
+  );
 }
 
 async function writesGoOn(ledger: Ledger): Promise<void> {
