@@ -224,7 +224,7 @@ for (const family of ["four", "six"] as const) {
     const hardware = await hardwareOf(two);
     await assert.rejects(holder.take({ released: false }), (error: Error) => {
       return error.message.toLowerCase().includes(
-        `another host has it (MAC address ${hardware}):`,
+        `another host has it (mac address ${hardware}):`,
       );
     });
     assert.ok(!await one.has(address));

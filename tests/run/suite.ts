@@ -34,7 +34,6 @@ export const gate: readonly string[] = [
   "release",
   "errant_adopted",
   "operations",
-  "history",
   "witness",
   "address",
   "database",
