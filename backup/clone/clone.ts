@@ -61,6 +61,9 @@ const unreachableMs = 10_000;
 const stalledMs = 180_000;
 /** The longest timer possible: the copy has no overall timeout. */
 const copyMsMax = 2_147_483_000;
+/** ER_TOO_MANY_CONCURRENT_CLONES on the donor. The recipient reports it only in its error text. */
+const tooManyClones = /Clone Donor Error: 3634\b/;
+const donorBusyRetryMs = 2_000;
 /** Length limit for server error texts. */
 const shownMax = 300;
 
@@ -197,28 +200,45 @@ async function copy(
     transport: options.transport,
   });
   for (const sql of settings) await receiver.query(sql, { deadlineMs: connectMs });
+  const attempt = { receiver, watcher, clone, request, control };
+  for (let waited = false; await cloneOnce(attempt) === "donor busy"; waited = true) {
+    if (!waited) {
+      control.say(`Waiting for another clone from ${donor.id}, such as a backup, to end`);
+    }
+    await waitUnless(signal, { after }, donorBusyRetryMs);
+  }
+  const done = await progressOf(watcher);
+  control.progress(done);
+  return { gtids: null, bytes: done.bytesDone };
+}
+
+/** A donor serves only one clone at a time, and refuses another before any data is sent. */
+async function cloneOnce(
+  { receiver, watcher, clone, request, control }: {
+    readonly receiver: Connection;
+    readonly watcher: Connection;
+    readonly clone: string;
+    readonly request: CopyRequest;
+    readonly control: CopyControl;
+  },
+): Promise<"cloned" | "donor busy"> {
   const cloning = receiver.query(clone, { deadlineMs: copyMsMax });
   const watch = new AbortController();
+  const signal = AbortSignal.any([control.signal, watch.signal]);
+  const monitoring = monitorProgress(watcher, { request, control, signal });
   try {
-    await Promise.race([
-      cloning,
-      monitorProgress(watcher, {
-        request,
-        control,
-        signal: AbortSignal.any([signal, watch.signal]),
-      }),
-    ]);
+    await Promise.race([cloning, monitoring]);
+    return "cloned";
   } catch (error) {
-    signal.throwIfAborted();
-    throw new Error(`Cannot clone ${donor.id}: ${reasonOf(error)}`);
+    control.signal.throwIfAborted();
+    const reason = reasonOf(error);
+    if (tooManyClones.test(reason)) return "donor busy";
+    throw new Error(`Cannot clone ${request.donor.id}: ${reason}`);
   } finally {
     watch.abort();
     // Killing the scratch server, which follows, also ends the statement.
     cloning.catch(() => {});
   }
-  const done = await progressOf(watcher);
-  control.progress(done);
-  return { gtids: null, bytes: done.bytesDone };
 }
 
 /** Reports progress. Rejects if the donor is unreachable or stalls, or on abort. */

@@ -5,6 +5,7 @@
 import { connect, type Socket } from "node:net";
 import { createPool, type Pool } from "mysql2/promise";
 import { type Account, tableName } from "../../lab/workload.ts";
+import { within } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/message_of.ts";
 
 export interface Target extends Account {
@@ -86,7 +87,9 @@ async function request(pool: Pool, number: number): Promise<void> {
   const statements = number % 2 === 0 ? [insert] : ["BEGIN", read, insert, read, "COMMIT"];
   const connection = await pool.getConnection();
   try {
-    for (const sql of statements) await connection.query({ sql, timeout: 30_000 });
+    // mysql2's own timeout is not cancelled when the connection is lost.
+    const timeout = () => new Error("Query timeout");
+    for (const sql of statements) await within(30_000, connection.query(sql), timeout);
     connection.release();
   } catch (error) {
     connection.destroy();

@@ -39,7 +39,8 @@ for (const [version, commit] of Object.entries(releases)) {
 async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
   using folder = new TemporaryDirectory();
   const old = await releasedProgram(folder.path, commit);
-  await using lab = await openAgents(patienceMs, { program: old });
+  // Version 0.1.0 does not raise its CPU priority, so beside other tests it misses short timeouts.
+  await using lab = await openAgents(patienceMs, { program: old, timing: "guide" });
   const ledger = new Ledger();
   await using locator = new Locator(lab.nodes.map(({ id }) => id));
   locator.start();
