@@ -196,7 +196,7 @@ Deno.test("every command reports the problem of a degraded cluster in time", asy
     const away = lab.nodes.filter((node) => node !== leader).map(({ id }) => id).sort().join(
       " or ",
     );
-    const verdict = `. 1/3 voters reachable; bring back ${away}\n`;
+    const verdict = `. 1/3 voters reachable; bring back ${away}.\n`;
     assert.ok(vain.stdout.includes(verdict), vain.stdout);
     assert.match(vain.stderr, /^xenon: Timed out after 2 s waiting for .*: .*; next: /m);
     for (const line of ["cluster add 127.0.0.1:9", "raft trytoleader"]) {

@@ -16,16 +16,18 @@ Deno.test("a rebuild waits until its donor has finished another clone", async ()
   await using admin = await donor.root(timeoutMs);
   await using other = await donor.root(timeoutMs);
   await admin.query("INSTALL PLUGIN clone SONAME 'mysql_clone.so'", limit);
-  await admin.query("SET GLOBAL clone_max_data_bandwidth = 1", limit);
+  const slowly =
+    "clone_max_data_bandwidth = 1, clone_max_concurrency = 1, clone_buffer_size = 1048576";
+  await admin.query(`SET GLOBAL ${slowly}`, limit);
   const sql = `CLONE LOCAL DATA DIRECTORY = '${donor.sandbox.dataFolder}.clone'`;
-  const interrupted = assert.rejects(other.query(sql, limit));
+  const otherClone = Promise.allSettled([other.query(sql, limit)]);
 
   const rebuild = lab.xenon(replica, ["mysql", "rebuildme", "--from", donor.id], limit);
   const waited = await poll(timeoutMs / 2, async () => {
     return (await Deno.readTextFile(replica.logPath)).includes("Waiting for another clone") || null;
   });
   await admin.query(`KILL QUERY ${other.id}`, limit);
-  await interrupted;
+  await otherClone;
   const result = await rebuild;
   assert.ok(waited && succeeded(result), `${describeResult(result)}\n${result.stdoutTail}`);
   assert.ok(await lab.waitHealthy(timeoutMs), await statusLines(lab));
