@@ -180,7 +180,7 @@ async function conflict({ lab, primary, one, other }: Cluster): Promise<void> {
   await until(other, ({ mysql }) => mysql.state === "ALIVE");
   const why = (await lab.xenon(other, ["why"])).stdoutTail.replace(/\s+/g, " ");
   assert.match(why, /undo what "xenon errant show \S+" lists, then start its applier/);
-  assert.match(await refused(lab, other, `errant rebuild ${one.id}`), /may hold the last writes/);
+  assert.match(await refused(lab, other, `errant rebuild ${one.id}`), /may have the latest writes/);
   assertSafe(await lab.leader() === null, "a primary was elected without the last write");
   await writeByHand(one, "INSERT INTO shop.item VALUES (3, 30)");
   await sql(one, `START ${await isOld(one) ? "SLAVE" : "REPLICA"} SQL_THREAD`);

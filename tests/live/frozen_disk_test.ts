@@ -46,7 +46,7 @@ await testWithHosts(
       assert.ok(await poll(patienceMs, async () => (await leader.status())?.cooldown ?? null));
       await leadsThrough(leader, stalledMs);
       for (const words of [["why"], ["cluster", "status"]]) {
-        assert.match(await say(leader, words), /Cooldown\s+for\s+another\s+\d+\s+min/);
+        assert.match(await say(leader, words), /cooldown\s+for\s+another\s+\d+\s+min/i);
       }
     });
 
