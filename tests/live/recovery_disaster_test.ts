@@ -153,7 +153,7 @@ async function outage(scene: Scene): Promise<void> {
   assert.ok(await lab.waitForLeader(patienceMs, [former]));
   // The rebuilt server's binary log lacks the transactions from the start of the outage.
   if (await primaryOf(lab) !== rebuilt) {
-    await xenon(lab, rebuilt, "cluster", "switchover", "--to", rebuilt.id, "--wait");
+    await xenon(lab, rebuilt, "cluster", "switchover", "--to", rebuilt.id, "--yes");
   }
   await moreWrites(scene);
   const warned = await poll(
