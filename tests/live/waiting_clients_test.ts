@@ -33,8 +33,7 @@ await testWithHosts("a switchover disconnects waiting clients of the virtual IP"
   await using direct = await connect(before.host.address);
   const waiting = await Promise.all(Array.from({ length: 20 }, () => connect(lab.address)));
   const ends = waiting.map(endOfSlow);
-  let directEnded = false;
-  const directEnd = endOfSlow(direct).then(() => directEnded = true);
+  const directEnd = endOfSlow(direct);
 
   const next = lab.nodes.find((node) => node !== before);
   assert.ok(next !== undefined);
@@ -56,9 +55,8 @@ await testWithHosts("a switchover disconnects waiting clients of the virtual IP"
     );
     assert.ok(performance.now() - startedAt < soonMs);
   });
-  await t.step("a client of the host's own address is unaffected", async () => {
-    assert.equal(directEnded, false);
-    direct.destroy();
-    await directEnd;
+  await t.step("a client of the host's own address is disconnected too", async () => {
+    const { error } = await directEnd;
+    assert.ok(error instanceof DatabaseError && error.kind === "lost", String(error));
   });
 });
