@@ -21,7 +21,7 @@ export async function adopt(
     return { kind, because: [messageOf(error)] };
   });
   if (formed.kind !== "done") {
-    // An agent that does not answer does this by itself later.
+    // An unreachable agent restores its own settings after a timeout.
     await Promise.allSettled(nodes.map(({ id }) => runStep(options, id, { step: "restore" })));
   }
   return formed;
@@ -49,7 +49,7 @@ async function attachAndLead(
   return { kind: "done", sentences };
 }
 
-/** One replica after the other, so that existing semi-sync keeps its acknowledgements. */
+/** One replica at a time, so that existing semi-sync keeps its acknowledgements. */
 async function attach(options: FormationOptions, plan: StartPlan): Promise<void> {
   const { primary: { id: primary, mysql }, replicas, k } = plan;
   const servers = [primary, ...replicas.map(({ node }) => node.id)];

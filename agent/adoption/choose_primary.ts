@@ -140,7 +140,7 @@ function mostAdvanced(topology: Topology, nodes: readonly Candidate[]): Topology
     "correct data with --primary NODE";
 }
 
-/** What a replica has beyond its source and no other node wrote. In a ring, no server is known to be the replica. */
+/** A replica's errant GTIDs that originated on no other node. Empty in circular replication, which has no replica. */
 function writtenAsReplica(topology: Topology, node: TopologyServer): Position {
   const others = topology.servers.filter((one) => one !== node);
   const inRing = others.some((one) =>

@@ -11,11 +11,11 @@ import { callPeer } from "../rpc/call_peer.ts";
 /** The existing replication of a node that is not in a cluster. */
 export interface Joiner {
   readonly id: string;
-  /** What it has and the primary lacks. */
+  /** The GTIDs that it has and the primary lacks. */
   readonly extra: Position;
   /** It replicates from a member, so `extra` are errant transactions and not another server's data. */
   readonly isReplica: boolean;
-  /** It has no source: nothing shows that replication alone brings it all data. */
+  /** It has no source, so it may lack data that is not in the binary logs. */
   readonly standalone: boolean;
   readonly obstacle: string | null;
 }

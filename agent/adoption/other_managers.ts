@@ -43,7 +43,7 @@ const known: readonly KnownManager[] = [
   },
   {
     name: "radondb/xenon",
-    // It has no subcommand: "xenon -c FILE" is the daemon. This program always has one.
+    // Its daemon runs as "xenon -c FILE", whereas this program always has a subcommand.
     matches: (program, rest) =>
       program === "xenon" && /^--?c(onfig)?(=|$)/.test(rest[0] ?? "") &&
       rest.length === (rest[0]?.includes("=") ? 1 : 2),

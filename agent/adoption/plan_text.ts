@@ -79,7 +79,7 @@ function primaryAfter({ primary: { vip }, k }: StartPlan): readonly string[] {
   ];
 }
 
-/** What the operator should attend to afterwards. */
+/** Warnings about what the operator should do afterwards. */
 export function warningLines(plan: StartPlan, nodes: readonly NodeInfo[]): readonly string[] {
   const { primary, replicas, k } = plan;
   const restart = nodes.find(({ id }) => id === primary.id)?.needRestart ?? [];

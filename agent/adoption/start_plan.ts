@@ -59,7 +59,7 @@ export function planStart(
   return because.length > 0 ? { kind: "refused", because } : plan;
 }
 
-/** A running primary keeps such settings until it has been switched over. */
+/** Wrong settings that need a restart. An adopted primary may keep them until a switchover. */
 function needsRestart({ id, needRestart = [] }: NodeInfo, plan: StartPlan): readonly string[] {
   if (plan.kind === "adopt" && id === plan.primary.id) return [];
   return needRestart.map((problem) => `${id}: ${problem}`);
@@ -87,7 +87,7 @@ export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): st
     `gtid_purged; otherwise ${rebuild}`;
 }
 
-/** The primary's transactions that are older than the first one that the replica has of the same server. */
+/** The primary's GTIDs that a position-based replica passed without recording them. */
 function skippedBy(node: TopologyServer, primary: TopologyServer): Position {
   const { subtract, union } = gtidPositions;
   const held = parse(heldSetOf(node));

@@ -22,7 +22,7 @@ export type ReleasePlan = v.InferOutput<typeof releasePlanSchema>;
 
 export const releaseRecordSchema = v.object({
   plan: releasePlanSchema,
-  /** `Durable.member` of the state that the release wrote. With another state the record is void. */
+  /** `Durable.member` of the state that the release wrote. The record is ignored if the state differs. */
   member: v.string(),
   finished: v.boolean(),
 });

@@ -34,7 +34,7 @@ const fieldCharactersMax = 500;
 const windowMs = 60_000;
 /** The different denials that one period lists; the rest share one entry. */
 const denialsMax = 20;
-/** A frozen disk delays a response by this at most, and lines that wait for it are limited. */
+/** The longest that a stalled disk delays a response. The number of queued lines is limited too. */
 const waitMsMax = 2_000;
 const pendingMax = 1_000;
 
@@ -103,7 +103,7 @@ export class AuditLog {
     return newest([...stored.flat(), ...counted].filter(({ at }) => at >= since), limit);
   }
 
-  /** Writes what is only counted so far. */
+  /** Writes the pending counts of repeated denials. */
   async close(): Promise<void> {
     this.#cancelWindow();
     this.#endWindow();

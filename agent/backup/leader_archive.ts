@@ -132,7 +132,7 @@ export class LeaderArchive implements AsyncDisposable {
     return this.#worker = new WorkerProcess(this.#options.settings);
   }
 
-  /** Listing and deleting can take minutes, so they run beside the archiver. */
+  /** Listing and deleting can take minutes, so they run in parallel with the archiver. */
   #maintainIfDue({ id, history }: Overview): void {
     if (this.#maintaining !== null || performance.now() < this.#maintainAt) return;
     const { settings, policy, log } = this.#options;

@@ -1,4 +1,4 @@
-/** Summarises a catalog for the status, and decides whether the newest point still has a backup under it. */
+/** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
 import type { ArchiveRound, RoundResult } from "../../backup/archive/archiver.ts";
 import { type Catalog, lineageOf, rangesOf } from "../../backup/repository/catalog.ts";
 import { emptySet, formatLine, isEmpty, subtract } from "../../mysql/gtid.ts";

@@ -4,17 +4,17 @@ import { acceptsWrites, type State } from "../../raft/state.ts";
 import { gtidPositions } from "../positions.ts";
 import type { LeaderPosition } from "./leader_archive.ts";
 
-/** Null unless this node leads and has opened its server. */
+/** Null unless this node leads and its server is writable. */
 export function leaderPosition(state: State): LeaderPosition | null {
   const { membership, term } = state.durable;
   if (!acceptsWrites(state) || membership === null) return null;
   const { cluster, override } = membership;
-  // The record stands still without lossless semi-sync, as with two voters or after an operator disabled it.
+  // The committed set does not advance without lossless semi-sync, as with two voters or semi-sync disabled.
   // Clients see those commits anyway, and a failover that loses them starts a new history.
   const { k } = quorum(membership);
   const recorded = k > 0 && (state.server.waitsFor ?? 0) >= k;
   const committed = recorded ? state.durable.committed : state.server.held;
-  // The record of an earlier term may include transactions that a forced failover gave up.
+  // The committed set of an earlier term may include transactions that a forced failover discarded.
   if (committed === undefined || gtidPositions.markerTerm(committed, cluster) < term) return null;
   return { cluster, term, forcedTerm: override?.term ?? 0, committed };
 }

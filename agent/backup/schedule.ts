@@ -1,4 +1,4 @@
-/** Cron schedules with a time zone. A run that was missed while the cluster was down is made up once. */
+/** Cron schedules with a time zone. A run that was missed while the cluster was down runs once afterwards. */
 import { Cron } from "croner";
 
 export interface Schedule {
@@ -37,7 +37,7 @@ export function dueRun(schedule: Schedule, last: number, now: number): number | 
   }
 }
 
-/** The time that a backup's name stands for. */
+/** The time encoded in a backup's name. */
 export function timeOfName(name: string): number {
   return Date.parse(name.replace(/T(\d\d)-(\d\d)-/, "T$1:$2:"));
 }

@@ -150,7 +150,7 @@ export class Scheduler {
     }));
   }
 
-  /** The replicas take turns after a failure. The primary is used only if no replica is healthy. */
+  /** Each retry uses the next replica. The primary is used only if no replica is healthy. */
   #choose(members: readonly DonorCandidate[]): string {
     const request = { self: "", from: null };
     const untried = members.filter(({ id, seen }) =>

@@ -47,7 +47,7 @@ export interface ServiceOptions {
   readonly peers: Peers;
   /** The agent that this node follows or is; empty if there is none. */
   readonly leader: () => string;
-  /** Null unless this node leads and has opened its server. */
+  /** Null unless this node leads and its server is writable. */
   readonly position: () => LeaderPosition | null;
   readonly localLog: () => Promise<LocalLog>;
   readonly members: () => Promise<readonly DonorCandidate[]>;
@@ -229,7 +229,7 @@ export class BackupService implements AsyncDisposable {
     return this.#options.clock.now() - (this.#copied?.at ?? -Infinity) < soonMs;
   }
 
-  /** Runs apart from the rounds, because it waits for other members and for long uploads. */
+  /** Runs outside the archiving rounds, because it waits for other members and for long uploads. */
   async #duty(): Promise<void> {
     const settings = repositorySettings(this.#options.config);
     if (settings === null || this.#options.config.raft.witness) return;
@@ -320,7 +320,7 @@ export class BackupService implements AsyncDisposable {
     const { clock, config } = this.#options;
     if (this.#copied?.status.location !== location) return { ...unknownStatus, location };
     const { status, at } = this.#copied;
-    // The lag grows while the leader's reports stay away.
+    // The lag grows while no report arrives from the leader.
     const overdueMs = Math.max(0, clock.now() - at - config.repository.archiveIntervalMs - callMs);
     return { ...status, lagSeconds: (status.lagSeconds ?? 0) + Math.round(overdueMs / 1_000) };
   }

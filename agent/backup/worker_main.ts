@@ -68,6 +68,6 @@ function send(reply: WorkerReply): void {
   try {
     for (let done = 0; done < line.length;) done += Deno.stdout.writeSync(line.subarray(done));
   } catch {
-    // The agent has gone.
+    // The agent has exited.
   }
 }

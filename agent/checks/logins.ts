@@ -13,7 +13,7 @@ import { loopbackOnly, networkingOff, remedies, slowLogin, wrongPort } from "./r
 type Failed = LoginProbeResult & { readonly kind: "failed" };
 
 /**
- * agent: the agent at its own server. replica: a replication account at the own server. member:
+ * agent: the agent's login on the local server. replica: a replication account there. member:
  * this node's replication account at the member `id`.
  */
 export interface LoginTarget {
@@ -187,7 +187,7 @@ function loginProblem(node: ProbedNode, login: LoginProbeResult): string | null 
   return login.greetingMs < 4_000 ? null : describe(slowLogin(login.greetingMs, node.id));
 }
 
-/** The server's own settings are checked before the network is blamed. */
+/** Suggests a network problem only if the server's own settings are correct. */
 function connectionFix({ id, host, port, door }: ProbedNode, login: Failed): string {
   if (login.greetingMs !== null) return `fix that error on ${id}`;
   if (login.reason === "timeout" && login.connected) return remedies.nameLookups(id);

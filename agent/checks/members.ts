@@ -79,7 +79,7 @@ function* compareServers(one: Traits, other: Traits): Iterable<Found> {
     const fix = "initialize one of the two data directories again, with the other server's value";
     yield differs("lower_case_table_names", sentence, fix);
   }
-  // Either may become the primary. A source may be one series away, but 5.7 reads nothing newer.
+  // Either may become the primary. A source may differ by one series, but 5.7 cannot replicate from a newer one.
   const series = [seriesOf(first.version), seriesOf(second.version)];
   const [older, newer] = [Math.min(...series), Math.max(...series)];
   if (newer - older > 1 || older === 0 && newer > 0) {

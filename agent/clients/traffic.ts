@@ -1,5 +1,5 @@
 /**
- * How far a switchover has withdrawn this primary from its clients, and which load balancers have
+ * This primary's drain state in a switchover, and which load balancers have
  * not been told yet.
  */
 import { atMost, type Clock, wait } from "../../lib/clock.ts";

@@ -141,7 +141,7 @@ export function polled(before: Known, facts: Seen, duty: Duty): Known {
   }
   const found = newlyErrant(known, facts);
   const all = found === "" ? errant : plus(errant, found);
-  // A number that the server no longer has will be used again.
+  // MySQL reuses a GTID number that is no longer in gtid_executed.
   return withBaseline(minus(own, all), all);
 }
 
@@ -209,7 +209,7 @@ export function skipping({ errant, errantRecord: record }: Known, set: string): 
   return { errant: plus(errant, set), errantRecord: { ...record, ...change } };
 }
 
-/** Drops what is known about GTIDs that need no more attention. */
+/** Drops the details of resolved GTIDs. */
 function pruned({ errant, errantRecord: record }: Known): Known {
   const tracked = plus(errant, record.accepted);
   const kept: ErrantRecord = {

@@ -98,7 +98,7 @@ export class ErrantTracker {
     throw new Error(`the errant transactions ${found} have only just appeared`);
   }
 
-  /** Must be on disk before the first commit as primary, or a restart would take acknowledged writes for errant. */
+  /** Must be on disk before the first commit as primary, or client writes would be errant after a restart. */
   promoting(): Promise<void> {
     return this.change((known) =>
       known.errantRecord.baseline === null
@@ -107,7 +107,7 @@ export class ErrantTracker {
     );
   }
 
-  /** The replicas that acknowledged the term marker committed the errant GTIDs as empty transactions before. */
+  /** Every replica that acknowledged the term marker already has the errant GTIDs as empty transactions. */
   async promoted(staysReadOnly: boolean): Promise<void> {
     const { executed = "", purged = "" } = this.facts ?? {};
     await this.change((known) => record.settled(known, executed, purged));

@@ -16,7 +16,7 @@ function isGtidSet(text: string): boolean {
 const gtids = v.pipe(v.string(), v.check(isGtidSet, "a GTID set is expected"));
 const table = v.object({ schema: v.string(), name: v.string() });
 
-/** `errant.report`, asked of any node. With `gtids` it describes those instead, and stores nothing. */
+/** `errant.report`, called on any node. With `gtids` it describes those instead, and stores nothing. */
 export const reportParams = v.object({ gtids: v.optional(gtids) });
 export const reportSchema = v.object({
   /** The primary lacks these. */
@@ -33,18 +33,18 @@ export const reportSchema = v.object({
 
 export type Report = v.InferOutput<typeof reportSchema>;
 
-/** `errant.commit`, asked of the primary: commits some of `gtids` as empty transactions, and tells what it has. */
+/** `errant.commit`, called on the primary: commits some of `gtids` as empty transactions, and reports its GTIDs. */
 export const commitParams = v.object({ gtids, node: v.string(), automatic: v.boolean() });
 export const commitSchema = v.object({ executed: gtids, owned: gtids });
 
-/** `errant.clear`, asked of the replica. */
+/** `errant.clear`, called on the replica. */
 export const clearParams = v.object({ gtids, forced: v.boolean() });
 
-/** `errant.tables`, asked of both. */
+/** `errant.tables`, called on the primary and the replica. */
 export const tablesParams = v.object({ names: v.array(v.string()), all: v.boolean() });
 export const tablesSchema = v.array(table);
 
-/** `errant.checksum`, asked of both. It answers null while it runs, and is asked again with the same `id`. */
+/** `errant.checksum`, called on both. It returns null while it runs, and is polled with the same `id`. */
 export const checksumParams = v.object({ id: v.string(), table, after: gtids, lock: v.boolean() });
 export const checksumSchema = v.nullable(
   v.object({ checksum: v.string(), definition: v.string(), executed: gtids, tookMs: v.number() }),

@@ -300,7 +300,7 @@ export class Interpreter {
   async #close(op: number): Promise<OperationDone> {
     const { database, clock, config, watch, store, vip } = this.#options;
     const closed = await drainAndDemote(this.#options, config.electionMs, this.#scope());
-    // Not earlier: the command may remove an address that replies still have to leave from.
+    // Not earlier: leader-stop-command may remove an address that the last replies still need.
     this.#hooks.stop();
     // Remove the virtual IP last, so that clients receive the disconnect. The "closed" event
     // promises that the address is free, so a failure here must lead to a fence.

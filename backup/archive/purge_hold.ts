@@ -24,7 +24,7 @@ export function releasable(
   if (hold === null) return { archived: logs.length, released: logs.length };
   const covered = parse(hold.covered ?? "");
   let archived = 0;
-  // A file holds what the next one adds to its previous GTIDs. An older gap must not hold later files.
+  // A file's GTIDs follow from the next file's Previous_gtids. An older gap must not block purging later files.
   let earlier = parse(purged);
   for (const { previous } of logs.slice(1)) {
     if (previous === null || hold.covered === null) break;

@@ -39,7 +39,7 @@ const pollMs = 50;
 /** A member on the same file system must never run out of space because of a restore. */
 export const reservedBytes = 2 ** 30;
 const diskEveryMs = 500;
-/** An idle applier that still lacks transactions after so many polls has skipped them. */
+/** An idle applier that still lacks transactions after this many polls has skipped them. */
 const idlePollsMax = 40;
 
 /** Applies what the server lacks of the plan, so calling it again continues an interrupted replay. */

@@ -30,7 +30,7 @@ export const markerSchema = v.object({
 
 export const historyReasons = ["first", "restore", "forced_failover", "lost_transactions"] as const;
 
-/** One line of history. A new one starts when the cluster continues from an earlier state of its data. */
+/** A history (a timeline). A new one starts when the cluster continues from an earlier state of its data. */
 export const historySchema = v.object({
   number: count,
   cluster: v.string(),

@@ -13,7 +13,7 @@ import type { History } from "./records.ts";
 /** A backup stays if either rule keeps it. 0 disables a rule, and with both disabled everything stays. */
 export interface RetentionPolicy {
   readonly keepCount: number;
-  /** Every point of the last so many days stays recoverable. */
+  /** Every point within this many days stays recoverable. */
   readonly keepDays: number;
 }
 
@@ -42,7 +42,7 @@ export function expiredIn(
   const lineages = catalog.histories.map((one) => lineageOf(catalog, one));
   for (const { history: line, backups } of lineages) {
     const next = catalog.histories.find((one) => one.number > line.number && own.has(one.number));
-    // The oldest point to keep needs the last backup before it. Other clusters keep what they build on.
+    // The oldest point to keep needs the last backup before it. Other clusters' histories keep the backups they need.
     const from = own.has(line.number) ? Math.max(cutoff, line.createdAt) : line.createdAt;
     const inWindow = policy.keepDays > 0 && (next?.createdAt ?? now) > cutoff;
     const needed = own.has(line.number)

@@ -37,7 +37,7 @@ export async function runErrant(command: ErrantCommand, around: CommandContext):
     return await accept({ cluster, world, replica, primary, force: command.force });
   }
   await demandRebuildable(cluster, seen, replica);
-  // Forced, because discarding these transactions is the purpose. The other checks that force lifts are made above.
+  // `force` discards the errant transactions. The other checks that it skips were made above.
   const wish = { from: null, method: "auto", force: true, dryRun: command.dryRun } as const;
   const there = { local: replica.id, call: cluster.call.bind(cluster) };
   return await submitJob(there, { kind: "rebuild", wish }, { around, deadlineMs });
@@ -70,7 +70,7 @@ function statusOf({ nodes }: Gathered, id: string): NodeStatus {
   throw new CommandError(`${id} is not a member of this cluster`, { next });
 }
 
-/** Only a replica with errant transactions is rebuilt, and only while the others have everything and can elect. */
+/** Only a replica with errant transactions is rebuilt, and only while the others have all writes and a quorum. */
 async function demandRebuildable(cluster: Cluster, seen: Gathered, replica: NodeStatus) {
   const { id } = replica;
   const refuse = (because: string, next: string) => {

@@ -20,7 +20,7 @@ export function resumeApplier(facts: ServerFacts): readonly Statement[] {
   const { replication } = facts;
   if (replication === null) return [];
   if (replication.until !== undefined) return [stopApplier(facts), startApplier(facts)];
-  // After RESET REPLICA the applier cannot start alone. With nothing to apply, following starts both threads.
+  // After RESET REPLICA the applier cannot start alone. With nothing to apply, the agent starts both later.
   const waits = replication.receiver === "stopped" && isEmpty(unapplied(facts));
   return replication.applier === "running" || waits ? [] : [startApplier(facts)];
 }

@@ -8,7 +8,7 @@ import type { OperatorHolds, ReplicationFacts, ServerFacts } from "../facts/fact
 
 export type ThreadName = "receiver" | "applier";
 
-/** "operator" lasts until the thread runs again without an UNTIL, or is released; the agent may start a "stopped" one. */
+/** The agent may start a "stopped" thread. "operator" lasts until a START without UNTIL, or `mysql release`. */
 export type ThreadState = "running" | "stopped" | "operator";
 
 /** What survives a restart of the agent. */
@@ -73,7 +73,7 @@ export class ReplicationThreads {
     return this.#changes;
   }
 
-  /** Updates the record from a poll, and adds what operators hold to its facts. */
+  /** Updates the record from a poll, and adds the stopped threads, hold and delay to its facts. */
   observe(facts: ServerFacts, mark: number): ServerFacts {
     if (mark === this.#changes && this.#active === 0) this.#update(facts);
     this.#last = facts.replication;
@@ -208,7 +208,7 @@ function nextRecord(
   }
   const sameRun = known?.startedAt === startedAt;
   const stateOf = (name: ThreadName): ThreadState => {
-    // A restart of the server forgets an UNTIL, and the applier must not run past it then.
+    // A server restart clears an UNTIL condition, but the applier must still not run past it.
     if (name === "applier" && replication?.until !== undefined) return "operator";
     if (replication !== null && replication[name] !== "stopped") return "running";
     if (known?.[name] === "operator") return "operator";
@@ -222,7 +222,7 @@ function nextRecord(
   return { ...idle, receiver: stateOf("receiver"), applier: stateOf("applier"), delaySeconds };
 }
 
-/** An adoption found these threads stopped, and has promised to leave them so. */
+/** An adoption found these threads stopped, and they stay stopped. */
 export function withStoppedHeld(record: ThreadRecord | null): ThreadRecord | null {
   const held = (state: ThreadState) => state === "stopped" ? "operator" : state;
   return record && { ...record, receiver: held(record.receiver), applier: held(record.applier) };
