@@ -382,7 +382,9 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
   return [state, []];
 }
 
-function promoted(config: Config, state: Leader, at: Millis): Step {
+function promoted(config: Config, promoting: Leader, at: Millis): Step {
+  // The marker was acknowledged, so enough replicas are connected, whatever their last replies say.
+  const state: Leader = { ...promoting, noReplicasSince: null };
   const because = readOnlyBy(config, state);
   return because === null ? opened(config, state, at) : interim(config, state, { at, because });
 }

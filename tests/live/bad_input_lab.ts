@@ -23,6 +23,7 @@ const commandMs = 60_000;
 const statementMs = 5_000;
 
 const pollEveryMs = 50;
+const logTailMax = 12_000;
 const goneMs = 60_000;
 /** More nodes than any test here has. */
 const nodesMax = 16;
@@ -186,7 +187,9 @@ export class WardNode extends AgentClient {
       if (wanted(status)) return status;
       if (performance.now() >= endsAt) {
         throw new Error(
-          `Timed out waiting for the status of ${this.id}: ${JSON.stringify(status)}`,
+          `Timed out waiting for the status of ${this.id}: ${JSON.stringify(status)}\n${
+            status === null ? "" : this.log().slice(-logTailMax)
+          }`,
         );
       }
       await pause();
