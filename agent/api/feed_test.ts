@@ -30,12 +30,9 @@ function scene() {
     "jobs.list": () => Promise.resolve({ jobs: [] }),
     "node.settings": () =>
       Promise.resolve({
-        settings: [{
-          section: "raft",
-          key: "leader-start-command",
-          value: "dns -p hunter2",
-          origin: "file",
-        }],
+        settings: [["raft", "leader-start-command"], ["publish", "command"]].map((
+          [section, key],
+        ) => ({ section, key, value: "dns -p hunter2", origin: "file" })),
       }),
   });
   const members = () => ({ members: guideNodes, voters: guideNodes });
@@ -91,6 +88,7 @@ Deno.test("the API hides hook commands, which may contain a password", async () 
     deadlineMs: 1_000,
   });
   assert.match(JSON.stringify(answer), /"leader-start-command","value":"\(hidden\)"/);
+  assert.doesNotMatch(JSON.stringify(answer), /hunter2/);
 });
 
 Deno.test("API clients cannot occupy the connections that heartbeats need", async () => {

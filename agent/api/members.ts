@@ -1,4 +1,5 @@
 /** How the API calls the members: this agent in memory, and the others over the connections that heartbeats use too. */
+import { isHookName } from "../config/config_key.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import {
@@ -73,7 +74,7 @@ function hideCommands(answer: Answer): Answer {
   const decoded = decodeResult("node.settings", answer.result);
   if ("because" in decoded) return { kind: "refused", because: decoded.because };
   const settings = decoded.ok.settings.map((setting) =>
-    setting.key.endsWith("-command") && setting.value ? { ...setting, value: "(hidden)" } : setting
+    isHookName(setting.key) && setting.value ? { ...setting, value: "(hidden)" } : setting
   );
   return { kind: "answered", result: { settings } };
 }

@@ -14,14 +14,16 @@ const shownParams: Readonly<Partial<Record<MethodName, readonly string[]>>> = {
 /** The parameters of a call as the audit log shows them. */
 export function auditDetails(method: string, params: unknown): string {
   if (!isRecord(params) || !isMethod(method)) return "";
-  if (method === "mysql.setGlobal") {
-    // The value of a variable may be a password, so everything from the first quote on is omitted.
-    return String(params.statement).replace(/["'`][^]*/, "...");
-  }
+  if (method === "mysql.setGlobal") return withoutValue(String(params.statement));
   const keys = shownParams[method] ?? (accessOf(method).confidential ? [] : Object.keys(params));
   return keys.length === 0
     ? ""
     : JSON.stringify(Object.fromEntries(keys.map((key) => [key, params[key]])));
+}
+
+/** The value of a variable may be a password, so everything from the first quote on is omitted. */
+function withoutValue(text: string): string {
+  return text.replace(/["'`][^]*/, "...");
 }
 
 /** Audits the calls on /rpc. `signed` is false if the agent has no cluster secret. */
@@ -47,7 +49,7 @@ export function auditHooks(
         remote,
         action: method,
         details,
-        error,
+        error: method === "mysql.setGlobal" && error !== null ? withoutValue(error) : error,
       });
     },
   };

@@ -121,6 +121,11 @@ export function hook(name: string): Key<string | null> {
     .map((command) => ["", "nop"].includes(command.trim()) ? null : command);
 }
 
+/** A hook's command line may contain a password, so logs and the API do not show it. */
+export function isHookName(name: string): boolean {
+  return /(?:^|[.-])command$/.test(name);
+}
+
 export function flag(name: string, fallback: boolean): Key<boolean> {
   return key(name, fallback, { shape: v.boolean(), wanted: "true or false, without quotes" });
 }

@@ -2,6 +2,7 @@
  * The configuration of a running agent. A reload applies the keys that need no restart; the others
  * keep the values that the agent started with.
  */
+import { isHookName } from "./config_key.ts";
 import { type DetailedConfig, readConfigText } from "./config.ts";
 import type { SettingChange } from "./config_change.ts";
 import { type EffectiveSetting, effectiveSettings } from "./config_effective.ts";
@@ -62,12 +63,12 @@ function compare(used: DetailedConfig, written: DetailedConfig) {
     for (const path of conflicts) applied.delete(path);
     merged = merge(used, written, applied);
   }
-  const changes = changed.map(({ path, effect, secret }): SettingChange => ({
-    key: path,
-    from: secret ? null : used.values.get(path) ?? null,
-    to: secret ? null : written.values.get(path) ?? null,
-    effect: applied.has(path) ? effect : "restart",
-  }));
+  const changes = changed.map(({ path, effect, secret }): SettingChange => {
+    const shown = ({ values }: DetailedConfig) =>
+      secret || isHookName(path) ? null : values.get(path) ?? null;
+    const when = applied.has(path) ? effect : "restart";
+    return { key: path, from: shown(used), to: shown(written), effect: when };
+  });
   return { changes, merged };
 }
 

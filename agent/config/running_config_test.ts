@@ -55,3 +55,11 @@ Deno.test("a password change shows neither password", () => {
   assert.doesNotMatch(JSON.stringify(changes), /s3cret|geheim/);
   assert.equal(describeWaiting(changes), null);
 });
+
+Deno.test("a changed hook command is not shown, because it may contain a password", () => {
+  const text = (password: string) =>
+    `[raft]\nleader-start-command = "dns -p ${password}"\n[publish]\ncommand = "dns -p ${password}"\n`;
+  const changes = new RunningConfig(read(text("s3cret"))).compare(read(text("geheim")));
+  assert.deepEqual(changes.map(({ key }) => key), ["raft.leader-start-command", "publish.command"]);
+  assert.doesNotMatch(JSON.stringify(changes), /s3cret|geheim/);
+});
