@@ -31,7 +31,14 @@ export async function initialSession(): Promise<string | null> {
   if (code === null && from === null) return storedSession();
   history.replaceState(null, "", "#/");
   if (code !== null) return await logIn({ code });
-  return storedSession() ?? await receiveSession(from ?? "");
+  // Another tab may replace only a session that is missing or has expired.
+  return await validSession() ?? await receiveSession(from ?? "");
+}
+
+async function validSession(): Promise<string | null> {
+  const session = storedSession();
+  if (session === null) return null;
+  return await request("/api/v1/whoami", { session }).then(() => session, () => null);
 }
 
 /** Opens the dashboard of another member, and gives the session to that tab only. */

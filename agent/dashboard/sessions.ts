@@ -5,8 +5,9 @@
  * restart and without a quorum. A session that was opened with an access token ends with that token.
  */
 import { Buffer } from "node:buffer";
-import { createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
+import { createHmac, hkdfSync } from "node:crypto";
 import * as v from "valibot";
+import { sameSignature } from "../rpc/hashes.ts";
 import type { Principal } from "../auth/authenticate.ts";
 import { tokenRoles } from "../auth/wire_auth.ts";
 import { parseJson } from "../rpc/json.ts";
@@ -75,7 +76,7 @@ export class Sessions {
   async verify(session: string): Promise<Principal | null> {
     const { secrets, tokenHash, date } = this.#options;
     const [payload = "", signature = "", binding = ""] = session.split(".");
-    if (!secrets().some((secret) => isSame(sign(secret, payload), signature))) return null;
+    if (!secrets().some((secret) => sameSignature(sign(secret, payload), signature))) return null;
     const claims = v.safeParse(
       claimsSchema,
       parseJson(Buffer.from(payload, "base64url").toString()),
@@ -84,7 +85,7 @@ export class Sessions {
     const { name, role, token } = claims.output;
     if (token) {
       const hash = await tokenHash(name);
-      if (hash === undefined || !isSame(sign(hash, payload), binding)) return null;
+      if (hash === undefined || !sameSignature(sign(hash, payload), binding)) return null;
     }
     return { name, role, session: true };
   }
@@ -93,9 +94,4 @@ export class Sessions {
 function sign(secret: string, payload: string): string {
   const key = new Uint8Array(hkdfSync("sha256", secret, "", "xenon dashboard session", 32));
   return createHmac("sha256", key).update(payload).digest("base64url");
-}
-
-function isSame(expected: string, given: string): boolean {
-  const [a, b] = [Buffer.from(expected), Buffer.from(given)];
-  return a.length === b.length && timingSafeEqual(a, b);
 }

@@ -10,9 +10,12 @@ export interface Evictable {
   readonly openedAt: number;
 }
 
+/** A load balancer has a few connections, and must not lose them to many addresses with one each. */
+const usualPerAddress = 16;
+
 /**
  * A new connection is never refused, because it may be a health check or a peer. The least recently
- * used one of the same address is closed instead, or of the address with the most connections.
+ * used one of the same address is closed instead, or of an unusually busy address, or else the oldest.
  */
 export class AnonymousConnections<Entry extends Evictable> {
   /** Each set is ordered by last use. */
@@ -32,9 +35,17 @@ export class AnonymousConnections<Entry extends Evictable> {
       evicted.push(other);
     }
     if (this.#count <= ANONYMOUS_CONNECTIONS_MAX) return evicted;
-    const [oldest = entry] = this.#byAddress.values().reduce((a, b) => b.size > a.size ? b : a);
-    this.delete(oldest);
-    return [...evicted, oldest];
+    const victim = this.#chooseOverall();
+    this.delete(victim);
+    return [...evicted, victim];
+  }
+
+  #chooseOverall(): Entry {
+    const sets = [...this.#byAddress.values()];
+    const busiest = sets.reduce((a, b) => b.size > a.size ? b : a);
+    const candidates = busiest.size > usualPerAddress ? [busiest] : sets;
+    return candidates.map((set) => set.values().next().value!)
+      .reduce((a, b) => b.openedAt < a.openedAt ? b : a);
   }
 
   markUsed(entry: Entry): void {

@@ -72,6 +72,13 @@ Deno.test("eviction closes the least recently used connections of the busiest ad
   assert.ok(burst.every(({ remote }) => remote === "c"));
 });
 
+Deno.test("many addresses with one connection each do not displace a load balancer's checks", () => {
+  const table = new AnonymousConnections();
+  for (let n = 0; n < ANONYMOUS_CONNECTIONS_MAX; n++) table.add({ remote: `a${n}`, openedAt: n });
+  const evicted = [0, 1, 2].flatMap(() => table.add({ remote: "balancer", openedAt: 2_000 }));
+  assert.deepEqual(evicted.map(({ remote }) => remote), ["a0", "a1", "a2"]);
+});
+
 async function serve(handler: Handler) {
   const limits: string[] = [];
   const listener = await serveHttp({

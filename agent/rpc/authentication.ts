@@ -7,13 +7,13 @@ import type { Secret } from "../config/secret.ts";
 import type { OnLimit } from "../http/limits.ts";
 import { BODY_BYTES_MAX, HttpError, type HttpRequest } from "../http/route.ts";
 import type { CallerHooks } from "./callers.ts";
+import { sameSignature } from "./hashes.ts";
 import {
   createReplayGuard,
   type Freshness,
   HEADER_LENGTH_MAC,
   HEADER_MAC,
   type ReplayGuard,
-  sameMac,
   signLength,
   signRequest,
   type Stamp,
@@ -105,7 +105,7 @@ export class Authenticator {
     const body = await this.#readBody(request, hasSignedLength(request, stamp, secrets));
     const signed = { ...stamp, method: request.method, path: request.url.pathname, body };
     for (const secret of secrets) {
-      if (!sameMac(mac, signRequest(secret, signed))) continue;
+      if (!sameSignature(mac, signRequest(secret, signed))) continue;
       this.#requireFresh(request, this.#guard.admit(stamp, nowMs()));
       return { body, secret };
     }
@@ -154,5 +154,5 @@ function hasSignedLength(
 ): boolean {
   const mac = request.headers.get(HEADER_LENGTH_MAC);
   return mac !== null &&
-    secrets.some((secret) => sameMac(mac, signLength(secret, stamp, lengthOf(request))));
+    secrets.some((secret) => sameSignature(mac, signLength(secret, stamp, lengthOf(request))));
 }

@@ -6,6 +6,7 @@ import { readBody } from "../http/body.ts";
 import { BODY_BYTES_MAX } from "../http/route.ts";
 import { type Endpoint, isLoopback, parseEndpoint } from "../config/endpoint.ts";
 import type { Secret } from "../config/secret.ts";
+import { sameSignature } from "./hashes.ts";
 import {
   createPeerClocks,
   HEADER_BOOT,
@@ -14,7 +15,6 @@ import {
   HEADER_NONCE,
   HEADER_TIME,
   type PeerClocks,
-  sameMac,
   signAnswer,
   signLength,
   signRequest,
@@ -274,7 +274,7 @@ function verifyAnswer(
   if (!Number.isSafeInteger(timeMs)) return false;
   for (const accepted of [secret, ...caller.options.otherSecrets?.() ?? []]) {
     const expected = signAnswer(accepted, answer);
-    if (!sameMac(mac, expected)) continue;
+    if (!sameSignature(mac, expected)) continue;
     caller.clocks.learn(endpoint, { boot, timeMs }, caller.nowMs());
     return true;
   }

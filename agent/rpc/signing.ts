@@ -67,16 +67,6 @@ export function signAnswer(secret: Secret, answer: SignedAnswer): string {
   return mac(secret, ["xenon answer 1", nonce, status, boot, timeMs, sha256(body)]);
 }
 
-/** Compares in constant time. */
-export function sameMac(left: string, right: string): boolean {
-  if (!/^[0-9a-f]{64}$/.test(left) || !/^[0-9a-f]{64}$/.test(right)) return false;
-  let differences = 0;
-  for (let at = 0; at < left.length; at++) {
-    differences |= left.charCodeAt(at) ^ right.charCodeAt(at);
-  }
-  return differences === 0;
-}
-
 /** Null if the headers have no stamp, or a malformed one. */
 export function readStamp(headers: Pick<Headers, "get">): Stamp | null {
   const nonce = headers.get(HEADER_NONCE) ?? "";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Secret } from "../config/secret.ts";
+import { sameSignature } from "./hashes.ts";
 import {
   createPeerClocks,
   createReplayGuard,
@@ -9,7 +10,6 @@ import {
   HEADER_TIME,
   readStamp,
   REPLAY_WINDOW_MS,
-  sameMac,
   signAnswer,
   type SignedRequest,
   signRequest,
@@ -43,11 +43,13 @@ Deno.test("signRequest() changes with every part and with the secret", () => {
   assert.equal(new Set(macs).size, macs.length);
 });
 
-Deno.test("sameMac() is true only for equal, well-formed signatures", () => {
+Deno.test("sameSignature() is true only for equal, well-formed signatures", () => {
   const mac = signRequest(signer, request);
-  assert.ok(sameMac(mac, mac));
-  assert.ok(!sameMac(mac, signRequest(signerOf("other"), request)));
-  for (const text of ["", "zz", mac.slice(1), mac.toUpperCase()]) assert.ok(!sameMac(mac, text));
+  assert.ok(sameSignature(mac, mac));
+  assert.ok(!sameSignature(mac, signRequest(signerOf("other"), request)));
+  for (const text of ["", "zz", mac.slice(1), mac.toUpperCase()]) {
+    assert.ok(!sameSignature(mac, text));
+  }
 });
 
 Deno.test("createReplayGuard() admits a stamp once", () => {
