@@ -22,7 +22,9 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
  * that ends in a slash is a whole directory. Every other file is pure.
  */
 export const impureFiles: readonly string[] = [
+  "agent/backup/follower.ts",
   "agent/backup/leader_archive.ts",
+  "agent/backup/leadership.ts",
   "agent/backup/repository_jobs.ts",
   "agent/backup/service.ts",
   "agent/backup/worker_main.ts",
@@ -105,6 +107,7 @@ export const impureFiles: readonly string[] = [
   "cmd/demo/run.ts",
   "cmd/real/",
   "lab/",
+  "lib/directories.ts",
   "lib/process.ts",
   "lib/real_clock.ts",
   "main.ts",

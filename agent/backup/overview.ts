@@ -1,6 +1,6 @@
 /** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
-import type { ArchiveRound, RoundResult } from "../../backup/archive/archiver.ts";
-import { type Catalog, lineageOf, rangesOf } from "../../backup/repository/catalog.ts";
+import type { RoundResult } from "../../backup/archive/archiver.ts";
+import { type Catalog, type Damage, lineageOf, rangesOf } from "../../backup/repository/catalog.ts";
 import { emptySet, formatLine, isEmpty, subtract } from "../../mysql/gtid.ts";
 import type { Overview } from "./wire_backup.ts";
 
@@ -27,8 +27,8 @@ export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups
 
 export function overviewOf(
   id: string,
-  { catalog, history, covered, unavailable }: RoundResult,
-  { log, damage }: ArchiveRound,
+  { catalog, history, covered, unavailable, purged }: RoundResult,
+  damage: Damage,
 ): Overview {
   const { ranges, backups, lastDrill } = contentsOf(catalog);
   const newest = lineageOf(catalog, history).backups.at(-1);
@@ -43,6 +43,6 @@ export function overviewOf(
     missingObjects: [...new Set([...catalog.unreadable, ...damage.objects])].slice(0, listedMax),
     covered: formatLine(covered),
     wanted: formatLine(unavailable),
-    purged: isEmpty(unavailable) ? "" : log.purged,
+    purged: isEmpty(unavailable) ? "" : purged,
   };
 }

@@ -1,18 +1,19 @@
 /** The jobs that the leader starts on a member: a backup into the repository, and a restore drill. */
 import * as v from "valibot";
+import { makeOpenDirectory } from "../../lib/directories.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
 import { backupsIn } from "../../backup/local/directory.ts";
 import type { BackupOptions } from "../../backup/local/request.ts";
 import { decodeManifest, manifestName } from "../../backup/local/manifest.ts";
 import { takeBackup } from "../../backup/local/take_backup.ts";
+import { reservedBytes } from "../../backup/recovery/replay.ts";
 import { type Clock, waitUnless } from "../../lib/clock.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { has } from "../../mysql/capabilities.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { JobKind, JobTask } from "../jobs/jobs.ts";
-import { repositorySettings, workDirectoryOf } from "./repository_keys.ts";
-import { notConfigured } from "./service.ts";
+import { notConfigured, repositorySettings, workDirectoryOf } from "./repository_keys.ts";
 import { type BackupStatus, jobNames, type JobParams, jobParamsSchema } from "./wire_backup.ts";
 import { type CallOptions, runInWorker } from "./worker_process.ts";
 
@@ -98,6 +99,7 @@ async function copy(options: RepositoryJobOptions, task: JobTask, staging: strin
     ...base,
     host: local ? { ...base.host, self: "" } : base.host,
     retention: { keepCount: 0, keepDays: 0 },
+    reserveBytes: reservedBytes,
   }, {
     ...task,
     wish: { to: staging, from: local ? base.host.self : null, method: "auto" },
@@ -170,7 +172,7 @@ function settingsIn(config: Config) {
 async function workDirectory(config: Config): Promise<string> {
   const path = workDirectoryOf(config);
   try {
-    await Deno.mkdir(path, { recursive: true, mode: 0o755 });
+    makeOpenDirectory(path);
     return await Deno.realPath(path);
   } catch (cause) {
     throw new Error(

@@ -71,3 +71,6 @@ export function* repositoryRules({ config: { repository } }: RuleInput): Iterabl
     if (reason !== null) yield problem(name, `must be ${cron}: ${reason}`);
   }
 }
+
+export const notConfigured =
+  "No backup repository is configured: set url in [repository] on every member";

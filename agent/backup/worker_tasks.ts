@@ -66,9 +66,11 @@ export class WorkerTasks {
       this.#archiver = null;
       throw error;
     });
-    return result === null
-      ? null
-      : { ...overviewOf(id, result, round), behind: result.behind, logError: result.logError };
+    return result === null ? null : {
+      ...overviewOf(id, result, round.damage),
+      behind: result.behind,
+      logError: result.logError,
+    };
   }
 
   async fill(

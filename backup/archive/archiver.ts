@@ -28,6 +28,7 @@ import { type History, keys, padded, type SegmentRecord } from "../repository/re
 import type { Repository } from "../repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { chooseHistory } from "./choose_history.ts";
+import { LogFile } from "./log_file.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
 
 /** The local server, read after the committed set. */
@@ -56,10 +57,25 @@ export interface RoundResult {
   readonly covered: GtidSet;
   /** Committed and not archived, and absent from this server's binary log. */
   readonly unavailable: GtidSet;
+  /** What the server has purged, and what precedes the readable part of its binary log. */
+  readonly purged: string;
   /** The round ran out of time, and the next one should start at once. */
   readonly behind: boolean;
   /** Why the local binary log cannot be read. The repository is usable, so backups continue. */
   readonly logError: string | null;
+}
+
+interface Work {
+  readonly history: number;
+  readonly committed: GtidSet;
+  readonly wanted: GtidSet;
+  readonly log: LocalLog;
+}
+
+interface Progress {
+  readonly done: GtidSet;
+  readonly behind: boolean;
+  readonly logError?: string;
 }
 
 const piecesPerSegment = 200;
@@ -93,13 +109,8 @@ export class Archiver {
     const catalog = () => withDamage(this.#catalog!, round.damage);
     const covered = coveredBy(lineageOf(catalog(), history));
     const wanted = subtract(committed, covered);
-    const { log } = round;
-    const { done, behind, logError = null } = await this.#archive({
-      history: history.number,
-      committed,
-      wanted,
-      log,
-    });
+    const work = { history: history.number, committed, wanted, log: round.log };
+    const { done, behind, logError = null, log } = await this.#archiveReadable(work);
     // A transaction that the server is still committing is neither executed nor lost.
     const left = intersect(
       subtract(wanted, done),
@@ -110,6 +121,7 @@ export class Archiver {
       history,
       covered: union(covered, done),
       unavailable: left,
+      purged: log.purged,
       behind,
       logError,
     };
@@ -127,7 +139,7 @@ export class Archiver {
     await this.#refresh();
     const wanted = parse(gap.wanted);
     const committed = union(parse(gap.preceding), wanted);
-    return (await this.#archive({ history: gap.history, committed, wanted, log })).done;
+    return (await this.#archiveReadable({ history: gap.history, committed, wanted, log })).done;
   }
 
   async #refresh(): Promise<Catalog> {
@@ -165,14 +177,16 @@ export class Archiver {
     return created ? history : null;
   }
 
-  async #archive(
-    { history, committed, wanted, log }: {
-      readonly history: number;
-      readonly committed: GtidSet;
-      readonly wanted: GtidSet;
-      readonly log: LocalLog;
-    },
-  ): Promise<{ readonly done: GtidSet; readonly behind: boolean; readonly logError?: string }> {
+  /** An older file that is deleted or encrypted becomes a gap, and does not hold up the later ones. */
+  async #archiveReadable(work: Work): Promise<Progress & { readonly log: LocalLog }> {
+    const first = await this.#archive(work);
+    const log = first.logError === undefined ? null : afterUnreadable(work.log);
+    if (log === null) return { ...first, log: work.log };
+    const rest = await this.#archive({ ...work, wanted: subtract(work.wanted, first.done), log });
+    return { ...rest, done: union(first.done, rest.done), log };
+  }
+
+  async #archive({ history, committed, wanted, log }: Work): Promise<Progress> {
     if (log.error !== undefined) return { done: emptySet, behind: false, logError: log.error };
     const available = subtract(intersect(wanted, parse(log.executed)), parse(log.purged));
     const catalog = this.#catalog!;
@@ -228,4 +242,22 @@ export class Archiver {
     const name = `${padded(count(before), 15)}-${crypto.randomUUID().slice(0, 8)}`;
     return { name, history, before: formatLine(before), pieces: [] };
   }
+}
+
+/** The log as if everything up to its last unreadable file were purged; null if that leaves no file, or all. */
+function afterUnreadable(log: LocalLog): LocalLog | null {
+  const previous = log.paths.map((path) => {
+    try {
+      using file = new LogFile(path);
+      return file.previous;
+    } catch {
+      // The caller has this error already.
+      return null;
+    }
+  });
+  const next = previous.lastIndexOf(null) + 1;
+  const before = previous[next];
+  if (next === 0 || !before) return null;
+  const purged = formatLine(union(parse(log.purged), before));
+  return { ...log, paths: log.paths.slice(next), purged };
 }

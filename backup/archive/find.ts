@@ -1,9 +1,10 @@
 /** Searches the archived binary logs for transactions by table, text and time. */
 import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
 import type { Segment } from "../repository/catalog.ts";
+import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { gtidOf, holds } from "./log_file.ts";
-import { openPieces, piecesOf } from "./pieces.ts";
+import { gtidOf, holds, type LogFile } from "./log_file.ts";
+import { openPieces, piecesOf, type StoredPiece } from "./pieces.ts";
 import {
   type Statement,
   statementsOf,
@@ -28,40 +29,61 @@ export interface Match {
   readonly statement: string;
 }
 
-/** The last `limit` matches, oldest first. The search runs backwards, because mistakes are usually recent. */
+export interface Found {
+  /** The last `limit` matches, oldest first. */
+  readonly matches: readonly Match[];
+  /** Why parts of the archive were not searched. */
+  readonly damage: readonly string[];
+}
+
+/** The search runs backwards, because mistakes are usually recent. */
 export async function findTransactions(
   repository: Repository,
   segments: readonly Segment[],
   search: Search,
-): Promise<readonly Match[]> {
+): Promise<Found> {
   const inTime = ({ firstAt, lastAt }: Pick<Segment, "firstAt" | "lastAt">) =>
     lastAt >= search.since && firstAt <= search.until;
   let matches: Match[] = [];
+  const damage: string[] = [];
   let seen: GtidSet = emptySet;
   // An intact duplicate makes a damaged segment unnecessary.
   const intact = segments.reduce((all, one) => one.damaged ? all : union(all, one.gtids), emptySet);
   for (const segment of segments.filter(inTime).toReversed()) {
     if (segment.damaged && contains(intact, segment.gtids)) continue;
-    const pieces = await Array.fromAsync(
-      piecesOf(repository, [segment], subtract(segment.gtids, seen)),
-    );
-    seen = union(seen, segment.gtids);
-    for await (const { piece, file } of openPieces(repository, pieces.filter(inTime).reverse())) {
-      const found: Match[] = [];
-      for (const transaction of file.transactions()) {
-        const { at } = transaction;
-        if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
-        const statements = matching(statementsOf(file, transaction), search);
-        if (statements === null) continue;
-        const statement = summarize(statements);
-        found.push({ gtid: gtidOf(transaction), at, history: segment.history, statement });
-        if (found.length > search.limit) found.shift();
+    try {
+      const unseen = subtract(segment.gtids, seen);
+      const pieces = await Array.fromAsync(piecesOf(repository, [segment], unseen));
+      for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
+        matches = [...matchesIn(opened, segment.history, search), ...matches];
+        if (matches.length >= search.limit) {
+          return { matches: matches.slice(-search.limit), damage };
+        }
+        seen = union(seen, opened.piece.gtids);
       }
-      matches = [...found, ...matches];
-      if (matches.length >= search.limit) return matches.slice(-search.limit);
+    } catch (error) {
+      if (!(error instanceof DamagedObject)) throw error;
+      damage.push(error.message);
     }
   }
-  return matches;
+  return { matches, damage };
+}
+
+function matchesIn(
+  { piece, file }: { readonly piece: StoredPiece; readonly file: LogFile },
+  history: number,
+  search: Search,
+): readonly Match[] {
+  const found: Match[] = [];
+  for (const transaction of file.transactions()) {
+    const { at } = transaction;
+    if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
+    const statements = matching(statementsOf(file, transaction), search);
+    if (statements === null) continue;
+    found.push({ gtid: gtidOf(transaction), at, history, statement: summarize(statements) });
+    if (found.length > search.limit) found.shift();
+  }
+  return found;
 }
 
 /** The statements to show; null if the transaction does not match. */

@@ -43,6 +43,8 @@ export interface BackupOptions {
   readonly serverVersion: () => Promise<string>;
   readonly limits: CopyLimits;
   readonly retention: Retention;
+  /** Space that must remain free at the destination, because MySQL may use the same disk. */
+  readonly reserveBytes?: number;
   readonly now: () => Date;
 }
 

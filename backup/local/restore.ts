@@ -6,88 +6,38 @@
  * The step IDs ("R1") are stored in the job journal and shown in JSON.
  */
 import * as v from "valibot";
-import { describeTable } from "../../mysql/facts/engines.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import { plural } from "../../lib/plural.ts";
+import { describeTable } from "../../mysql/facts/engines.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import { backupsIn } from "./directory.ts";
-import { decodeRestoreRequest } from "./request.ts";
 import { contentsOf } from "../files/checksums.ts";
-import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
-import { copyMethodNames } from "../copy_method.ts";
 import { copyFiles } from "../files/copy_files.ts";
-import { fixedProblems } from "../fixed_settings.ts";
 import { syncDirectory } from "../files/directory.ts";
-import { findHostFiles, keeping } from "../files/host_files.ts";
-import { listed, uncopiedTables } from "../inventory_checks.ts";
-import { jobDirectories } from "../files/job_directories.ts";
-import {
-  dataName,
-  decodeManifest,
-  differences,
-  isSealed,
-  type Manifest,
-  manifestName,
-  whyNotRestorable,
-} from "./manifest.ts";
-import { locationSchema } from "../rebuild/checkpoint.ts";
+import { separateLocations } from "../files/locations.ts";
 import { dataOf, putInPlace, removeWork, stageCopy, targetOf, workOf } from "../files/moves.ts";
-import { persistedSettings, whyWritable } from "../rebuild/persisted.ts";
-import {
-  belongs,
-  type DataLocation,
-  locationsOf,
-  pathProblem,
-  separateLocations,
-} from "../files/locations.ts";
-import type { Directories, Host, Task, Ticker } from "../ports.ts";
-import { realLocations } from "../rebuild/locations.ts";
-import { plural } from "../../lib/plural.ts";
+import { listed, uncopiedTables } from "../inventory_checks.ts";
+import type { Directories, Host } from "../ports.ts";
+import { persistedSettings } from "../rebuild/persisted.ts";
 import { gtidsOfCopy, untilAnswers } from "../verify.ts";
+import { adoptBinaryLog } from "../xtrabackup/binary_log.ts";
+import { dataName, differences, type Manifest } from "./manifest.ts";
+import { decodeRestoreRequest } from "./request.ts";
+import {
+  checkpointSchema,
+  type RestoreCheckpoint,
+  type RestoreOptions,
+  type RestoreTask,
+} from "./restore_checkpoint.ts";
+import { checkRestore, entriesOf, locationProblems, shownMax } from "./restore_checks.ts";
 
-export interface RestoreOptions {
-  readonly host: Host;
-  readonly folders: Directories;
-  readonly ticker: Ticker;
-  /** The version of this host's mysqld. */
-  readonly serverVersion: () => Promise<string>;
-  /** Unix time in milliseconds, for mysqld-auto.cnf. */
-  readonly date: () => number;
-}
-
-export type RestoreTask = Task & { readonly wish: unknown };
-
-const checkpointSchema = v.object({
-  /**
-   * Nothing has changed in "stopping". In "copying" the files are in the work directory; after that
-   * they are being installed or in place. "undoing" removes them. In "done" the agent manages the
-   * server again.
-   */
-  phase: v.picklist(["stopping", "copying", "placing", "starting", "undoing", "done"]),
-  backup: v.string(),
-  gtids: v.string(),
-  method: v.optional(v.picklist(copyMethodNames), "clone"),
-  places: v.pipe(v.array(locationSchema), v.readonly()),
-  owner: v.object({ uid: v.number(), gid: v.number() }),
-  work: v.string(),
-});
-
-type RestoreCheckpoint = v.InferOutput<typeof checkpointSchema>;
-
-/** Files left by a start without data. They are worthless and would collide with the backup's. */
-const leftover = /^auto\.cnf$|\.index$/;
-/** Logs and keys. Backups do not contain them, so they stay. */
-const harmless = /\.(err|log|pem|pid|sock|lock)$/;
-
-const shownMax = 5;
 /** The last line of a successful restore. */
 const completed = "completed OK!";
-const spaceFactor = 1.05;
 
 /** Starts or resumes a restore. Returns the job's final message. */
 export async function restore(options: RestoreOptions, task: RestoreTask): Promise<string> {
   if (task.resumed) return await resume(options, task);
-  const { checkpoint, manifest } = await check(options, task);
+  const { checkpoint, manifest } = await checkRestore(options, task);
   await stopAndRecheck(options, task, { checkpoint, manifest });
   return await withRollback(options, { task, checkpoint }, async () => {
     await enter(task, checkpoint, "R3");
@@ -135,104 +85,6 @@ async function markDone(task: RestoreTask, checkpoint: RestoreCheckpoint): Promi
   await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
   task.say("This node has joined a cluster, so the restore had finished: nothing was changed");
   return completed;
-}
-
-/** Finds the backup and runs the preflight checks. Changes nothing. */
-async function check(options: RestoreOptions, task: RestoreTask): Promise<{
-  readonly checkpoint: RestoreCheckpoint;
-  readonly manifest: Manifest;
-}> {
-  const { host, folders } = options;
-  await task.remember({ step: "R1", memo: null });
-  const { backup, manifest, sealed } = await findBackup(
-    folders,
-    decodeRestoreRequest(task.wish).from,
-  );
-  task.say(`Backup: ${backup}, taken from ${manifest.source} at ${manifest.endedAt}`);
-  if (!sealed) {
-    task.say("The manifest is from an older xenon version and has no checksum of its own");
-  }
-  const variables = await host.variables();
-  const named = directoriesOf(variables);
-  const real = named === null ? [] : await realLocations(folders, locationsOf(named));
-  const places = keeping(real, (await findHostFiles(folders, real, variables)).expected);
-  const problems = [
-    whyNotRestorable(manifest, await options.serverVersion()),
-    ...fixedProblems({ of: "the backup", settings: manifest.settings ?? null }, variables),
-    whyWritable(manifest.serverVersion, variables),
-    ...await nodeProblems(host),
-    named === null ? "the data directory is unknown: set datadir in the option file" : null,
-    ...await locationProblems(folders, places, manifest),
-  ].filter((problem) => problem !== null);
-  if (problems.length > 0) {
-    throw new Error(`Cannot restore; nothing was changed: ${problems.join("; ")}`);
-  }
-  const data = places[0]?.folder ?? "";
-  const owner = await folders.owner(data) ?? await folders.ownerNamed(variables.get("user"));
-  const { work } = await jobDirectories(folders, places, task.number);
-  const { gtids, method } = manifest;
-  task.say(`Preflight checks passed; restoring into ${data}`);
-  return { checkpoint: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
-}
-
-/** `from` is a backup, or a directory of backups, in which case the newest is used. */
-async function findBackup(folders: Directories, from: string) {
-  const newest = backupsIn(await folders.list(from) ?? []).at(-1);
-  const candidates = [from, ...newest === undefined ? [] : [`${from}/${newest}`]];
-  for (const backup of candidates) {
-    const text = await folders.read(`${backup}/${manifestName}`);
-    if (text === null) continue;
-    return { backup, manifest: decodeManifest(text), sealed: isSealed(text) };
-  }
-  throw new Error(
-    `"${from}" contains no xenon backup: name a directory written by "xenon mysql backup"`,
-  );
-}
-
-/** A cluster member must get its data from the cluster, which has newer transactions. */
-async function nodeProblems(host: Host): Promise<readonly string[]> {
-  const problems: string[] = [];
-  const { member, leader } = await host.survey(null);
-  if (member) {
-    problems.push(
-      leader === null
-        ? "this node is in a cluster: only a host outside any cluster can be restored"
-        : "this node is in a cluster that has a primary: use xenon mysql rebuildme",
-    );
-  }
-  // A server that is still trying to start does not respond, and is stopped later.
-  if (host.local().alive) {
-    problems.push("MySQL is running on this host: only an empty host can be restored");
-  }
-  return problems;
-}
-
-/** Every server directory must be empty, at a permitted path, and have enough free space. */
-async function locationProblems(
-  folders: Directories,
-  places: readonly DataLocation[],
-  { bytes }: Manifest,
-): Promise<readonly string[]> {
-  const problems: string[] = [];
-  for (const place of places) {
-    const wrong = pathProblem(place.folder, place.role);
-    if (wrong !== null) problems.push(wrong);
-    const names = (await entriesOf(folders, place)).filter((name) => !leftover.test(name));
-    if (names.length === 0) continue;
-    const shown = names.slice(0, shownMax).join(", ");
-    problems.push(
-      `"${place.folder}" is not empty (${shown}), and a restore never replaces data: move the ` +
-        "files away, or use xenon mysql rebuildme",
-    );
-  }
-  const data = places[0]?.folder;
-  const free = data === undefined ? Infinity : await folders.freeBytes(data);
-  if (free < bytes * spaceFactor) {
-    problems.push(
-      `"${data}" has ${free} bytes free, but the backup has ${bytes}: free up disk space`,
-    );
-  }
-  return problems;
 }
 
 /** Pauses automatic restarts, stops the server, and checks that its directories are still empty. */
@@ -389,11 +241,6 @@ async function discardFiles(
     for (const name of entries) await folders.move(name, place.folder, discarded);
     await folders.sync(place.folder);
   }
-}
-
-async function entriesOf(folders: Directories, place: DataLocation): Promise<readonly string[]> {
-  const names = await folders.list(place.folder) ?? [];
-  return names.filter((name) => belongs(place, name) && !harmless.test(name));
 }
 
 async function enter(

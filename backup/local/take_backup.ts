@@ -5,6 +5,7 @@
  *
  * The step IDs ("S1") are stored in the job journal and shown in JSON.
  */
+import { makeOpenDirectory } from "../../lib/directories.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import {
   backupDirectoryProblem,
@@ -137,7 +138,7 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
     { request, copy, startedAt, serverVersion, settings, wanted: executed },
     startedAt,
   );
-  const full = dataBytes === null ? null : await spaceProblem(folders, request.to, dataBytes);
+  const full = dataBytes === null ? null : await spaceProblem(options, request.to, dataBytes);
   const method = await chooseMethod(options, { request, copy: draft.copy, task, inventory });
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
   const reasons = [...problems, ...found, ...method.problems];
@@ -168,12 +169,12 @@ async function checkDestination(
 }
 
 async function spaceProblem(
-  folders: BackupOptions["folders"],
+  { folders, reserveBytes = 0 }: BackupOptions,
   to: string,
   dataBytes: number,
 ): Promise<string | null> {
   const free = await folders.freeBytes(to);
-  return free >= dataBytes * spaceFactor
+  return free >= dataBytes * spaceFactor + reserveBytes
     ? null
     : `"${to}" has ${free} bytes free, but the donor has ${dataBytes} bytes of data: free up ` +
       "disk space, or use another directory";
@@ -213,7 +214,7 @@ function cannot(reasons: readonly string[]): Error {
 async function reserve({ folders }: BackupOptions, chosen: Backup): Promise<Backup> {
   const { to } = chosen.request;
   // The server's user and the ssh user must be able to enter it.
-  await Deno.mkdir(to, { recursive: true, mode: 0o755 });
+  makeOpenDirectory(to);
   for (let second = 0; second < namesMax; second++) {
     const backup = named(chosen, new Date(chosen.startedAt.getTime() + 1_000 * second));
     if (!await folders.makeNew(backup.part, chosen.copy.owner)) continue;

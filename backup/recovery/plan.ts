@@ -129,6 +129,13 @@ function historyFor(catalog: Catalog, { target, history: number }: PlanRequest):
       `Cannot restore: there is no history ${number}; the newest is ${newest.number}`,
     );
   }
+  const lost = lostHistory(catalog, newest);
+  if (lost !== undefined) {
+    throw new Error(
+      `Cannot restore: ${lost} is missing or damaged. ` +
+        `--history ${newest.number} restores the data from before that history began`,
+    );
+  }
   if (target.kind === "before") {
     const segment = catalog.segments.findLast(({ gtids }) => contains(gtids, parse(target.gtid)));
     return histories.find((history) => history.number === segment?.history) ?? newest;
@@ -147,6 +154,14 @@ function historyFor(catalog: Catalog, { target, history: number }: PlanRequest):
     history = parent;
   }
   return history;
+}
+
+/** The record of a history that is newer than the newest readable one. */
+function lostHistory({ backups, segments, unreadable }: Catalog, newest: History) {
+  const later = [...backups, ...segments].find(({ history }) => history > newest.number);
+  return later === undefined
+    ? unreadable.find((key) => key.includes("/histories/") && key > keys.history(newest.number))
+    : keys.history(later.history);
 }
 
 /** The GTID set at the target, or the reason why it is unknown. */

@@ -1,9 +1,10 @@
 /** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
+import { makeOpenDirectory } from "../../lib/directories.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { contains, formatLine, parse, subtract } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/plural.ts";
 import { versionOf } from "../../mysql/server/server.ts";
-import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
@@ -62,7 +63,7 @@ const limits = { deadlineMs: 600_000 };
 /** Returns the option file for clients of the temporary server, or null for a data directory. */
 export async function runRestore(options: RestoreOptions): Promise<string | null> {
   const { repository, request, reporter } = options;
-  await Deno.mkdir(options.directory, { recursive: true, mode: 0o755 });
+  makeOpenDirectory(options.directory);
   const directory = await Deno.realPath(options.directory);
   using _lock = await lockDirectory(directory);
   const run = {
@@ -162,7 +163,10 @@ async function checkHost(
   const problems = [
     whyNotRestorable(backup, (await versionOf(host.mysqld)).text),
     ...result === "datadir"
-      ? fixedProblems({ of: "the backup", settings: backup.settings }, host.variables)
+      ? [
+        ...fixedProblems({ of: "the backup", settings: backup.settings }, host.variables),
+        await earlierLogsProblem(run),
+      ]
       : [],
     // The binary logs may be much larger than the data that they leave behind, so only the backup must fit.
     state === null && free < needed - logBytes
@@ -170,6 +174,16 @@ async function checkHost(
       : null,
   ].filter((problem) => problem !== null);
   if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
+}
+
+/** At its first start, mysqld would add the GTIDs of these logs to its set, without having their data. */
+async function earlierLogsProblem({ host, directory }: Run): Promise<string | null> {
+  const named = directoriesOf(host.variables);
+  if (!named?.binaryLog || await realDirectories.realPath(named.data) !== directory) return null;
+  const { index } = named.binaryLog;
+  return (await realDirectories.read(index))?.trim()
+    ? `${index} lists binary logs of earlier data: move it and those logs away`
+    : null;
 }
 
 async function download(run: Run, plan: Plan): Promise<RestoreState> {
@@ -203,7 +217,12 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
 async function replayInto(run: Run, plan: Plan): Promise<TemporaryServer> {
   const { host, work, owner, memoryBytes, signal, reporter, repository } = run;
   const isolation = await host.isolate({ workDirectory: work, owner, sharesKeys: false });
-  const options = [...isolation.options, ...fixedOptions(plan.backup.settings, host.variables)];
+  const options = [
+    ...isolation.options,
+    ...fixedOptions(plan.backup.settings, host.variables),
+    // This changes what REVOKE does, so it must be as it was on the primary.
+    `--loose-partial-revokes=${host.variables.get("partial_revokes") ?? "OFF"}`,
+  ];
   const { mysqld } = host;
   const server = await TemporaryServer.start({
     mysqld,

@@ -177,7 +177,13 @@ function commandLine(
     ...ordered ? [] : [`--${replica}-parallel-type=LOGICAL_CLOCK`],
     `--${replica}-preserve-commit-order=OFF`,
     `--${replica}-pending-jobs-size-max=1G`,
+    // The primary has accepted every statement, perhaps because its settings were lenient.
     "--max-allowed-packet=1G",
+    "--innodb-strict-mode=OFF",
+    "--loose-restrict-fk-on-non-standard-key=OFF",
+    ...has(version, "mysql_native_password enabled by default")
+      ? []
+      : ["--loose-mysql-native-password=ON"],
     // After a crash the replay continues from gtid_executed, which InnoDB keeps consistent with the data.
     "--innodb-flush-log-at-trx-commit=0",
     `--innodb-buffer-pool-size=${memoryBytes}`,

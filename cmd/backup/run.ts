@@ -34,8 +34,8 @@ export async function runBackup(command: BackupCommand, around: CommandContext):
     const segments = catalog.segments.toSorted((a, b) =>
       a.history - b.history || (a.name < b.name ? -1 : 1)
     );
-    const matches = await findTransactions(repository, segments, searchOf(command, world.date()));
-    return printFacts(findFacts(matches, command.limit), look);
+    const found = await findTransactions(repository, segments, searchOf(command, world.date()));
+    return printFacts(findFacts(found, command.limit), look);
   }
   const { location } = repository;
   const status = config === null ? null : await statusOfAgent(command.common, around);

@@ -2,7 +2,7 @@
 import { contentsOf } from "../../agent/backup/overview.ts";
 import type { RepositoryStatus } from "../../agent/backup/wire_backup.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
-import type { Match } from "../../backup/archive/find.ts";
+import type { Found } from "../../backup/archive/find.ts";
 import { formatTime } from "../../backup/recovery/target.ts";
 import { type Catalog, type Damage, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
 import { formatLine } from "../../mysql/gtid.ts";
@@ -92,7 +92,7 @@ function statusLines(
   ].filter((line) => line !== false);
 }
 
-export function findFacts(matches: readonly Match[], limit: number): Facts {
+export function findFacts({ matches, damage }: Found, limit: number): Facts {
   const found = matches.map(({ at, gtid, history, statement }) => ({
     time: formatTime(at),
     gtid,
@@ -113,7 +113,11 @@ export function findFacts(matches: readonly Match[], limit: number): Facts {
       : found.map(({ time, gtid, statement }) => `${time.padEnd(27)}  ${gtid}  ${statement}\n`)
         .join("") +
         `To restore the state before the last one: xenon restore --before ${last.gtid}\n`,
-    notes: found.length < limit ? [] : ["there may be earlier matches: use --until or --limit"],
+    notes: [
+      ...damage.map((message) => `part of the archive was not searched: ${message}`),
+      ...found.length < limit ? [] : ["there may be earlier matches: use --until or --limit"],
+    ],
+    complete: damage.length === 0,
     value: { transactions: found },
   };
 }

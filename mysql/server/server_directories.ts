@@ -1,4 +1,5 @@
 /** Creates the directories and the error log that mysqld needs before it starts. */
+import { makeOpenDirectory } from "../../lib/directories.ts";
 import type { ServerPaths } from "./server_paths.ts";
 
 /**
@@ -23,7 +24,7 @@ interface Owner {
 function makeDirectory(path: string, owner: Owner | null): void {
   if (ownerOf(path) !== null) return;
   try {
-    Deno.mkdirSync(path, { recursive: true, mode: 0o755 });
+    makeOpenDirectory(path);
   } catch (error) {
     throw new Error(`Cannot create the directory "${path}", which mysqld needs`, { cause: error });
   }

@@ -4,7 +4,7 @@ import { plainInventory } from "../../backup/inventory.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
 import type { Host, Inspection, LocalNode, Survey } from "../../backup/ports.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
-import type { RestoreOptions, RestoreTask } from "../../backup/local/restore.ts";
+import type { RestoreOptions, RestoreTask } from "../../backup/local/restore_checkpoint.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 const name = "2026-01-02T03-04-05Z";

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { WorkerTasks } from "../../agent/backup/worker_tasks.ts";
 import { overviewOf } from "../../agent/backup/overview.ts";
 import { backupWarnings } from "../../agent/backup/warnings.ts";
+import type { RepositoryStatus } from "../../agent/backup/wire_backup.ts";
 import { Archiver } from "../../backup/archive/archiver.ts";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { replay } from "../../backup/recovery/replay.ts";
@@ -146,6 +147,11 @@ Deno.test("a restore proves its result", async (t) => {
   );
 
   await t.step(
+    "a data directory is refused while earlier binary logs exist elsewhere",
+    () => refuseEarlierLogs(lab, repository),
+  );
+
+  await t.step(
     "8. an interrupted replay continues where it stopped",
     () => resumeReplay(lab, repository, server),
   );
@@ -166,12 +172,14 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
       plan(repository, latest),
       (error: Error) => error.message.includes(`${first} is missing`),
     );
+    const found = await findTransactions(repository, catalog.segments, { ...anyTime, limit: 99 });
+    assert.deepEqual([found.matches.length, found.damage.length], [6, 1]);
     await server.archive(repository, { damage });
     await using restored = await lab.restore(repository, latest);
     await assertSameData([server.sandbox, restored]);
   });
 
-  await t.step("10. a drill reports a backup that cannot be restored", async () => {
+  await t.step("10. backups that fail or cannot be restored are reported", async () => {
     const [backup] = (await readCatalog(repository)).backups;
     const key = repository.partKey(keys.backupData(backup!), 0);
     const content = (await repository.store.get(key))!;
@@ -193,16 +201,7 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
       variables: Object.fromEntries(variables),
     });
     assert.equal(drill.message, `The repository object ${key} is damaged: its checksum is wrong`);
-    const log = await server.localLog();
-    const round = {
-      cluster: labCluster,
-      forcedTerm: 0,
-      committed: log.executed,
-      log,
-      damage: noDamage,
-      refresh: true,
-    };
-    const overview = overviewOf(repository.id, await server.archive(repository), round);
+    const overview = overviewOf(repository.id, await server.archive(repository), noDamage);
     const idle = {
       error: null,
       lastBackupError: null,
@@ -210,13 +209,15 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
       backupDueAt: null,
       running: null,
     };
-    const status = {
-      repository: { location: "", lagSeconds: 0, overview, ...idle },
-      committed: "",
-      accessError: null,
-    };
-    const warnings = backupWarnings(status, { now: Date.now(), archiveIntervalMs: 5_000 });
-    assert.deepEqual(warnings.map(({ name }) => name), ["restore_drill_failed"]);
+    const warnings = (changed: Partial<RepositoryStatus>) =>
+      backupWarnings({
+        repository: { location: "", lagSeconds: 0, overview, ...idle, ...changed },
+        committed: "",
+        accessError: null,
+      }, { now: Date.now(), archiveIntervalMs: 5_000 }).map(({ name }) => name);
+    assert.deepEqual(warnings({}), ["restore_drill_failed"]);
+    assert.ok(warnings({ lastBackupError: "b: no space" }).includes("backup_overdue"));
+    assert.ok(warnings({ backupDueAt: Date.now() - 7 * 3_600_000 }).includes("backup_overdue"));
   });
 });
 
@@ -260,7 +261,7 @@ async function archiveAfterRestore(
 ): Promise<void> {
   await a.sql("DELETE FROM shop.orders");
   const { catalog } = await write(a, repository, 2);
-  const [mistake] = await findTransactions(repository, catalog.segments, {
+  const { matches: [mistake] } = await findTransactions(repository, catalog.segments, {
     ...anyTime,
     text: "DELETE",
   });
@@ -271,6 +272,8 @@ async function archiveAfterRestore(
   assert.deepEqual([history.number, history.parent, history.reason], [2, 1, "restore"]);
   await using restored = await lab.restore(repository, latest);
   await assertSameData([c.sandbox, restored]);
+  await repository.store.remove(keys.history(2));
+  await assert.rejects(plan(repository, latest), /000002\.json is missing or damaged. --history 1/);
 }
 
 async function replayNothing(
@@ -304,6 +307,18 @@ async function replayNothing(
   );
   await assert.rejects(replay({ ...common, plan: planned, reserve: Infinity }), /nearly full/);
   await stopServerIn(directory);
+}
+
+async function refuseEarlierLogs(lab: RecoveryLab, repository: Repository): Promise<void> {
+  const [directory, logs] = [lab.restoreDirectory(), `${lab.directory}/mysql-bin`];
+  await Deno.writeTextFile(`${logs}.index`, `${logs}.000001\n`);
+  const host = await labRestoreHost(lab.mysqld);
+  const variables = new Map(host.variables).set("datadir", directory).set("log_bin", logs).set("log_bin_index", `${logs}.index`);
+  const request = requestFor(latest);
+  await assert.rejects(
+    lab.run({ repository, request, result: "datadir", directory, host: { ...host, variables } }),
+    /mysql-bin\.index lists binary logs of earlier data/,
+  );
 }
 
 async function resumeReplay(
@@ -356,4 +371,16 @@ Deno.test("an unreadable binary log is an error of its own, and not a gap", asyn
   const result = await new Archiver(repository).round({ ...round, committed: log.executed, log });
   assert.match(result?.logError ?? "", /is encrypted .* binlog_encryption = OFF/);
   assert.ok(isEmpty(result!.unavailable));
+});
+
+Deno.test("a binary log that was deleted by hand leaves a gap, and later ones are archived", async () => {
+  await using lab = new RecoveryLab(await findMysqld());
+  const { server, repository } = await begin(lab);
+  const before = parse(await server.executed());
+  await server.sql(...inserts(2), "FLUSH BINARY LOGS");
+  const deleted = subtract(parse(await server.executed()), before);
+  await Deno.remove((await server.localLog()).paths.at(-2)!);
+  const { unavailable, covered, logError } = await write(server, repository, 3);
+  assert.deepEqual([formatLine(unavailable), logError], [formatLine(deleted), null]);
+  assert.equal(formatLine(subtract(parse(await server.executed()), covered)), formatLine(deleted));
 });

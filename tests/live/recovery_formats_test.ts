@@ -88,6 +88,9 @@ async function writeEveryKind(server: ArchivedServer): Promise<void> {
     "CREATE USER app IDENTIFIED BY 'Secret-1'",
     "ALTER TABLE shop.orders ADD n INT",
   );
+  // The restore must accept what a primary with lenient settings has accepted.
+  const columns = Array.from({ length: 40 }, (_, index) => `c${index} CHAR(250) CHARSET latin1`);
+  await server.sql("SET innodb_strict_mode = OFF", `CREATE TABLE shop.wide (${columns.join()})`);
   if (has(version, "tags in GTIDs")) await server.sql(...tagged);
   if (has(version, "variables with replica and source")) await server.sql(...compressed);
   await server.sql("XA START 'x'", ...inserts(1), "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'");
@@ -129,7 +132,7 @@ async function restoreEveryKind(mysqld: string): Promise<void> {
       since: 0,
       until: Infinity,
       limit: 99,
-    });
+    }).then(({ matches }) => matches);
   for (const { at, gtid } of await find(null, null)) {
     assert.ok(at > startedAt - 1_000 && at <= Date.now(), gtid);
   }
