@@ -163,7 +163,7 @@ export function describeEffect(effect: Effect): string {
       return `reply ${effect.request} ${describeMessage(effect.message)}`;
     case "follow": {
       const { following } = effect;
-      if (following === null) return "follow nobody";
+      if (following === null) return "stop following";
       const mode = following.acknowledge ? "acknowledging" : "silently";
       const { source, term, replica } = following;
       return `follow ${source.id} term=${term} ${mode}${sinceOf(replica)}`;

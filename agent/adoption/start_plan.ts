@@ -74,7 +74,7 @@ export function cannotCatchUp(node: TopologyServer, primary: TopologyServer): st
   const command = `run "xenon mysql rebuildme --from=${primary.id}" on ${node.id}`;
   // A read-only server cannot create the account that a rebuild logs in with.
   const rebuild = primary.server.readOnly
-    ? `form the cluster without it, ${command}, and add it then`
+    ? `bootstrap the cluster without it, ${command}, and then add it`
     : `${command} first`;
   const purged = subtract(position(primary.server.gtidPurged), kept);
   if (purged !== "") {

@@ -34,7 +34,7 @@ class Primary {
     return followerWith({ commitDelayMicros: this.micros });
   }
 
-  /** Returns the delay after so many polls. */
+  /** Returns the delay after this number of polls. */
   async poll(change: Partial<Primary>, polls = 1): Promise<number> {
     Object.assign(this, change);
     for (let poll = 0; poll < polls; poll++) {

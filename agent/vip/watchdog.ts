@@ -53,7 +53,7 @@ export class VipWatchdog {
     const rest = [resetCommand(place), removeCommand(placed(vip))].map((words) => words.join(" "));
     const script = [wait, refuse, ...rest].join("; ");
     const seconds = String((vip.leaseMs - beforeMs) / 1_000);
-    const args = ["-c", script, "xenon-last-will", seconds, refusal];
+    const args = ["-c", script, "xenon-vip-watchdog", seconds, refusal];
     const streams = { stdin: "piped", stdout: "null", stderr: "null" } as const;
     try {
       const shell = new Deno.Command("bash", { args, ...streams }).spawn();

@@ -31,7 +31,7 @@ export function addAudit(tree: Tree, found: Found<AuditCommand>): void {
     .option("--since <time>", 'A time, or a duration such as "2h"', parseTime)
     .option(
       "--limit <count>",
-      "Show the newest so many entries",
+      "Maximum number of entries",
       integerBetween(1, auditEntriesMax),
       100,
     )

@@ -62,7 +62,7 @@ export function addBackup(tree: Tree, found: Found<BackupCommand>): void {
       .option("--text <text>", "Statements that contain this text")
       .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseBound)
       .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseBound)
-      .option("--limit <count>", "Show the last so many matches", integerBetween(1, 100_000), 20)
+      .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
       .addOption(outputOption())
       .addHelpText(
         "after",
