@@ -6,6 +6,7 @@ import { encodeManifest } from "../backup/local/manifest.ts";
 import { downloadBackup, uploadBackup } from "../backup/repository/backups.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
+import { v8Flags } from "./v8_flags.ts";
 
 type Direction = "upload" | "download";
 
@@ -36,7 +37,7 @@ export async function compareTransfer(gigabytes: number, runs: number) {
     await shell("rm -rf repository piped; mkdir repository");
     for (const direction of ["upload", "download"] as const) {
       await shell("rm -rf out; mkdir out");
-      const flags = ["--quiet", "-A", "--v8-flags=--max-old-space-size=96,--max-semi-space-size=1"];
+      const flags = ["--quiet", "-A", v8Flags];
       const child = await run([
         Deno.execPath(),
         "run",

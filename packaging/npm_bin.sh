@@ -52,4 +52,5 @@ fi
 export XENON_SELF="$self" DENO_DIR="$cache/code-$(id -u)" DENO_NO_UPDATE_CHECK=1 DENO_NO_PROMPT=1
 unset RUST_BACKTRACE
 exec "$runtime" run --quiet --config "$place/deno.json" --node-modules-dir=manual --no-lock --cached-only \
-  --v8-flags=--max-old-space-size=96,--max-semi-space-size=1 -A "$place/main.ts" "$@"
+  --v8-flags=--max-old-space-size=96,--max-semi-space-size=1,--optimize-for-size \
+  -A "$place/main.ts" "$@"

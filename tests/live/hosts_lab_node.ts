@@ -1,4 +1,5 @@
 /** One host of a cluster with a virtual IP: its server, its agent, and fault injection. */
+import { v8Flags } from "../../bench/v8_flags.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
 import { poll } from "../../lab/lab.ts";
 import { nodeConfigText } from "../../lab/node_config.ts";
@@ -31,10 +32,6 @@ export interface HostNodeOptions {
 const root = new URL("../../", import.meta.url).pathname;
 const deno = [Deno.execPath(), "run", "--quiet", "-A"];
 const mainModule = `${root}main.ts`;
-/** The same memory limits as in production. */
-const agentFlags = `--v8-flags=${
-  Deno.readTextFileSync(`${root}packaging/launch.sh`).match(/(?<=^\w+_flags=).*/gm)?.join(",")
-}`;
 /**
  * A host's processes see its own boot ID, which distinguishes a reboot from a process crash. They
  * see no other host's disk, because that would prevent a remount.
@@ -120,7 +117,7 @@ export class HostNode extends Member {
 
   async startAgent(): Promise<void> {
     const built = isBuilt && this.agentModule === mainModule;
-    const agent = built ? program : [...deno, agentFlags, this.agentModule];
+    const agent = built ? program : [...deno, v8Flags, this.agentModule];
     const words = [...agent, "agent", "--config", `${this.#base}.toml`];
     const own = [this.#bootFile(), this.disk?.folder ?? ""];
     const boot = ["unshare", "--mount", "sh", "-c", bootScript, "sh", ...own];
