@@ -242,11 +242,11 @@ export interface Server {
   /** The last lines of the error log, formatted for use in a message. */
   whyItDied(): string;
   /** The data directory if it is known to be empty, otherwise null. */
-  emptyDataFolder(): Promise<string | null>;
+  emptyDataDirectory(): Promise<string | null>;
   /** The data directory if its disk is too full to start a server, otherwise null. */
-  fullDataFolder(): Promise<string | null>;
+  fullDataDirectory(): Promise<string | null>;
   /** A server directory whose disk is nearly full, otherwise null. */
-  scarceDataFolder(): Promise<string | null>;
+  scarceDataDirectory(): Promise<string | null>;
 }
 
 /** Server administration that is independent of the Raft role. */

@@ -67,7 +67,7 @@ export interface CopyControl {
   /** May be called at any rate. */
   readonly progress: (progress: CopyProgress) => void;
   /** Prints a message for the operator. It must contain no secrets. */
-  readonly say: (sentence: string) => void;
+  readonly report: (sentence: string) => void;
   /** Aborted on cancel and on agent shutdown. The call then stops its processes and rejects. */
   readonly signal: AbortSignal;
 }

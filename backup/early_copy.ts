@@ -27,7 +27,7 @@ export class EarlyCopy {
     if (signal.aborted) cancel();
     this.#running = this.#copying({ request, donorReady }, {
       signal: this.#abort.signal,
-      say: (sentence) => this.#say(sentence),
+      report: (sentence) => this.#report(sentence),
       progress: (progress) => this.#control?.progress(progress),
     });
     // `follow` reports the failure. A rebuild that ends before its copy step ignores it.
@@ -38,7 +38,7 @@ export class EarlyCopy {
   /** Attaches to the running copy, or starts it now. */
   follow(request: CopyRequest, follower: CopyControl): Promise<Copied> {
     this.#control = follower;
-    if (this.#pendingMessage !== null) follower.say(this.#pendingMessage);
+    if (this.#pendingMessage !== null) follower.report(this.#pendingMessage);
     const { signal } = follower;
     return this.#running ?? this.begin(request, { donorReady: Promise.resolve(), signal });
   }
@@ -49,9 +49,9 @@ export class EarlyCopy {
     await this.#running?.catch(() => {});
   }
 
-  #say(sentence: string): void {
+  #report(sentence: string): void {
     if (this.#control === null) this.#pendingMessage = sentence;
-    else this.#control.say(sentence);
+    else this.#control.report(sentence);
   }
 }
 

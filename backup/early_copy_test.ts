@@ -13,16 +13,16 @@ const copied = { gtids: null, bytes: 7 };
 const never = new Promise<void>(() => {});
 
 function follower(lines: string[] = [], signal = new AbortController().signal): CopyControl {
-  return { say: (line) => void lines.push(line), progress: () => {}, signal };
+  return { report: (line) => void lines.push(line), progress: () => {}, signal };
 }
 
 Deno.test("an early copy waits for the donor, and follow() receives its last message", async () => {
   const ready = Promise.withResolvers<void>();
-  const copying: Copying = async ({ donorReady }, { say, signal }) => {
-    say("first");
-    say("waiting");
+  const copying: Copying = async ({ donorReady }, { report, signal }) => {
+    report("first");
+    report("waiting");
     await untilReady(donorReady, signal);
-    say("copying");
+    report("copying");
     return copied;
   };
   const early = new EarlyCopy(copying);

@@ -18,7 +18,7 @@ export interface Task {
   readonly signal: AbortSignal;
   /** The signal was aborted by agent shutdown: leave everything in place for the restart. */
   agentEnds(): boolean;
-  say(line: string): void;
+  report(line: string): void;
   progress(progress: CopyProgress): void;
   remember(step: {
     readonly step: string;
@@ -116,7 +116,7 @@ export interface Inspection {
 }
 
 export interface SavedTransactions {
-  readonly folder: string;
+  readonly directory: string;
   /** A description of the content. */
   readonly what: string;
   /** False when some of the transactions are only in the old data. */
@@ -131,7 +131,7 @@ export interface Owner {
 /** File system operations. Only trees inside a job's own directory can be removed. */
 export interface Directories {
   /** Entry names; null if the directory does not exist. */
-  list(folder: string): Promise<readonly string[] | null>;
+  list(directory: string): Promise<readonly string[] | null>;
   /** With all symbolic links resolved; null if the path does not exist. */
   realPath(path: string): Promise<string | null>;
   /** Moves one entry to another directory on the same file system. */
@@ -141,23 +141,23 @@ export interface Directories {
   /** Copies one entry recursively to another file system, and syncs it. */
   copy(name: string, from: string, to: string): Promise<void>;
   /** Syncs a directory's entries to disk. A missing directory is ignored. */
-  sync(folder: string): Promise<void>;
+  sync(directory: string): Promise<void>;
   /** Creates a directory unless it exists. */
-  make(folder: string, owner: Owner): Promise<void>;
+  make(directory: string, owner: Owner): Promise<void>;
   /** Like `make`, but exclusive: false if the directory exists. */
-  makeNew(folder: string, owner: Owner): Promise<boolean>;
+  makeNew(directory: string, owner: Owner): Promise<boolean>;
   owner(path: string): Promise<Owner | null>;
   /** The owner of a new data directory: the named user, or else the agent's user. */
   ownerNamed(user: string | undefined): Promise<Owner>;
   /** Changes ownership recursively. */
-  give(folder: string, owner: Owner): Promise<void>;
+  give(directory: string, owner: Owner): Promise<void>;
   write(path: string, text: string, owner: Owner): Promise<void>;
   read(path: string): Promise<string | null>;
   /** A missing file is ignored. */
   removeFile(path: string): Promise<void>;
   /** Refuses any path outside a job's own directory. */
   removeTree(path: string): Promise<void>;
-  freeBytes(folder: string): Promise<number>;
+  freeBytes(directory: string): Promise<number>;
   /** The device ID of a directory; null if the path is missing, a file or a symbolic link. */
   device(path: string): Promise<number | null>;
 }

@@ -14,7 +14,7 @@ export interface StartOnce {
   readonly mysqld: string;
   /** More options for its command line, such as the settings that the data was created with. */
   readonly options: readonly string[];
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** An existing directory for the server's temporary files. */
   readonly workDirectory: string;
   /** The server runs as this user if the agent is root. */
@@ -35,7 +35,7 @@ const shownCharactersMax = 1_000;
 
 /** Rejects with the end of the error log if the server does not start. */
 export async function startOnce(options: StartOnce): Promise<Started> {
-  const { dataFolder, workDirectory } = options;
+  const { dataDirectory, workDirectory } = options;
   const initFile = `${workDirectory}/questions.sql`;
   const version = await versionOf(options.mysqld);
   const queries = ["SELECT @@GLOBAL.gtid_executed", ...dictionaryQueries(version)];
@@ -53,10 +53,10 @@ export async function startOnce(options: StartOnce): Promise<Started> {
   options.signal?.throwIfAborted();
   if (!succeeded(result)) {
     const why = `${describeResult(result)}\n${lastLines(`${workDirectory}/error.log`)}`;
-    throw new Error(`Cannot start MySQL on the copy in "${dataFolder}": ${why}`);
+    throw new Error(`Cannot start MySQL on the copy in "${dataDirectory}": ${why}`);
   }
   // Drop the generated server_uuid, so that every server restored from this copy gets its own.
-  Deno.removeSync(`${dataFolder}/auto.cnf`);
+  Deno.removeSync(`${dataDirectory}/auto.cnf`);
   const [executed = "", ...rest] = queries.map((_, index) =>
     Deno.readTextFileSync(resultFile(index))
   );
@@ -69,12 +69,12 @@ function commandOf(
   initFile: string,
   version: Version,
 ): readonly string[] {
-  const { mysqld, dataFolder, workDirectory, uid, memoryBytes } = options;
+  const { mysqld, dataDirectory, workDirectory, uid, memoryBytes } = options;
   return [
     mysqld,
     "--no-defaults",
     ...(Deno.uid() === 0 ? [`--user=${uid}`] : []),
-    `--datadir=${dataFolder}`,
+    `--datadir=${dataDirectory}`,
     `--init-file=${initFile}`,
     `--socket=${workDirectory}/s`,
     `--pid-file=${workDirectory}/pid`,

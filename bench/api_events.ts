@@ -30,7 +30,7 @@ await using lab = new Lab({
   cacheDirectory: templateDirectory(world),
   program: options.program.split(" "),
   timing: "default",
-  say() {},
+  report() {},
 });
 await lab.open();
 const token = (await lab.xenon((await roles()).replica, ["token", "create", "bench"])).stdoutTail;

@@ -109,7 +109,7 @@ async function withXenon(
     program: undefined,
     keepLogsOfTrouble: false,
     watched: false,
-    say: print,
+    report: print,
   });
   const found: Found[] = [];
   for (const name of order) {

@@ -69,7 +69,7 @@ async function main(args: readonly string[]): Promise<void> {
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     timing: "default",
     editServer: withDefaultApplier,
-    say: print,
+    report: print,
   });
   await lab.open();
   await lab.warm();
@@ -141,7 +141,7 @@ async function measure(lab: Lab, ledger: Ledger, plan: Plan): Promise<Result> {
   const { former, leader, outageMs } = await failOver({
     lab,
     ledger,
-    say: () => {},
+    report: () => {},
     what: "kill -9 of mysqld",
     fault: (node) => node.signalServer("SIGKILL"),
   });

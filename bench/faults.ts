@@ -24,7 +24,7 @@ interface BenchOptions {
   readonly faults: readonly string[];
   readonly runs: number;
   readonly jsonPath: string | undefined;
-  readonly runner: Omit<RunnerOptions, "mysqld" | "say">;
+  readonly runner: Omit<RunnerOptions, "mysqld" | "report">;
 }
 
 if (import.meta.main) Deno.exit(await main(Deno.args));
@@ -33,7 +33,7 @@ async function main(words: readonly string[]): Promise<number> {
   const options = optionsOf(words);
   const mysqld = await findMysqld(undefined, createWorld("bench"));
   const results: RunResult[] = [];
-  await using runner = new LabRunner({ ...options.runner, mysqld, say: print });
+  await using runner = new LabRunner({ ...options.runner, mysqld, report: print });
   const stop = () => {
     runner.close().finally(() => Deno.exit(130));
   };

@@ -37,7 +37,7 @@ export class GroupLab implements AsyncDisposable {
     user: "writer",
     password: crypto.getRandomValues(new Uint8Array(16)).toHex(),
   };
-  readonly #folder = Deno.makeTempDirSync({ prefix: "xenon-group-" });
+  readonly #directory = Deno.makeTempDirSync({ prefix: "xenon-group-" });
   readonly #members: Sandbox[] = [];
 
   static async open(options: GroupOptions): Promise<GroupLab> {
@@ -94,7 +94,7 @@ export class GroupLab implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#members.map(removeSandbox));
-    Deno.removeSync(this.#folder, { recursive: true });
+    Deno.removeSync(this.#directory, { recursive: true });
   }
 
   async #open({ mysqld, cacheDirectory }: GroupOptions): Promise<void> {
@@ -104,7 +104,7 @@ export class GroupLab implements AsyncDisposable {
     for (const [index, address] of seeds.entries()) {
       const member = await createSandbox({
         mysqld,
-        folder: `${this.#folder}/${index + 1}`,
+        directory: `${this.#directory}/${index + 1}`,
         cacheDirectory,
         serverId: index + 1,
         port: ports[index] ?? 0,

@@ -52,18 +52,18 @@ interface Program {
 
 /** Builds the executable of an earlier commit with the current runtime. */
 function buildCommit(commit: string): Program & Disposable {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-commit-" });
-  const sources = `${folder}/sources`;
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-commit-" });
+  const sources = `${directory}/sources`;
   const remove = () => {
     git("worktree", "remove", "--force", sources);
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   };
   git("worktree", "add", "--quiet", "--detach", sources, commit);
   try {
     for (const name of ["node_modules", ".cache"]) {
       Deno.symlinkSync(Deno.realPathSync(`${root}${name}`), `${sources}/${name}`);
     }
-    const path = `${folder}/xenon`;
+    const path = `${directory}/xenon`;
     command([`${sources}/packaging/build.sh`, path]);
     return { name: commit, path, [Symbol.dispose]: remove };
   } catch (error) {
@@ -96,7 +96,7 @@ async function measure(
     program: [program.path],
     timing: "default",
     voters,
-    say: () => {},
+    report: () => {},
   });
   await lab.open();
   if (!await lab.waitHealthy(wholeMs)) throw new Error("The cluster did not become healthy");

@@ -28,7 +28,7 @@ const goneMs = 60_000;
 
 export interface ManualRebuildOptions {
   /** Directory for the recipient's temporary files. */
-  readonly folder: string;
+  readonly directory: string;
   readonly donor: LabNode;
   readonly leader: LabNode;
 }
@@ -38,7 +38,7 @@ export async function rebuildManually(hands: ManualRebuildOptions): Promise<Time
   const [port = 0] = findFreePorts(1);
   const receiver = await createSandbox({
     mysqld: hands.donor.sandbox.mysqld,
-    folder: `${hands.folder}/by-hand-${crypto.randomUUID()}`,
+    directory: `${hands.directory}/by-hand-${crypto.randomUUID()}`,
     cacheDirectory: `${root}.cache/sandbox`,
     serverId: 99,
     port,

@@ -50,7 +50,7 @@ async function main(words: readonly string[]): Promise<void> {
     cacheDirectory: templateDirectory(world),
     program: [new URL("../dist/xenon", import.meta.url).pathname],
     timing: "default",
-    say: print,
+    report: print,
   });
   await lab.open();
   const ratios: number[] = [];

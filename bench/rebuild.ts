@@ -48,7 +48,7 @@ const lab = new Lab({
   cacheDirectory: templateDirectory(world),
   program: [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`],
   timing: "default",
-  say: tell,
+  report: tell,
 });
 const ledger = new Ledger();
 try {
@@ -77,7 +77,10 @@ async function measureAll(gigabytes: number, runs: number): Promise<void> {
   await bench.calm();
   for (let run = 0; run < runs; run++) {
     await stopped(joiner, async () => {
-      await bench.measure("by hand", () => rebuildManually({ folder: lab.folder, donor, leader }));
+      await bench.measure(
+        "by hand",
+        () => rebuildManually({ directory: lab.directory, donor, leader }),
+      );
     });
     await bench.measure("rebuildme", () => rebuild(joiner, donor));
     await whole();

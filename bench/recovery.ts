@@ -66,7 +66,7 @@ async function compareRate(): Promise<void> {
     cacheDirectory: templateDirectory(world),
     program: programOf(world),
     timing: "guide",
-    say: () => {},
+    report: () => {},
   });
   await lab.open();
   await lab.warm();
@@ -76,7 +76,7 @@ async function compareRate(): Promise<void> {
   const rateWith = async (archiving: boolean): Promise<number> => {
     for (const [index, node] of lab.nodes.entries()) {
       const text = archiving
-        ? withRepository(plain[index]!, `${lab.folder}/repository`, 5_000)
+        ? withRepository(plain[index]!, `${lab.directory}/repository`, 5_000)
         : plain[index]!;
       Deno.writeTextFileSync(node.configPath, text);
       node.signalAgent("SIGHUP");

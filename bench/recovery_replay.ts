@@ -30,7 +30,7 @@ export async function compareReplay(
 ): Promise<readonly (readonly [number, number])[]> {
   const extraLines = ["sync_binlog=0", "innodb_flush_log_at_trx_commit=0"];
   await using server = await ArchivedServer.start({ ...options, serverId: 1, extraLines });
-  const { folder, mysqld } = server.sandbox;
+  const { directory: folder, mysqld } = server.sandbox;
   await Deno.mkdir(`${folder}/repository`);
   const location = { kind: "directory", path: `${folder}/repository` } as const;
   const repository = await Repository.open({ location, keyFile: null, bytesPerSecond: 0 }, {
@@ -70,7 +70,7 @@ export async function compareReplay(
       reporter: {
         planned: () => {},
         progress: () => {},
-        say: () => void times.push(performance.now()),
+        report: () => void times.push(performance.now()),
       },
     }))!;
     let seconds = (times.at(-1)! - times.at(-2)!) / 1_000;

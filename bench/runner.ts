@@ -29,7 +29,7 @@ export interface RunnerOptions {
   readonly keepLogsOfTrouble: boolean;
   /** Polls every server directly for its read-only flags and acknowledged writes. */
   readonly watched: boolean;
-  readonly say: (sentence: string) => void;
+  readonly report: (sentence: string) => void;
 }
 
 export interface RunResult {
@@ -170,7 +170,7 @@ export class LabRunner implements AsyncDisposable {
     if (this.#lab !== null && await this.#lab.waitHealthy(healMs)) return this.#lab;
     await this.close();
     this.#ledger = new Ledger();
-    const { mysqld, timing, say, program } = this.#options;
+    const { mysqld, timing, report, program } = this.#options;
     this.#lab = new Lab({
       mysqld,
       cacheDirectory: `${root}.cache/templates`,
@@ -178,7 +178,7 @@ export class LabRunner implements AsyncDisposable {
         ? [Deno.execPath(), "run", "--quiet", "-A", `${root}main.ts`]
         : [Deno.realPathSync(program)],
       timing,
-      say: (sentence) => say(`   ${sentence}`),
+      report: (sentence) => report(`   ${sentence}`),
     });
     await this.#lab.open();
     const leader = await this.#lab.waitForLeader(leaderMs);

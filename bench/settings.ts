@@ -97,13 +97,13 @@ async function main(words: readonly string[]): Promise<void> {
 async function openLab(resources: AsyncDisposableStack): Promise<Lab> {
   const world = createWorld("bench");
   const mysqld = await findMysqld(undefined, world);
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-settings-" });
-  resources.defer(() => Deno.removeSync(folder, { recursive: true }));
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-settings-" });
+  resources.defer(() => Deno.removeSync(directory, { recursive: true }));
   const servers: Sandbox[] = [];
   for (const [index, port] of findFreePorts(3).entries()) {
     const server = await createSandbox({
       mysqld,
-      folder: `${folder}/${index + 1}`,
+      directory: `${directory}/${index + 1}`,
       cacheDirectory: templateDirectory(world),
       serverId: index + 1,
       port,

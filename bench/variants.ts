@@ -29,7 +29,7 @@ const { values: options } = parseArgs({
   },
 });
 const healthyMs = 120_000;
-const say = () => {};
+const report = () => {};
 
 print("variant  leader CPU %  follower CPU %  downtime ms (median)  all downtimes");
 let first: readonly number[] | undefined;
@@ -55,7 +55,7 @@ async function createLab(variant: string): Promise<Lab> {
     cacheDirectory: templateDirectory(world),
     program: [Deno.realPathSync(options.program)],
     timing: "default",
-    say,
+    report,
     prepare: variant === "tls" ? requireTls() : (node) => addHistory(node, Number(variant)),
   });
 }
@@ -96,10 +96,16 @@ async function failoverDowntimes(lab: Lab): Promise<readonly number[]> {
   while (downtimes.length < Number(options.failovers)) {
     await pause(3_000);
     const fault = (leader: LabNode) => leader.signalServer("SIGKILL");
-    const { former, leader, outageMs } = await failOver({ lab, ledger, say, fault, what: "kill" });
+    const { former, leader, outageMs } = await failOver({
+      lab,
+      ledger,
+      report,
+      fault,
+      what: "kill",
+    });
     if (leader === null) throw new Error("No new primary was elected");
     downtimes.push(outageMs);
-    await waitForRejoin(lab, former, say);
+    await waitForRejoin(lab, former, report);
     if (!await lab.waitHealthy(healthyMs)) throw new Error("The old primary did not rejoin");
   }
   return downtimes;

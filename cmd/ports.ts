@@ -173,7 +173,7 @@ export interface World {
   /** Wall-clock Unix time in milliseconds. Never use it for timeouts. */
   date(): number;
   /** Prints a progress line to standard error immediately. */
-  say(line: string): void;
+  report(line: string): void;
   /** Reads a password; rejects when there is none. */
   readSecret(source: SecretSource, fileOption: string): Promise<string>;
   env(name: string): string | undefined;

@@ -46,11 +46,11 @@ export class ArchivedServer implements AsyncDisposable {
     options: Pick<CreateSandbox, "mysqld" | "cacheDirectory" | "serverId" | "extraLines">,
     prepare?: (dataDirectory: string) => Promise<void>,
   ): Promise<ArchivedServer> {
-    const folder = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
-    const sandbox = await createSandbox({ ...options, folder, port: findFreePorts(1)[0]! });
+    const directory = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
+    const sandbox = await createSandbox({ ...options, directory, port: findFreePorts(1)[0]! });
     const server = new ArchivedServer(sandbox);
     try {
-      await prepare?.(sandbox.dataFolder);
+      await prepare?.(sandbox.dataDirectory);
       await server.#start();
       return server;
     } catch (error) {
@@ -78,7 +78,7 @@ export class ArchivedServer implements AsyncDisposable {
   async localLog() {
     const [executed, logs] = [await this.executed(), await this.sql("SHOW BINARY LOGS")];
     const [row] = await this.sql("SELECT @@GLOBAL.gtid_purged AS value");
-    const paths = logs.map((log) => `${this.sandbox.dataFolder}/${log["Log_name"]}`);
+    const paths = logs.map((log) => `${this.sandbox.dataDirectory}/${log["Log_name"]}`);
     return { paths, executed, purged: String(row?.["value"]) };
   }
 
@@ -102,12 +102,12 @@ export class ArchivedServer implements AsyncDisposable {
 
   /** Copies the stopped server, which works with every MySQL series. Returns the name of the backup. */
   async backUp(repository: Repository, history = 1): Promise<string> {
-    const { folder, dataFolder, server, version } = this.sandbox;
+    const { directory, dataDirectory, server, version } = this.sandbox;
     const gtids = await this.executed();
     await server.shutdown({ termMs: limits.deadlineMs });
-    const path = `${folder}/backup`;
+    const path = `${directory}/backup`;
     await Deno.mkdir(path);
-    const copied = await run(["cp", "-a", dataFolder, `${path}/data`], limits);
+    const copied = await run(["cp", "-a", dataDirectory, `${path}/data`], limits);
     if (!succeeded(copied)) throw new Error(describeResult(copied));
     for await (const { name } of Deno.readDir(`${path}/data`)) {
       if (/^binlog\.|-relay-bin\.|auto\.cnf$/.test(name)) await Deno.remove(`${path}/data/${name}`);

@@ -9,7 +9,7 @@ import { pause } from "../lib/real_clock.ts";
 export interface FailoverOptions {
   readonly lab: Lab;
   readonly ledger: Ledger;
-  readonly say: (sentence: string) => void;
+  readonly report: (sentence: string) => void;
   readonly fault: (leader: LabNode) => Promise<void>;
   /** Short description of the fault. */
   readonly what: string;
@@ -29,16 +29,16 @@ const writeMs = 10_000;
 
 /** Injects the fault, waits for the new primary's first write, and prints the timeline. */
 export async function failOver(options: FailoverOptions): Promise<Failover> {
-  const { lab, ledger, say, fault, what } = options;
+  const { lab, ledger, report, fault, what } = options;
   const former = await lab.waitForLeader(failoverMs);
   if (former === null) throw new Error("Cannot start a failover: the cluster has no primary");
   const firstAt = performance.now();
-  say(`${what} on the primary ${former.id} (MySQL at ${former.mysql})`);
+  report(`${what} on the primary ${former.id} (MySQL at ${former.mysql})`);
   const faultAt = performance.now();
   await fault(former);
   const leader = await lab.waitForLeader(failoverMs, [former]);
   if (leader === null) {
-    say(`No new primary after ${failoverMs / 1000} s`);
+    report(`No new primary after ${failoverMs / 1000} s`);
     return { former, leader: null, outageMs: performance.now() - faultAt };
   }
   const first = await poll(writeMs, () => {
@@ -50,11 +50,11 @@ export async function failOver(options: FailoverOptions): Promise<Failover> {
   await pause(settleMs);
   const gap = longestGap(ledger.acknowledged, { fromAt: firstAt, untilAt: performance.now() });
   const wallAt = performance.timeOrigin + faultAt;
-  for (const line of describePhases(phasesOf(readLogs(lab.nodes, wallAt), wallAt))) say(line);
+  for (const line of describePhases(phasesOf(readLogs(lab.nodes, wallAt), wallAt))) report(line);
   const outcome = first === undefined
     ? "No write was acknowledged after the fault"
     : `First write acknowledged ${Math.round(first - faultAt)} ms after the fault`;
-  say(
+  report(
     `Failover complete: ${leader.id} is the primary. ${outcome}. Write downtime: ${
       Math.round(gap.ms)
     } ms`,
@@ -80,7 +80,7 @@ const appliedMs = 12_000;
 export async function waitForRejoin(
   lab: Lab,
   former: LabNode,
-  say: (sentence: string) => void,
+  report: (sentence: string) => void,
 ): Promise<"following" | "invalid" | "absent"> {
   const found = await poll(rejoinMs, async () => {
     const status = await former.status();
@@ -92,14 +92,14 @@ export async function waitForRejoin(
   });
   if (found === undefined) {
     const status = await former.status();
-    say(
+    report(
       `${former.id} has not rejoined after ${rejoinMs / 1000} s: ${
         status?.sentence ?? "no response"
       }`,
     );
     return "absent";
   }
-  say(`${former.id} restarted: ${found.sentence}`);
+  report(`${former.id} restarted: ${found.sentence}`);
   if (found.kind === "following") {
     await lab.waitHealthy(rejoinMs);
     await lab.waitApplied(appliedMs);

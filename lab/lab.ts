@@ -29,7 +29,7 @@ export interface LabOptions {
   /** Runs for each node after its server has started and before its agent starts. */
   readonly prepare?: (node: LabNode) => Promise<void>;
   /** Receives a progress message for each step. */
-  readonly say: (sentence: string) => void;
+  readonly report: (sentence: string) => void;
 }
 
 const usualVoters = 3;
@@ -46,7 +46,7 @@ const openingMsMax = 60_000;
 const commandMs = 60_000;
 
 export class Lab implements AsyncDisposable {
-  readonly folder: string;
+  readonly directory: string;
   readonly nodes: readonly LabNode[];
   /** The writers' account. It is unprivileged, so that read_only applies to it. */
   readonly account: Account = { user: "writer", password: newSecret() };
@@ -57,19 +57,19 @@ export class Lab implements AsyncDisposable {
   /** Chooses ports and writes the secrets; `open` does the rest. */
   constructor(options: LabOptions) {
     this.#options = options;
-    this.folder = Deno.makeTempDirSync({ prefix: "xenon-" });
+    this.directory = Deno.makeTempDirSync({ prefix: "xenon-" });
     const { voters = usualVoters } = options;
     const ports = findFreePorts(2 * voters);
     const rootPassword = newSecret();
     const secrets = { "root.password": rootPassword, "replication.password": newSecret() };
     for (const [name, secret] of Object.entries({ ...secrets, secret: newSecret() })) {
-      Deno.writeTextFileSync(`${this.folder}/${name}`, `${secret}\n`, { mode: 0o600 });
+      Deno.writeTextFileSync(`${this.directory}/${name}`, `${secret}\n`, { mode: 0o600 });
     }
     this.nodes = Array.from({ length: voters }, (_, index) =>
       new LabNode({
         ...options,
         number: index + 1,
-        folder: this.folder,
+        directory: this.directory,
         agentPort: ports[2 * index] ?? 0,
         mysqlPort: ports[2 * index + 1] ?? 0,
         rootPassword,
@@ -150,7 +150,7 @@ export class Lab implements AsyncDisposable {
     await Promise.race([this.#opening?.catch(() => {}), tooLong]);
     clearTimeout(timer);
     await this.#endAll();
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -162,8 +162,10 @@ export class Lab implements AsyncDisposable {
   }
 
   async #open(): Promise<void> {
-    const { say } = this.#options;
-    say(`Starting ${this.nodes.length} MySQL servers (${this.#options.mysqld}) in ${this.folder}`);
+    const { report } = this.#options;
+    report(
+      `Starting ${this.nodes.length} MySQL servers (${this.#options.mysqld}) in ${this.directory}`,
+    );
     const [first, ...others] = this.nodes;
     if (first === undefined) return;
     // Sequential, because the first server may have to create the template that the others copy.
@@ -173,17 +175,17 @@ export class Lab implements AsyncDisposable {
     }
     await this.#each((node) => node.startServer());
     for (const node of this.nodes) await this.#options.prepare?.(node);
-    say(`Starting ${this.nodes.length} agents`);
+    report(`Starting ${this.nodes.length} agents`);
     await this.#each((node) => node.startAgent());
     await this.#each((node) => this.#waitForAgent(node));
     const names = others.map((node) => node.id).join(",");
-    say(`Bootstrapping the cluster: xenon cluster add ${names}`);
+    report(`Bootstrapping the cluster: xenon cluster add ${names}`);
     await this.#form(first, names);
     const leader = await this.waitForLeader(leaderMs);
     if (leader === null) throw new Deno.errors.TimedOut(await this.#noLeader());
     // The status shows this only after the first MySQL poll that follows the promotion.
     await poll(leaderMs, async () => (await leader.status())?.mysql.option === "READWRITE" || null);
-    say(`${leader.id} is the primary and writable (MySQL at ${leader.mysql})`);
+    report(`${leader.id} is the primary and writable (MySQL at ${leader.mysql})`);
     await this.#createTable(leader);
     this.#stillWanted();
   }
@@ -210,7 +212,7 @@ export class Lab implements AsyncDisposable {
     const why = up === undefined
       ? `did not respond within ${agentStartMs} ms`
       : "exited at startup";
-    const output = tail(node.logPath) + tail(`${this.folder}/${node.name.replace(" ", "")}.out`);
+    const output = tail(node.logPath) + tail(`${this.directory}/${node.name.replace(" ", "")}.out`);
     const Failure = up === undefined ? Deno.errors.TimedOut : Error;
     throw new Failure(`Agent ${node.id} ${why}: ${output}`);
   }

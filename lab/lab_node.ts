@@ -12,7 +12,7 @@ import { nodeConfigText, type Timing } from "./node_config.ts";
 export interface LabNodeOptions {
   readonly number: number;
   /** The lab's root directory. */
-  readonly folder: string;
+  readonly directory: string;
   readonly agentPort: number;
   readonly mysqlPort: number;
   readonly mysqld: string;
@@ -49,12 +49,12 @@ export class LabNode extends AgentClient {
     this.#options = options;
     this.mysql = `127.0.0.1:${options.mysqlPort}`;
     this.name = `node ${options.number}`;
-    this.configPath = `${options.folder}/node${options.number}.toml`;
-    this.logPath = `${options.folder}/node${options.number}.log`;
+    this.configPath = `${options.directory}/node${options.number}.toml`;
+    this.logPath = `${options.directory}/node${options.number}.log`;
   }
 
   protected override secretFile(): string {
-    return `${this.#options.folder}/secret`;
+    return `${this.#options.directory}/secret`;
   }
 
   /** The server's files; throws before `createServer`. */
@@ -74,11 +74,12 @@ export class LabNode extends AgentClient {
 
   /** Creates an empty data directory and the option file. */
   async createServer(): Promise<void> {
-    const { number, folder, mysqld, cacheDirectory, mysqlPort, serverLines = [] } = this.#options;
+    const { number, directory, mysqld, cacheDirectory, mysqlPort, serverLines = [] } =
+      this.#options;
     const copy = this.#copies++;
     const made = await createSandbox({
       mysqld,
-      folder: `${folder}/mysql${number}${copy === 0 ? "" : `-${copy}`}`,
+      directory: `${directory}/mysql${number}${copy === 0 ? "" : `-${copy}`}`,
       cacheDirectory,
       // A replica skips events with its own server_id, but a rebuilt node needs its old writes too.
       serverId: number + serverIdStep * copy,
@@ -104,7 +105,7 @@ export class LabNode extends AgentClient {
   async startAgent(program = this.#options.program): Promise<void> {
     if (this.agentAlive) return;
     const command = [...program, "agent", "--config", this.configPath];
-    const outputFile = `${this.#options.folder}/node${this.#options.number}.out`;
+    const outputFile = `${this.#options.directory}/node${this.#options.number}.out`;
     this.#agent = await AgentProcess.start(command, { outputFile });
   }
 
@@ -156,8 +157,8 @@ export class LabNode extends AgentClient {
   }
 
   #writeConfig(): void {
-    const { folder, number, mysqlPort, mysqld, timing, edit } = this.#options;
-    const stateDirectory = `${folder}/meta${number}`;
+    const { directory, number, mysqlPort, mysqld, timing, edit } = this.#options;
+    const stateDirectory = `${directory}/meta${number}`;
     Deno.mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
     const text = nodeConfigText({
       id: this.id,
@@ -165,9 +166,9 @@ export class LabNode extends AgentClient {
       mysqlPort,
       mysqld,
       defaultsFile: this.sandbox.myCnfPath,
-      mysqlPasswordFile: `${folder}/root.password`,
-      replicationPasswordFile: `${folder}/replication.password`,
-      secretFile: `${folder}/secret`,
+      mysqlPasswordFile: `${directory}/root.password`,
+      replicationPasswordFile: `${directory}/replication.password`,
+      secretFile: `${directory}/secret`,
       logFile: this.logPath,
       timing,
     });

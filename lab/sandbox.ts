@@ -18,7 +18,7 @@ export interface CreateSandbox {
   /** Path of mysqld, version 5.7 or later. */
   readonly mysqld: string;
   /** The server's directory, which must not exist yet. */
-  readonly folder: string;
+  readonly directory: string;
   /** Cache of initialized templates. */
   readonly cacheDirectory: string;
   readonly serverId: number;
@@ -34,12 +34,12 @@ export interface CreateSandbox {
 /** A created server, running or not. */
 export interface Sandbox {
   readonly mysqld: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly myCnfPath: string;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly socket: string;
-  /** The socket's directory. Outside `folder` if that path is too long for a socket. */
-  readonly socketFolder: string;
+  /** The socket's directory. Outside `directory` if that path is too long for a socket. */
+  readonly socketDirectory: string;
   readonly pidFile: string;
   readonly errorLog: string;
   readonly bindAddress: string;
@@ -63,18 +63,18 @@ export async function createSandbox(options: CreateSandbox): Promise<Sandbox> {
   const version = await versionOf(options.mysqld);
   const rootPassword = options.rootPassword ?? "";
   const template = await initialise({ ...options, version, rootPassword });
-  Deno.mkdirSync(options.folder, { recursive: true, mode: 0o700 });
-  const folder = Deno.realPathSync(options.folder);
-  const socketFolder = chooseSocketFolder(folder);
+  Deno.mkdirSync(options.directory, { recursive: true, mode: 0o700 });
+  const directory = Deno.realPathSync(options.directory);
+  const socketDirectory = chooseSocketDirectory(directory);
   const sandbox: Sandbox = {
     mysqld: options.mysqld,
-    folder,
-    myCnfPath: `${folder}/my.cnf`,
-    dataFolder: `${folder}/data`,
-    socket: `${socketFolder}/mysql.sock`,
-    socketFolder,
-    pidFile: `${folder}/mysqld.pid`,
-    errorLog: `${folder}/error.log`,
+    directory,
+    myCnfPath: `${directory}/my.cnf`,
+    dataDirectory: `${directory}/data`,
+    socket: `${socketDirectory}/mysql.sock`,
+    socketDirectory,
+    pidFile: `${directory}/mysqld.pid`,
+    errorLog: `${directory}/error.log`,
     bindAddress: options.bindAddress ?? "127.0.0.1",
     port: options.port,
     serverId: options.serverId,
@@ -83,12 +83,12 @@ export async function createSandbox(options: CreateSandbox): Promise<Sandbox> {
     server: new MysqlServer({
       kind: "direct",
       mysqld: options.mysqld,
-      defaultsFile: `${folder}/my.cnf`,
-      pidFile: `${folder}/mysqld.pid`,
-      errorLog: `${folder}/error.log`,
+      defaultsFile: `${directory}/my.cnf`,
+      pidFile: `${directory}/mysqld.pid`,
+      errorLog: `${directory}/error.log`,
     }),
   };
-  await copyTemplate(template, sandbox.dataFolder);
+  await copyTemplate(template, sandbox.dataDirectory);
   Deno.writeTextFileSync(sandbox.myCnfPath, optionFileOf(sandbox, options.extraLines ?? []));
   return sandbox;
 }
@@ -109,7 +109,7 @@ export async function startSandbox(
       if (dead) await sandbox.server.waitGone(process, goneMs);
       const why = dead ? "it exited" : `it did not respond within ${limits.deadlineMs} ms`;
       throw new (dead ? Error : Deno.errors.TimedOut)(
-        `Cannot start the server in "${sandbox.folder}": ${why}; ${sandbox.server.whyItDied()}`,
+        `Cannot start the server in "${sandbox.directory}": ${why}; ${sandbox.server.whyItDied()}`,
       );
     }
     await pause(answerEveryMs);
@@ -120,9 +120,9 @@ export async function startSandbox(
 /** Kills a server and removes its files. */
 export async function removeSandbox(sandbox: Sandbox): Promise<void> {
   await sandbox.server.shutdown({ termMs: 0 });
-  Deno.removeSync(sandbox.folder, { recursive: true });
-  if (sandbox.socketFolder !== sandbox.folder) {
-    Deno.removeSync(sandbox.socketFolder, { recursive: true });
+  Deno.removeSync(sandbox.directory, { recursive: true });
+  if (sandbox.socketDirectory !== sandbox.directory) {
+    Deno.removeSync(sandbox.socketDirectory, { recursive: true });
   }
 }
 
@@ -231,9 +231,9 @@ function accountStatements(rootPassword: string): string {
   return `ALTER USER root@localhost IDENTIFIED BY ${quoted};\n`;
 }
 
-async function copyTemplate(template: string, dataFolder: string): Promise<void> {
+async function copyTemplate(template: string, dataDirectory: string): Promise<void> {
   const result = await run(
-    ["cp", "-a", "--reflink=auto", "--", `${template}/data`, dataFolder],
+    ["cp", "-a", "--reflink=auto", "--", `${template}/data`, dataDirectory],
     { deadlineMs: copyMs },
   );
   if (!succeeded(result)) {
@@ -245,9 +245,9 @@ function optionFileOf(sandbox: Sandbox, extraLines: readonly string[]): string {
   return sandboxOptionFile({ ...sandbox, asRoot: Deno.uid() === 0, extraLines });
 }
 
-function chooseSocketFolder(folder: string): string {
-  const bytes = new TextEncoder().encode(`${folder}/mysql.sock`).length;
-  return bytes <= socketPathMax ? folder : Deno.makeTempDirSync({ prefix: "xenon-" });
+function chooseSocketDirectory(directory: string): string {
+  const bytes = new TextEncoder().encode(`${directory}/mysql.sock`).length;
+  return bytes <= socketPathMax ? directory : Deno.makeTempDirSync({ prefix: "xenon-" });
 }
 
 async function answers(sandbox: Sandbox): Promise<boolean> {

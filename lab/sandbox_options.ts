@@ -13,7 +13,7 @@ export interface SandboxOptions {
   readonly port: number;
   readonly bindAddress: string;
   readonly socket: string;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly pidFile: string;
   readonly errorLog: string;
   /** mysqld refuses to run as root unless configured to. */
@@ -67,7 +67,7 @@ function placeLines(options: SandboxOptions): readonly string[] {
     `port=${options.port}`,
     `bind_address=${options.bindAddress}`,
     `socket="${options.socket}"`,
-    `datadir="${options.dataFolder}"`,
+    `datadir="${options.dataDirectory}"`,
     `pid_file="${options.pidFile}"`,
     `log_error="${options.errorLog}"`,
   ];

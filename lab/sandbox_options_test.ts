@@ -12,7 +12,7 @@ const options: SandboxOptions = {
   port: 20001,
   bindAddress: "127.0.0.1",
   socket: "/a b/mysql.sock",
-  dataFolder: "/a b/data",
+  dataDirectory: "/a b/data",
   pidFile: "/a b/mysqld.pid",
   errorLog: "/a b/error.log",
   asRoot: false,

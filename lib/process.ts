@@ -23,7 +23,7 @@ export interface RunOptions {
   readonly stdin?: string | AsyncIterable<string>;
   /** Variables added to those of this process. */
   readonly env?: Readonly<Record<string, string>>;
-  readonly folder?: string;
+  readonly directory?: string;
   readonly stdoutBytesMax?: number;
   readonly stderrBytesMax?: number;
   /** Runs the child in a new session, and sends stop signals to its whole process group. */
@@ -154,7 +154,7 @@ function startChild(command: readonly string[], options: RunOptions): Deno.Child
     stdout: "piped",
     stderr: "piped",
     ...(options.env === undefined ? {} : { env: { ...options.env } }),
-    ...(options.folder === undefined ? {} : { cwd: options.folder }),
+    ...(options.directory === undefined ? {} : { cwd: options.directory }),
     detached: options.ownSession ?? false,
   }).spawn();
 }

@@ -65,10 +65,10 @@ async function runtimePart(): Promise<Part> {
   };
 }
 
-function licenceIn(folder: string): string {
-  const file = [...Deno.readDirSync(folder)].find(({ name }) => /^licen[cs]e/i.test(name));
-  if (file === undefined) throw new Error(`Cannot find a licence in "${folder}"`);
-  return Deno.readTextFileSync(`${folder}/${file.name}`).trim();
+function licenceIn(directory: string): string {
+  const file = [...Deno.readDirSync(directory)].find(({ name }) => /^licen[cs]e/i.test(name));
+  if (file === undefined) throw new Error(`Cannot find a licence in "${directory}"`);
+  return Deno.readTextFileSync(`${directory}/${file.name}`).trim();
 }
 
 function sbom() {

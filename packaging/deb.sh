@@ -39,7 +39,7 @@ debian_files() {
   } >"$documents/copyright"
   rm "$documents/licences"
   {
-    printf 'xenon (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md in this folder.\n\n' "$version"
+    printf 'xenon (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md in this directory.\n\n' "$version"
     printf ' -- %s  %s\n' "$(sed -n 's/^Maintainer: //p' packaging/debian/control)" \
       "$(LC_ALL=C date -u -R -d "@$SOURCE_DATE_EPOCH")"
   } | gzip -9n >"$documents/changelog.gz"

@@ -186,11 +186,11 @@ prune() {
     *) rm -rf "$program" ;;
     esac
   done
-  for folder in "$prefix"/usr/share/*; do
-    case $folder in */mysql) ;; *) rm -rf "$folder" ;; esac
+  for directory in "$prefix"/usr/share/*; do
+    case $directory in */mysql) ;; *) rm -rf "$directory" ;; esac
   done
-  for folder in "$prefix"/*; do
-    case $folder in */usr | */lib | */lib64) ;; *) rm -rf "$folder" ;; esac
+  for directory in "$prefix"/*; do
+    case $directory in */usr | */lib | */lib64) ;; *) rm -rf "$directory" ;; esac
   done
   find "$prefix/usr/lib" \( -name gconv -o -name 'perl*' -o -name systemd -o -name '*.a' \) \
     -prune -exec rm -rf {} +

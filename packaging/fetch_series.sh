@@ -9,8 +9,8 @@ set -eu
 
 series=${1-}
 repository=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
-folder=$repository/.cache/mysql-$series
-program=$folder/bin/mysqld
+directory=$repository/.cache/mysql-$series
+program=$directory/bin/mysqld
 lock_wait_seconds=600
 
 main() {
@@ -32,8 +32,8 @@ main() {
       "and repeat, or run: $variable=/path/to/mysqld make test"
   mkdir -p "$repository/.cache"
   # Another run may be unpacking it. The lock is released if its holder dies.
-  exec 9>"$folder.lock"
-  flock -w "$lock_wait_seconds" 9 || fail "Cannot get the lock \"$folder.lock\" within" \
+  exec 9>"$directory.lock"
+  flock -w "$lock_wait_seconds" 9 || fail "Cannot get the lock \"$directory.lock\" within" \
     "$lock_wait_seconds s: another run still holds it"
   if is_series "$program"; then print_and_exit "$program"; fi
   unpack
@@ -63,18 +63,18 @@ is_series() {
 
 # Starts over if an earlier run left the directory incomplete.
 unpack() {
-  rm -rf "$folder"
+  rm -rf "$directory"
   # shellcheck disable=SC2086 # The list of packages is meant to be split.
-  micromamba create --yes --quiet --root-prefix "$folder.packages" --prefix "$folder" \
-    --override-channels --channel conda-forge $packages >"$folder.log" 2>&1 </dev/null ||
-    fail "Cannot download MySQL $series: $(tail -n 1 "$folder.log") (log: $folder.log)"
-  rm -rf "$folder.packages" "$folder.log" "$folder"/bin/*embedded* "$folder"/lib/*.a
-  mkdir -p "$folder/libexec"
-  mv "$program" "$folder/libexec/mysqld"
+  micromamba create --yes --quiet --root-prefix "$directory.packages" --prefix "$directory" \
+    --override-channels --channel conda-forge $packages >"$directory.log" 2>&1 </dev/null ||
+    fail "Cannot download MySQL $series: $(tail -n 1 "$directory.log") (log: $directory.log)"
+  rm -rf "$directory.packages" "$directory.log" "$directory"/bin/*embedded* "$directory"/lib/*.a
+  mkdir -p "$directory/libexec"
+  mv "$program" "$directory/libexec/mysqld"
   write_wrapper >"$program"
   chmod 755 "$program"
   is_series "$program" || fail "Cannot run the unpacked server, which reports" \
-    "\"$(version_of "$program")\": remove \"$folder\" and run this again"
+    "\"$(version_of "$program")\": remove \"$directory\" and run this again"
 }
 
 # That build of 5.7 looks for plugins and messages in the wrong place. --defaults-file must come first.
@@ -88,8 +88,8 @@ case \${1-} in --defaults-file=* | --no-defaults)
   shift
   ;;
 esac
-exec "$folder/libexec/mysqld" \${first:+"\$first"} --plugin-dir="$folder/lib/plugin" \\
-  --lc-messages-dir="$folder/share/mysql" "\$@"
+exec "$directory/libexec/mysqld" \${first:+"\$first"} --plugin-dir="$directory/lib/plugin" \\
+  --lc-messages-dir="$directory/share/mysql" "\$@"
 WRAPPER
 }
 

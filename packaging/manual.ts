@@ -7,7 +7,7 @@ import manifest from "../deno.json" with { type: "json" };
 import { buildTree, parseArguments } from "../cmd/program.ts";
 import type { Tree } from "../cmd/arguments.ts";
 
-const [folder = "", date = ""] = Deno.args;
+const [directory = "", date = ""] = Deno.args;
 const tree = buildTree(() => {});
 const groups = tree.commands;
 write("xenon", [
@@ -37,7 +37,7 @@ for (const group of groups) {
 }
 
 function write(name: string, lines: readonly string[]): void {
-  Deno.writeTextFileSync(`${folder}/${name}.1`, `${lines.join("\n")}\n`);
+  Deno.writeTextFileSync(`${directory}/${name}.1`, `${lines.join("\n")}\n`);
 }
 
 function head(name: string, description: string): readonly string[] {

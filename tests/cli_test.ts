@@ -46,8 +46,8 @@ Deno.test("every command reports a member with a different secret", async () => 
 });
 
 Deno.test("every command reports in one line that its secret differs from the agent's", async () => {
-  await withAgents(async ({ config, folder }) => {
-    await writeSecret(`${folder}/secret`, "quite another secret");
+  await withAgents(async ({ config, directory }) => {
+    await writeSecret(`${directory}/secret`, "quite another secret");
     const lines = ["ping", "cluster gtid", "cluster log", "cluster add 127.0.0.1:9", "raft status"];
     for (const line of [...lines, "mysql status", "raft trytoleader", "version --all"]) {
       const { code, stdout, stderr } = await xenon([...line.split(" "), "--config", config]);
@@ -63,8 +63,8 @@ Deno.test("every command reports in one line that its secret differs from the ag
 });
 
 Deno.test("xenon shows in one line that its secret is not the agents'", async () => {
-  await withAgents(async ({ config, folder }) => {
-    await writeSecret(`${folder}/secret`, "quite another secret");
+  await withAgents(async ({ config, directory }) => {
+    await writeSecret(`${directory}/secret`, "quite another secret");
     const { code, stdout, stderr } = await xenon(["raft", "nodes", "--config", config]);
     assert.deepEqual([code, stdout], [1, ""]);
     assert.match(stderr, /^xenon: The agent at .* refused the request: .*\n$/);
@@ -81,9 +81,9 @@ Deno.test("xenon raft trytoleader shows the agent's own reason for a refusal", a
 });
 
 Deno.test("xenon finds its config through config.path in the working directory", async () => {
-  await withAgents(async ({ members, config, folder }) => {
-    await Deno.writeTextFile(`${folder}/config.path`, `${config}\n`);
-    const { code, stdout } = await xenon(["raft", "status"], folder);
+  await withAgents(async ({ members, config, directory }) => {
+    await Deno.writeTextFile(`${directory}/config.path`, `${config}\n`);
+    const { code, stdout } = await xenon(["raft", "status"], directory);
     assert.equal(code, 0);
     assert.deepEqual(JSON.parse(stdout).nodes, members);
   });

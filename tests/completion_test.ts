@@ -47,7 +47,7 @@ for (const shell of ["bash", "zsh"] as const) {
       await terminal.type("xenon `touch PWNED3` clus\t", "clus");
       await terminal.clear();
       await terminal.type("xenon cluster gti\t", "xenon cluster gtid ");
-      assert.deepEqual(namesIn(agents.folder, "PWNED"), []);
+      assert.deepEqual(namesIn(agents.directory, "PWNED"), []);
     },
   );
 }
@@ -60,9 +60,9 @@ Deno.test({
   ),
   fn: () =>
     withAgents(async (agents) => {
-      const folder = await prepare("fish", agents);
+      const directory = await prepare("fish", agents);
       const [first = "", second = "", leader = ""] = agents.members;
-      const offered = (line: string) => fishOffers(folder, line);
+      const offered = (line: string) => fishOffers(directory, line);
       assert.match(await offered("xenon cluster gti"), /^gtid\tShow the GTID sets/);
       assert.equal(await offered("xenon cluster status -o ya"), "yaml\n");
       // Fish sorts them itself.
@@ -70,14 +70,14 @@ Deno.test({
       assert.deepEqual(nodes, [first, second, `${leader}\tprimary`].sort());
       assert.match(await offered("xenon --config ./scr"), /^\.\/script/);
       await offered("xenon '$(touch PWNED1)' cluster (touch PWNED2) rem");
-      assert.deepEqual(namesIn(agents.folder, "PWNED"), []);
+      assert.deepEqual(namesIn(agents.directory, "PWNED"), []);
     }),
 });
 
-async function fishOffers(folder: string, line: string): Promise<string> {
+async function fishOffers(directory: string, line: string): Promise<string> {
   const { stdout, stderr } = await new Deno.Command("fish", {
     args: ["--no-config", "-c", "source ./script; complete -C $argv[1]", line],
-    ...surroundings(folder),
+    ...surroundings(directory),
     signal: AbortSignal.timeout(tabMsMax),
   }).output();
   assert.equal(new TextDecoder().decode(stderr), "");
@@ -100,10 +100,10 @@ function testIn(
     ...skippable(name, whyMissing(shell) ?? whyMissing("script", "bsdutils")),
     fn: () =>
       withAgents(async (agents) => {
-        const folder = await prepare(shell, agents);
+        const directory = await prepare(shell, agents);
         const child = new Deno.Command("script", {
           args: ["-qfec", starts[shell], "/dev/null"],
-          ...surroundings(folder),
+          ...surroundings(directory),
           stdin: "piped",
           stdout: "piped",
           stderr: "null",
@@ -167,23 +167,23 @@ function visible(text: string): string {
 }
 
 /** A directory with the shell's script and a `xenon` that runs from source. */
-async function prepare(shell: Shell, { folder, config }: Agents): Promise<string> {
-  await Deno.writeTextFile(`${folder}/script`, completionScripts[shell]);
+async function prepare(shell: Shell, { directory, config }: Agents): Promise<string> {
+  await Deno.writeTextFile(`${directory}/script`, completionScripts[shell]);
   const program = `#!/bin/sh\nexec "${Deno.execPath()}" run -A --quiet "${main}" "$@"\n`;
-  await Deno.writeTextFile(`${folder}/xenon`, program, { mode: 0o755 });
-  await Deno.writeTextFile(`${folder}/config.path`, config);
-  return folder;
+  await Deno.writeTextFile(`${directory}/xenon`, program, { mode: 0o755 });
+  await Deno.writeTextFile(`${directory}/config.path`, config);
+  return directory;
 }
 
-function surroundings(folder: string) {
-  const path = `${folder}:${Deno.env.get("PATH") ?? ""}`;
-  const env = { PATH: path, HOME: folder, TERM: "dumb", NO_COLOR: "1", COLUMNS: "200" };
+function surroundings(directory: string) {
+  const path = `${directory}:${Deno.env.get("PATH") ?? ""}`;
+  const env = { PATH: path, HOME: directory, TERM: "dumb", NO_COLOR: "1", COLUMNS: "200" };
   // Bash would write its history while its directory is being removed.
-  return { cwd: folder, env: { ...env, HISTFILE: "" } } as const;
+  return { cwd: directory, env: { ...env, HISTFILE: "" } } as const;
 }
 
-function namesIn(folder: string, start: string): readonly string[] {
-  return [...Deno.readDirSync(folder)].map(({ name }) => name).filter((name) =>
+function namesIn(directory: string, start: string): readonly string[] {
+  return [...Deno.readDirSync(directory)].map(({ name }) => name).filter((name) =>
     name.startsWith(start)
   );
 }

@@ -13,7 +13,7 @@ import { buildTree } from "../cmd/program.ts";
 import type { World } from "../cmd/ports.ts";
 import { run } from "../cmd/run.ts";
 
-const folder = new URL("golden/", import.meta.url);
+const directory = new URL("golden/", import.meta.url);
 const [first = "", second = "", leader = ""] = guideNodes;
 
 /** What `xenon ...` prints on the first of the guide's hosts. */
@@ -52,7 +52,7 @@ async function printed(
 }
 
 function compare(name: string, actual: string): void {
-  const path = new URL(name, folder);
+  const path = new URL(name, directory);
   if (Deno.env.get("XENON_REWRITE_GOLDEN") === "1") Deno.writeTextFileSync(path, actual);
   assert.equal(actual, Deno.readTextFileSync(path));
 }

@@ -33,10 +33,10 @@ Deno.test("Ctrl-C gives no password", async () => {
 
 /** Answers each prompt as soon as it appears on a pseudo terminal. */
 async function atTerminal(answers: readonly string[]) {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-prompt-" });
+  const directory = await Deno.makeTempDir({ prefix: "xenon-prompt-" });
   try {
-    await Deno.writeTextFile(`${folder}/reader.ts`, reader);
-    const program = `${Deno.execPath()} run --quiet -A ${folder}/reader.ts ${folder}/said`;
+    await Deno.writeTextFile(`${directory}/reader.ts`, reader);
+    const program = `${Deno.execPath()} run --quiet -A ${directory}/reader.ts ${directory}/said`;
     const child = new Deno.Command("script", {
       args: ["--quiet", "--return", "--echo", "never", "--command", program, "/dev/null"],
       stdin: "piped",
@@ -47,9 +47,9 @@ async function atTerminal(answers: readonly string[]) {
     const screen = await converse(child, answers);
     await child.status;
     clearTimeout(timer);
-    return { said: JSON.parse(await Deno.readTextFile(`${folder}/said`)) as string, screen };
+    return { said: JSON.parse(await Deno.readTextFile(`${directory}/said`)) as string, screen };
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 

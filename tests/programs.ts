@@ -30,9 +30,9 @@ export function whyNoNamespaces(): string | null {
 
 /** Is it on the PATH? */
 export function isThere(program: string): boolean {
-  return (Deno.env.get("PATH") ?? "").split(":").some((folder) => {
+  return (Deno.env.get("PATH") ?? "").split(":").some((directory) => {
     try {
-      return Deno.statSync(`${folder}/${program}`).isFile;
+      return Deno.statSync(`${directory}/${program}`).isFile;
     } catch {
       return false;
     }

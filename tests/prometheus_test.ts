@@ -5,7 +5,7 @@ import { skippable, whyMissing } from "./programs.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-const folder = "packaging/prometheus";
+const directory = "packaging/prometheus";
 const checkMs = 120_000;
 
 Deno.test("the manual lists every metric, and the alerts use only existing ones", () => {
@@ -18,8 +18,8 @@ Deno.test("the manual lists every metric, and the alerts use only existing ones"
   assert.deepEqual([...had].filter((name) => !manual.includes(name)), []);
   const others = [
     "docs/monitoring.md",
-    `${folder}/xenon.rules.yml`,
-    `${folder}/xenon.rules.test.yml`,
+    `${directory}/xenon.rules.yml`,
+    `${directory}/xenon.rules.test.yml`,
   ]
     .flatMap(namesIn).filter((name) => !had.has(name));
   assert.deepEqual(others, []);
@@ -40,7 +40,7 @@ Deno.test({
     ) {
       const result = await run(["promtool", ...words], {
         deadlineMs: checkMs,
-        folder: `${root}${folder}`,
+        directory: `${root}${directory}`,
       });
       assert.ok(succeeded(result), `${describeResult(result)}\n${result.stdoutTail}`);
     }

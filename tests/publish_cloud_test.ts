@@ -58,7 +58,11 @@ class Cloud extends TemporaryDirectory {
   run(line: string, faults: Readonly<Record<string, string>> = {}) {
     const env = { PATH: this.path, XENON_MYSQL_HOST: "10.0.0.2", BROKEN: "nothing", ...faults };
     const [recipe, ...words] = line.split(" ");
-    return run([`${recipes}/${recipe}`, ...words], { deadlineMs: 30_000, folder: this.path, env });
+    return run([`${recipes}/${recipe}`, ...words], {
+      deadlineMs: 30_000,
+      directory: this.path,
+      env,
+    });
   }
 }
 

@@ -49,8 +49,8 @@ Deno.test({
       // This nsupdate lets term 12 publish first, then sends the update of term 11.
       const overtake = `XENON_TERM=12 XENON_MYSQL_HOST=10.0.0.3 ${db.join(" ")} </dev/null`;
       const script = `#!/bin/bash\nPATH=\${PATH#*:}\n${overtake} && exec nsupdate "$@"\n`;
-      Deno.writeTextFileSync(`${dns.folder}/nsupdate`, script, { mode: 0o755 });
-      const env = { PATH: `${dns.folder}:${Deno.env.get("PATH")}` };
+      Deno.writeTextFileSync(`${dns.directory}/nsupdate`, script, { mode: 0o755 });
+      const env = { PATH: `${dns.directory}:${Deno.env.get("PATH")}` };
       await fails(/NXRRSET/, db, [11, "10.0.0.1"], env);
       assert.equal(await dns.lookup("db"), "10.0.0.3");
     });
@@ -75,8 +75,8 @@ Deno.test({
       await fails(/--key is missing/, db.slice(0, -2), next);
       await fails(/full name in the zone/, [...db, "--name", "db"], next);
       await fails(/not a host name/, [...db, "--address", "1.1.1.1 x"], next);
-      writeKey(`${dns.folder}/wrong.key`);
-      await fails(/NOTAUTH|BADSIG/, dns.recipe("db", `${dns.folder}/wrong.key`), next);
+      writeKey(`${dns.directory}/wrong.key`);
+      await fails(/NOTAUTH|BADSIG/, dns.recipe("db", `${dns.directory}/wrong.key`), next);
       await dns.stop();
       await fails(/no response/, db, next);
     });

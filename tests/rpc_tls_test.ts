@@ -91,7 +91,7 @@ Deno.test("a stopped agent is detected as refused with TLS too", async () => {
 });
 
 Deno.test("an RSA certificate from OpenSSL works, with an intermediate CA", async () => {
-  using folder = new TemporaryDirectory();
+  using directory = new TemporaryDirectory();
   const script =
     `set -e; new="openssl req -x509 -nodes -days 2 -newkey"; ec="ec -pkeyopt ec_paramgen_curve:P-384"
     $new $ec -subj /O=Example/CN=root -keyout root.key -out root.pem
@@ -100,10 +100,10 @@ Deno.test("an RSA certificate from OpenSSL works, with an intermediate CA", asyn
       -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=$1
     openssl rsa -in pkcs8.key -traditional -out node.key; cat middle.pem >>node.pem`;
   async function create(usage: string) {
-    const limits = { deadlineMs: 60_000, folder: folder.path };
+    const limits = { deadlineMs: 60_000, directory: directory.path };
     const result = await run(["sh", "-c", script, "sh", usage], limits);
     assert.ok(succeeded(result), describeResult(result));
-    const read = (name: string) => Deno.readTextFileSync(`${folder.path}/${name}`);
+    const read = (name: string) => Deno.readTextFileSync(`${directory.path}/${name}`);
     const texts = { ca: read("root.pem"), cert: read("node.pem"), key: read("node.key") };
     return checkTls(texts, { mode: "require", caFile: "", certFile: "", keyFile: "" }, "127.0.0.1");
   }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { retell } from "./scenario.ts";
 
-const folder = new URL("./scenarios/", import.meta.url);
-const names = [...Deno.readDirSync(folder)].map((entry) => entry.name).filter((name) =>
+const directory = new URL("./scenarios/", import.meta.url);
+const names = [...Deno.readDirSync(directory)].map((entry) => entry.name).filter((name) =>
   name.endsWith(".txt")
 ).sort();
 
 for (const name of names) {
   Deno.test(`scenario ${name} matches the core's behavior`, () => {
-    const path = new URL(name, folder);
+    const path = new URL(name, directory);
     const story = Deno.readTextFileSync(path);
     const now = retell(story);
     if (Deno.env.get("REWRITE") === "1") Deno.writeTextFileSync(path, now);

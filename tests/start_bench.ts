@@ -35,8 +35,8 @@ function show(measured: ReadonlyMap<string, number>, bareMs: number): void {
   }
 }
 
-await withAgents(async ({ config, folder, members, freeze }) => {
-  const empty = `${folder}/empty.js`;
+await withAgents(async ({ config, directory, members, freeze }) => {
+  const empty = `${directory}/empty.js`;
   Deno.writeTextFileSync(empty, "");
   const status = [program, "--config", config, "cluster", "status"];
   const bare = "deno run, an empty file";

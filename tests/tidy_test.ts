@@ -159,7 +159,7 @@ function importProblem(path: string, target: string): string {
   const to = directoryOf(target);
   const wrong = `${path} imports ${target}, which is not a lower layer`;
   if (path === "main.ts") return to === "cmd" ? "" : wrong;
-  if (target.endsWith("/mod.ts")) return `${path} imports the folder ${target}, import the file`;
+  if (target.endsWith("/mod.ts")) return `${path} imports the directory ${target}, import the file`;
   if (to !== from && !(allowedImports[from] ?? []).includes(to)) return wrong;
   const reaching = from === "cmd" && isPure(path) && to !== "cmd" && !isPure(target);
   return reaching ? `${path} imports ${target}, cmd takes only pure files from there` : "";

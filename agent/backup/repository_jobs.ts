@@ -77,7 +77,7 @@ async function backUp(
       (committed) => contains(parse(committed), parse(gtids)),
     );
     await task.remember({ step: "upload", memo: null });
-    task.say("Uploading the verified copy");
+    task.report("Uploading the verified copy");
     const bytes = await runInWorker(
       settings,
       { task: "upload", params: { ...params, path } },
@@ -159,7 +159,7 @@ function following(task: JobTask): CallOptions {
   return {
     signal: task.signal,
     silenceMs,
-    onEvent: (event) => "say" in event ? task.say(event.say) : task.progress(event),
+    onEvent: (event) => "report" in event ? task.report(event.report) : task.progress(event),
   };
 }
 

@@ -18,7 +18,7 @@ import { overviewOf } from "./overview.ts";
 import type { JobParams } from "./wire_backup.ts";
 
 export type WorkerEvent =
-  | { readonly say: string }
+  | { readonly report: string }
   | { readonly step: string; readonly bytesDone: number; readonly bytesTotal: number | null };
 
 interface DrillTask extends JobParams {
@@ -144,7 +144,7 @@ export class WorkerTasks {
           summary = `restored ${backup.name} and ${plural(transactions, "transaction")}` +
             (lastKept === null || transactions === 0 ? "" : ` up to ${formatTime(lastKept.at)}`);
         },
-        say: (say) => this.#emit({ say }),
+        report: (report) => this.#emit({ report }),
         progress: (step, bytesDone, bytesTotal) => this.#emit({ step, bytesDone, bytesTotal }),
       },
     });

@@ -19,7 +19,7 @@ export interface HealthOptions {
   readonly config: Config;
   readonly clock: Clock;
   readonly log: Log;
-  readonly server: Pick<Server, "scarceDataFolder">;
+  readonly server: Pick<Server, "scarceDataDirectory">;
   readonly state: () => State;
 }
 
@@ -91,7 +91,7 @@ export class Health {
   async #checkDisk(now: number): Promise<void> {
     this.#diskAt = now;
     // A disk that fails shows in MySQL's own responses.
-    const full = await this.#options.server.scarceDataFolder().catch(() => null);
+    const full = await this.#options.server.scarceDataDirectory().catch(() => null);
     this.found("disk", full === null ? [] : [{ name: "disk_nearly_full", ...diskFull(full) }]);
   }
 

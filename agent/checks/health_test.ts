@@ -6,7 +6,7 @@ import type { Log } from "../ports.ts";
 import { Health } from "./health.ts";
 
 function healthOf(clock: FakeClock, log: Log = { write: () => {} }): Health {
-  const server = { scarceDataFolder: () => Promise.resolve(null) };
+  const server = { scarceDataDirectory: () => Promise.resolve(null) };
   return new Health({ config: {} as Config, server, clock, log, state: () => ({}) as State });
 }
 

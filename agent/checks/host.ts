@@ -95,9 +95,11 @@ const serverChecks: Checks<LoggedIn> = {
 
 const hostChecks: Checks<HostFacts> = {
   // This comes first, because a full disk may be why MySQL is down.
-  disk_nearly_full({ login, fullDirectory: scarceFolder }) {
+  disk_nearly_full({ login, fullDirectory: scarceDirectory }) {
     if (login === null) return null;
-    return scarceFolder === null ? passed("MySQL's disks have free space") : diskFull(scarceFolder);
+    return scarceDirectory === null
+      ? passed("MySQL's disks have free space")
+      : diskFull(scarceDirectory);
   },
   agent_login_failed: ({ login }) =>
     login?.kind === "refused"
@@ -122,9 +124,9 @@ const hostChecks: Checks<HostFacts> = {
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { sentence: `another program listens at ${about}`, fix, about };
   },
-  folder_closed({ unwritableDirectories: closedFolders }) {
-    if (closedFolders.length === 0) return passed("the agent can write its state and its log");
-    return closedFolders.map(({ key, path }) => ({
+  folder_closed({ unwritableDirectories: closedDirectories }) {
+    if (closedDirectories.length === 0) return passed("the agent can write its state and its log");
+    return closedDirectories.map(({ key, path }) => ({
       sentence: `the directory ${path} (${key}) is not writable`,
       fix: `make it writable for the agent, or change ${key}`,
       about: key,
@@ -172,7 +174,7 @@ function canClone({ rebuildTools: copies }: HostFacts, { facts }: ServerSettingF
 }
 
 function checkCopyTool(host: LoggedIn): Result | null {
-  const { rebuildTools: copies, server, config: { backup: { xtrabackupFolder } } } = host;
+  const { rebuildTools: copies, server, config: { backup: { xtrabackupDirectory } } } = host;
   if (copies === null) return null;
   if (!needsXtrabackup(host)) return passed("rebuilds and backups use the clone plugin");
   const { xtrabackup, ssh, xbstream } = copies;
@@ -181,8 +183,8 @@ function checkCopyTool(host: LoggedIn): Result | null {
     : toolVersionProblem(xtrabackup, server.facts.version);
   if (incompatible !== null) return { sentence: incompatible, about: "xtrabackup" };
   const about = [
-    ...xtrabackup === null ? [`${xtrabackupFolder}/xtrabackup`] : [],
-    ...xbstream ? [] : [`${xtrabackupFolder}/xbstream`],
+    ...xtrabackup === null ? [`${xtrabackupDirectory}/xtrabackup`] : [],
+    ...xbstream ? [] : [`${xtrabackupDirectory}/xbstream`],
     ...ssh ? [] : ["ssh"],
   ].join(", ");
   if (about === "") return passed(`rebuilds and backups can use xtrabackup ${xtrabackup}`);

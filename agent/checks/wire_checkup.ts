@@ -59,7 +59,7 @@ export function checkupOf(host: HostFacts, date: number): Checkup {
         user: backup.sshUser,
         host: backup.sshHost,
         port: backup.sshPort,
-        toolFolder: backup.xtrabackupFolder,
+        toolFolder: backup.xtrabackupDirectory,
       }
       : null,
   };

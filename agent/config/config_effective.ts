@@ -34,9 +34,9 @@ export function effectiveSettings(
 export function shownSettings({ log, backup, mysql, replication, raft, rpc }: Config) {
   const values: Readonly<Record<string, string | number>> = {
     LogLevel: log.level,
-    BackupDir: backup.dataFolder,
+    BackupDir: backup.dataDirectory,
     BackupIOPSLimits: backup.iopsMax,
-    XtrabackupBinDir: backup.xtrabackupFolder,
+    XtrabackupBinDir: backup.xtrabackupDirectory,
     MysqldBaseDir: mysql.basedir,
     MysqldDefaultsFile: mysql.defaultsFile,
     Mysql: mysql.socket ?? `${mysql.host}:${mysql.port}`,

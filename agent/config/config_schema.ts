@@ -195,9 +195,9 @@ const backup = {
   sshKnownHosts: path("ssh-known-hosts", "/var/lib/xenon/.ssh/known_hosts").optional()
     .reload("next_job").doc("Accepted host keys."),
   sshCompress: flag("ssh-compress", false).reload("next_job").shared().doc("Compress the stream."),
-  dataFolder: path("backupdir", "/var/lib/mysql").reload("next_job")
+  dataDirectory: path("backupdir", "/var/lib/mysql").reload("next_job")
     .doc("MySQL data directory.", "A rebuild replaces it. It is not where backups are stored."),
-  xtrabackupFolder: path("xtrabackup-bindir", "/usr/bin").reload("next_job")
+  xtrabackupDirectory: path("xtrabackup-bindir", "/usr/bin").reload("next_job")
     .doc("Location of xtrabackup and xbstream."),
   iopsMax: count("backup-iops-limits", 100_000, [1, 1e9]).reload("next_job").shared()
     .doc("XtraBackup throttle, in 10 MB/s."),

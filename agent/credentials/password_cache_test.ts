@@ -3,8 +3,8 @@ import { Secret } from "../config/secret.ts";
 import { PasswordCache } from "./password_cache.ts";
 
 Deno.test("the password is reloaded after its file is written, and an invalid file is ignored", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-password-" });
-  const [config, file] = [`${folder}/xenon.toml`, `${folder}/mysql.passwd`];
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-password-" });
+  const [config, file] = [`${directory}/xenon.toml`, `${directory}/mysql.passwd`];
   const lines: string[] = [];
   try {
     Deno.writeTextFileSync(config, `[mysql]\npasswd-file = "${file}"\n`);
@@ -34,6 +34,6 @@ Deno.test("the password is reloaded after its file is written, and an invalid fi
     assert.equal(await password.renew(), true);
     assert.equal(password.secret.reveal(), "in the file");
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });

@@ -111,13 +111,13 @@ async function withFile(
   mode: number,
   test: (path: string) => Promise<void>,
 ): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-secrets-" });
+  const directory = await Deno.makeTempDir({ prefix: "xenon-secrets-" });
   try {
-    const path = `${folder}/secret`;
+    const path = `${directory}/secret`;
     await (typeof text === "string" ? Deno.writeTextFile(path, text) : Deno.writeFile(path, text));
     await Deno.chmod(path, mode);
     await test(path);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }

@@ -47,10 +47,10 @@ export async function writeDurably(call: string, path: string, text: string): Pr
 }
 
 /** The file names in a directory; empty if it does not exist. */
-export async function list(call: string, folder: string): Promise<readonly string[]> {
-  const subject = `Cannot list ${JSON.stringify(folder)} for ${call}`;
+export async function list(call: string, directory: string): Promise<readonly string[]> {
+  const subject = `Cannot list ${JSON.stringify(directory)} for ${call}`;
   try {
-    return await withDeadline(readNames(folder));
+    return await withDeadline(readNames(directory));
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return [];
     throw failure(subject, error);
@@ -67,9 +67,9 @@ export async function remove(call: string, path: string): Promise<void> {
   }
 }
 
-async function readNames(folder: string): Promise<readonly string[]> {
+async function readNames(directory: string): Promise<readonly string[]> {
   const names: string[] = [];
-  for await (const entry of Deno.readDir(folder)) if (entry.isFile) names.push(entry.name);
+  for await (const entry of Deno.readDir(directory)) if (entry.isFile) names.push(entry.name);
   return names;
 }
 
@@ -91,8 +91,8 @@ async function replace(path: string, text: string): Promise<void> {
     await Deno.remove(temporary).catch(() => {});
     throw error;
   }
-  using folder = await Deno.open(folderOf(path));
-  await folder.sync();
+  using directory = await Deno.open(directoryOf(path));
+  await directory.sync();
 }
 
 async function writeWhole(path: string, text: string): Promise<void> {
@@ -109,7 +109,7 @@ async function writeWhole(path: string, text: string): Promise<void> {
   await file.sync();
 }
 
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   return path.replace(/[^/]*$/, "") || ".";
 }
 

@@ -3,78 +3,78 @@ import { read, writeDurably } from "./files.ts";
 import { lockDirectory } from "../state/lock.ts";
 
 Deno.test("read() returns null for a missing file and the text of a present one", async () => {
-  await withFolder(async (folder) => {
-    assert.equal(await read("STATE", `${folder}/state.json`), null);
-    await writeDurably("STATE", `${folder}/state.json`, "one");
-    assert.equal(await read("STATE", `${folder}/state.json`), "one");
+  await withDirectory(async (directory) => {
+    assert.equal(await read("STATE", `${directory}/state.json`), null);
+    await writeDurably("STATE", `${directory}/state.json`, "one");
+    assert.equal(await read("STATE", `${directory}/state.json`), "one");
   });
 });
 
 Deno.test("writeDurably() leaves one private file with the last text", async () => {
-  await withFolder(async (folder) => {
-    const path = `${folder}/state.json`;
+  await withDirectory(async (directory) => {
+    const path = `${directory}/state.json`;
     const texts = Array.from({ length: 20 }, (_, index) => `${index}`.repeat(1 + index * 100));
     await Promise.all(texts.map((text) => writeDurably("STATE", path, text)));
     assert.equal(await read("STATE", path), texts.at(-1));
-    const names = [...Deno.readDirSync(folder)].map((entry) => entry.name);
+    const names = [...Deno.readDirSync(directory)].map((entry) => entry.name);
     assert.deepEqual(names, ["state.json"]);
     assert.equal((Deno.statSync(path).mode ?? 0) & 0o777, 0o600);
   });
 });
 
 Deno.test("writeDurably() names the call and the path when it fails, and works again later", async () => {
-  await withFolder(async (folder) => {
-    const path = `${folder}/absent/state.json`;
+  await withDirectory(async (directory) => {
+    const path = `${directory}/absent/state.json`;
     await assert.rejects(writeDurably("VOTE", path, "x"), (error: Error) => {
       assert.match(error.message, /^Cannot write ".*absent\/state.json" for VOTE: /);
       assert.ok(error.cause instanceof Deno.errors.NotFound);
       return true;
     });
-    Deno.mkdirSync(`${folder}/absent`);
+    Deno.mkdirSync(`${directory}/absent`);
     await writeDurably("VOTE", path, "y");
     assert.equal(await read("VOTE", path), "y");
   });
 });
 
 Deno.test("writeDurably() leaves no partial file on a full disk", async () => {
-  await withFolder(async (folder) => {
-    const path = `${folder}/history.json`;
+  await withDirectory(async (directory) => {
+    const path = `${directory}/history.json`;
     await writeDurably("HISTORY", path, "old");
     Deno.symlinkSync("/dev/full", `${path}.new`);
     await assert.rejects(writeDurably("HISTORY", path, "new"), /No space left on device/);
-    assert.deepEqual([...Deno.readDirSync(folder)].map(({ name }) => name), ["history.json"]);
+    assert.deepEqual([...Deno.readDirSync(directory)].map(({ name }) => name), ["history.json"]);
     assert.equal(await read("HISTORY", path), "old");
   });
 });
 
 Deno.test("writeDurably() waits for an earlier timed-out write, so that the last text wins", async () => {
-  await withFolder(async (folder) => {
-    const path = `${folder}/state.json`;
+  await withDirectory(async (directory) => {
+    const path = `${directory}/state.json`;
     // Opening a pipe for writing blocks until it has a reader.
     const { code } = await new Deno.Command("mkfifo", { args: [`${path}.new`] }).output();
     assert.equal(code, 0);
     const first = await withQuickTimers(() => outcome(writeDurably("STATE", path, "one")));
     assert.match(first, /did not answer within/);
-    Deno.renameSync(`${path}.new`, `${folder}/pipe`);
+    Deno.renameSync(`${path}.new`, `${directory}/pipe`);
     let settled = false;
     const second = writeDurably("STATE", path, "two").finally(() => settled = true);
     await new Promise((resolve) => setTimeout(resolve, 100));
     assert.equal(settled, false, "it did not wait");
-    using _reader = await Deno.open(`${folder}/pipe`);
+    using _reader = await Deno.open(`${directory}/pipe`);
     await second;
     assert.equal(await read("STATE", path), "two");
   });
 });
 
 Deno.test("read() passes on every failure but a missing file", async () => {
-  await withFolder(async (folder) => {
-    await assert.rejects(read("STATE", folder), /^Error: Cannot read ".*" for STATE: /);
+  await withDirectory(async (directory) => {
+    await assert.rejects(read("STATE", directory), /^Error: Cannot read ".*" for STATE: /);
   });
 });
 
 Deno.test("lockDirectory() keeps a second agent out and names the first", async () => {
-  await withFolder(async (folder) => {
-    const meta = `${folder}/meta`;
+  await withDirectory(async (directory) => {
+    const meta = `${directory}/meta`;
     {
       using _first = await lockDirectory(meta);
       await assert.rejects(lockDirectory(meta), new RegExp(`pid ${Deno.pid}\\)`));
@@ -84,12 +84,12 @@ Deno.test("lockDirectory() keeps a second agent out and names the first", async 
 });
 
 Deno.test("lockDirectory() is free again after its holder was killed", async () => {
-  await withFolder(async (folder) => {
+  await withDirectory(async (directory) => {
     const source = `
       const { lockDirectory } = await import(${
       JSON.stringify(import.meta.resolve("../state/lock.ts"))
     });
-      const lock = await lockDirectory(${JSON.stringify(folder)});
+      const lock = await lockDirectory(${JSON.stringify(directory)});
       console.log("locked", lock.path);
       await new Promise(() => setInterval(() => {}, 1000));
     `;
@@ -100,11 +100,11 @@ Deno.test("lockDirectory() is free again after its holder was killed", async () 
     }).spawn();
     const reader = child.stdout.getReader();
     await reader.read();
-    await assert.rejects(lockDirectory(folder), new RegExp(`pid ${child.pid}\\)`));
+    await assert.rejects(lockDirectory(directory), new RegExp(`pid ${child.pid}\\)`));
     child.kill("SIGKILL");
     await child.status;
     await reader.cancel();
-    using _lock = await lockDirectory(folder);
+    using _lock = await lockDirectory(directory);
   });
 });
 
@@ -124,11 +124,11 @@ async function withQuickTimers<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-async function withFolder(test: (folder: string) => Promise<void>): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-files-" });
+async function withDirectory(test: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await Deno.makeTempDir({ prefix: "xenon-files-" });
   try {
-    await test(folder);
+    await test(directory);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }

@@ -24,6 +24,6 @@ export async function replaceInPlace(link: string, text: string): Promise<void> 
     await Deno.remove(temporary).catch(() => {});
     throw error;
   }
-  using folder = await Deno.open(dirname(path));
-  await folder.sync();
+  using directory = await Deno.open(dirname(path));
+  await directory.sync();
 }

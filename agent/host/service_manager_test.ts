@@ -25,9 +25,9 @@ async function withSocket(path: string, use: () => void): Promise<string> {
 
 for (const kind of ["path", "abstract name"]) {
   Deno.test(`notifications reach the service manager's ${kind}, which children do not inherit`, async () => {
-    const folder = await Deno.makeTempDir({ prefix: "xenon-notify-" });
+    const directory = await Deno.makeTempDir({ prefix: "xenon-notify-" });
     try {
-      const path = `${kind === "path" ? "" : "@"}${folder}/socket`;
+      const path = `${kind === "path" ? "" : "@"}${directory}/socket`;
       const heard = await withSocket(path, () => {
         Deno.env.set("NOTIFY_SOCKET", path);
         Deno.env.set("WATCHDOG_USEC", "10000000");
@@ -40,7 +40,7 @@ for (const kind of ["path", "abstract name"]) {
       });
       assert.equal(heard, "listening\nREADY=1\nSTATUS=Följer\n");
     } finally {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
     }
   });
 }

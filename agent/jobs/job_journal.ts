@@ -10,7 +10,7 @@ import { jobLinesMax, jobStates } from "../rpc/wire_jobs.ts";
 
 /** Files that can also be listed and removed. */
 export interface JobFiles extends Files {
-  list(call: string, folder: string): Promise<readonly string[]>;
+  list(call: string, directory: string): Promise<readonly string[]>;
   /** Succeeds if the file does not exist. */
   remove(call: string, path: string): Promise<void>;
 }
@@ -40,11 +40,11 @@ export type JobRecord = Readonly<v.InferOutput<typeof recordSchema>>;
 /** Reads and writes the records of one node. */
 export class JobJournal {
   readonly #files: JobFiles;
-  readonly #folder: string;
+  readonly #directory: string;
 
-  constructor(files: JobFiles, folder: string) {
+  constructor(files: JobFiles, directory: string) {
     this.#files = files;
-    this.#folder = folder;
+    this.#directory = directory;
   }
 
   /**
@@ -52,10 +52,10 @@ export class JobJournal {
    * data.
    */
   async read(): Promise<readonly JobRecord[]> {
-    const names = await this.#files.list("listJobs", this.#folder);
+    const names = await this.#files.list("listJobs", this.#directory);
     const records: JobRecord[] = [];
     for (const name of names.filter((one) => /^job-\d+\.json$/.test(one))) {
-      const path = `${this.#folder}/${name}`;
+      const path = `${this.#directory}/${name}`;
       const decoded = decodeState(await this.#files.read("readJob", path));
       if (decoded.kind === "missing") continue;
       if (decoded.kind !== "intact") throw unreadable(path, decoded.because);
@@ -77,7 +77,7 @@ export class JobJournal {
   }
 
   #path(number: number): string {
-    return `${this.#folder}/job-${number}.json`;
+    return `${this.#directory}/job-${number}.json`;
   }
 }
 

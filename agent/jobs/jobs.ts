@@ -47,7 +47,7 @@ export interface JobTask {
    */
   agentEnds(): boolean;
   /** Adds a line to the job's output. It must not contain a secret. */
-  say(line: string): void;
+  report(line: string): void;
   progress(progress: CopyProgress): void;
   /** Persists the step, the checkpoint and all output. Call it before and after each step. */
   remember(step: JobStep): Promise<void>;
@@ -250,7 +250,7 @@ export class Jobs {
       resumed,
       signal,
       agentEnds: () => interruptOf(signal) === "agentEnds",
-      say: (line) => this.#addLine(number, line),
+      report: (line) => this.#addLine(number, line),
       progress: (progress) => this.#progress(progress),
       remember: async ({ step, memo, word = "NONE", apart = null }) => {
         const canceled = interruptOf(signal) === "canceled";

@@ -12,10 +12,10 @@ function memoryFiles(): JobFiles & { readonly texts: Map<string, string> } {
     texts,
     read: (_call, path) => Promise.resolve(texts.get(path) ?? null),
     writeDurably: (_call, path, text) => Promise.resolve(void texts.set(path, text)),
-    list: (_call, folder) =>
+    list: (_call, directory) =>
       Promise.resolve(
-        [...texts.keys()].filter((path) => path.startsWith(`${folder}/`))
-          .map((path) => path.slice(folder.length + 1)),
+        [...texts.keys()].filter((path) => path.startsWith(`${directory}/`))
+          .map((path) => path.slice(directory.length + 1)),
       ),
     remove: (_call, path) => Promise.resolve(void texts.delete(path)),
   };
@@ -56,7 +56,7 @@ Deno.test("a job runs to its end and reports its output, step and final message"
   const jobs = await openJobs({
     run: async (task) => {
       assert.deepEqual(task.wish, { to: "here" });
-      task.say("S1 begins");
+      task.report("S1 begins");
       await task.remember({ step: "S1", memo: null });
       return "completed OK!";
     },
@@ -144,7 +144,7 @@ Deno.test("a failure that is longer than a line can still be read by commands", 
 Deno.test("a job with long output keeps its newest lines and their numbers", async () => {
   const jobs = await openJobs({
     run: (task) => {
-      for (let line = 0; line < jobLinesMax + 10; line++) task.say(`line ${line}`);
+      for (let line = 0; line < jobLinesMax + 10; line++) task.report(`line ${line}`);
       return Promise.resolve("end");
     },
   });

@@ -26,7 +26,7 @@ export interface RebuildToolsOptions {
   /** The agent's account on the local server. */
   readonly endpoint: Endpoint;
   /** Transactions are saved here, in one directory per job. */
-  readonly savedFolder: string;
+  readonly savedDirectory: string;
 }
 
 const connectMs = 2_000;
@@ -67,11 +67,11 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
     forcedShutdown: () => forcedShutdown(server.errorLog),
     async saveTransactions(gtids, job) {
       await using connection = await connect(options.endpoint);
-      const folder = `${options.savedFolder}/saved-job-${job}`;
+      const directory = `${options.savedDirectory}/saved-job-${job}`;
       return await saveTransactions({
         connection,
         gtids: parse(gtids),
-        folder,
+        directory,
         tools: await binlogTools(options),
       });
     },
@@ -176,9 +176,9 @@ async function dialectHere(connection: Connection) {
 /** Looks next to mysqld and in the package locations. */
 async function binlogTools({ mysqld, basedir }: RebuildToolsOptions): Promise<readonly string[]> {
   const real = await Deno.realPath(mysqld);
-  const folders = [real, mysqld].map((path) => path.slice(0, path.lastIndexOf("/")));
-  return [...new Set([...folders, `${basedir.replace(/\/$/, "")}/bin`, "/usr/bin"])]
-    .map((folder) => `${folder}/mysqlbinlog`);
+  const directories = [real, mysqld].map((path) => path.slice(0, path.lastIndexOf("/")));
+  return [...new Set([...directories, `${basedir.replace(/\/$/, "")}/bin`, "/usr/bin"])]
+    .map((directory) => `${directory}/mysqlbinlog`);
 }
 
 function connect(endpoint: Endpoint): Promise<Connection> {

@@ -9,51 +9,51 @@ const forced = [
   "Some updates might not be replicated.",
 ];
 
-function temporaryFolder() {
+function temporaryDirectory() {
   const path = Deno.makeTempDirSync({ prefix: "xenon-rebuild-" });
   return { path, [Symbol.dispose]: () => Deno.removeSync(path, { recursive: true }) };
 }
 
-function toolsIn(folder: string, mysqld: string) {
-  Deno.writeTextFileSync(`${folder}/my.cnf`, `[mysqld]\ndatadir=${folder}/data\n`);
+function toolsIn(directory: string, mysqld: string) {
+  Deno.writeTextFileSync(`${directory}/my.cnf`, `[mysqld]\ndatadir=${directory}/data\n`);
   const place = {
     mysqld,
-    defaultsFile: `${folder}/my.cnf`,
-    errorLog: `${folder}/error.log`,
+    defaultsFile: `${directory}/my.cnf`,
+    errorLog: `${directory}/error.log`,
   };
-  const server = new MysqlServer({ kind: "direct", pidFile: `${folder}/pid`, ...place });
-  const endpoint = { user: "root", password: "", socketPath: `${folder}/none` };
+  const server = new MysqlServer({ kind: "direct", pidFile: `${directory}/pid`, ...place });
+  const endpoint = { user: "root", password: "", socketPath: `${directory}/none` };
   const tools = createRebuildTools({
     ...place,
     server,
     basedir: "/usr",
     endpoint,
-    savedFolder: folder,
+    savedDirectory: directory,
   });
   return { server, tools };
 }
 
 Deno.test("a forced shutdown is detected in every error log format", async () => {
-  using folder = temporaryFolder();
-  const { tools } = toolsIn(folder.path, "/nonexistent");
+  using directory = temporaryDirectory();
+  const { tools } = toolsIn(directory.path, "/nonexistent");
   assert.equal(await tools.forcedShutdown(), null);
   for (const line of forced) {
-    Deno.writeTextFileSync(`${folder.path}/error.log`, `before\n${line}\nafter\n`);
+    Deno.writeTextFileSync(`${directory.path}/error.log`, `before\n${line}\nafter\n`);
     assert.match(
       await tools.forcedShutdown() ?? "",
       /MY-011145 at 2026-11-23T15:00:00.123456Z: the server was stopped while commits waited/,
     );
   }
-  Deno.writeTextFileSync(`${folder.path}/error.log`, "[MY-010116] Starting\n");
+  Deno.writeTextFileSync(`${directory.path}/error.log`, "[MY-010116] Starting\n");
   assert.equal(await tools.forcedShutdown(), null);
 });
 
 Deno.test("a started server is detected and stopped before its command line is visible", async () => {
-  using folder = temporaryFolder();
-  const mysqld = `${folder.path}/mysqld`;
+  using directory = temporaryDirectory();
+  const mysqld = `${directory.path}/mysqld`;
   const script = '#!/bin/sh\n[ "$1" != --version ] || exec echo Ver 9.7.0\nexec sleep 60\n';
   Deno.writeTextFileSync(mysqld, script, { mode: 0o755 });
-  const { server, tools } = toolsIn(folder.path, mysqld);
+  const { server, tools } = toolsIn(directory.path, mysqld);
   await tools.startServer();
   assert.equal(await tools.serverRuns(), true);
   await tools.stopServer();

@@ -60,7 +60,7 @@ export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
     begin: (wish, start) => void early.begin(wish, start),
     copy: (wish, control) => early.follow(wish, control),
     prepare: async (wish, control) => {
-      control.say(`Applying the log with ${wish.limits.useMemory} of memory`);
+      control.report(`Applying the log with ${wish.limits.useMemory} of memory`);
       await options.tools.prepare(wish, control.signal);
     },
     abandon: async ({ target }) => {
@@ -123,7 +123,7 @@ async function copy(
   if ("failed" in begun) {
     throw new Error(`Donor ${donor.id} did not start the transfer: ${begun.failed.because}`);
   }
-  control.say(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
+  control.report(`${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}`);
   try {
     await follow(options, { id, wish, control });
     return await tools.judge(target);

@@ -122,7 +122,7 @@ function untilAborted(signal: AbortSignal): ReturnType<SenderTools["send"]> {
 
 function control(change: Partial<CopyControl> = {}): CopyControl {
   const { signal } = new AbortController();
-  return { progress: () => {}, say: () => {}, signal, ...change };
+  return { progress: () => {}, report: () => {}, signal, ...change };
 }
 
 /** Lets time pass until the promise is settled. */

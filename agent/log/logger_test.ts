@@ -62,9 +62,9 @@ Deno.test("flush() gives up on a reader that never reads", async () => {
 });
 
 Deno.test("reopen() continues in a new file after a rotation", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-log-" });
+  const directory = await Deno.makeTempDir({ prefix: "xenon-log-" });
   try {
-    const path = `${folder}/xenon.log`;
+    const path = `${directory}/xenon.log`;
     const logger = createLogger({ level: "INFO", format: "json", open: () => openLogFile(path) });
     logger.write("info", "Before");
     await logger.flush(1000);
@@ -78,14 +78,14 @@ Deno.test("reopen() continues in a new file after a rotation", async () => {
     assert.equal(JSON.parse(after).sentence, "After");
     assert.equal((Deno.statSync(path).mode ?? 0) & 0o007, 0);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 
 Deno.test("reopen() keeps the old file and warns if the new one cannot be opened", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-log-" });
+  const directory = await Deno.makeTempDir({ prefix: "xenon-log-" });
   try {
-    const path = `${folder}/xenon.log`;
+    const path = `${directory}/xenon.log`;
     using logger = createLogger({ level: "INFO", format: "text", open: () => openLogFile(path) });
     await Deno.rename(path, `${path}.1`);
     // Even root cannot open a directory for writing.
@@ -103,7 +103,7 @@ Deno.test("reopen() keeps the old file and warns if the new one cannot be opened
     await logger.flush(1000);
     assert.match(await Deno.readTextFile(path), /Here again/);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

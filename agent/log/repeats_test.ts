@@ -7,15 +7,15 @@ const led = { role: "follower", leader: {} } as const;
 Deno.test("a node without a leader logs its first elections, then only summaries", () => {
   const repeats = new RepeatFilter();
   const lines: string[] = [];
-  const say = (sentence: string, state: typeof nobody | typeof led, at: number) => {
+  const report = (sentence: string, state: typeof nobody | typeof led, at: number) => {
     const line = repeats.hear(sentence, state, at);
     if (line !== null) lines.push(line);
   };
-  say("Following a in term 4", led, 0);
-  say("No leader in term 4: a is gone", nobody, 900);
+  report("Following a in term 4", led, 0);
+  report("No leader in term 4: a is gone", nobody, 900);
   for (let second = 1; second <= 600; second++) {
-    say(`Standing for term ${second}`, nobody, second * 1000);
-    say(`No leader in term ${second}: no answer from a and b`, nobody, second * 1000 + 500);
+    report(`Standing for term ${second}`, nobody, second * 1000);
+    report(`No leader in term ${second}: no answer from a and b`, nobody, second * 1000 + 500);
   }
   const rounds = [1, 2, 3].flatMap((round) => [
     `Standing for term ${round}`,

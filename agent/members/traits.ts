@@ -25,6 +25,7 @@ export interface ConfigTraits {
 export type ServerTraits = ReturnType<typeof serverTraits>;
 
 export function serverTraits(facts: ServerFacts) {
-  const { serverUuid: uuid, serverId, version, dataFolder, lowerCaseTableNames } = facts;
+  const { serverUuid: uuid, serverId, version, dataDirectory: dataFolder, lowerCaseTableNames } =
+    facts;
   return { uuid, serverId, version: version.text, dataFolder, lowerCaseTableNames };
 }

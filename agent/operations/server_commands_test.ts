@@ -90,9 +90,9 @@ class World {
         return Promise.resolve();
       },
       whyItDied: () => "its log says: out of memory",
-      emptyDataFolder: () => Promise.resolve(null),
-      fullDataFolder: () => Promise.resolve(null),
-      scarceDataFolder: () => Promise.resolve(null),
+      emptyDataDirectory: () => Promise.resolve(null),
+      fullDataDirectory: () => Promise.resolve(null),
+      scarceDataDirectory: () => Promise.resolve(null),
     };
   }
 

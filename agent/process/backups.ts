@@ -39,7 +39,7 @@ export async function createSender(
   }
   const tools = new Sending({
     get toolFolder() {
-      return config.backup.xtrabackupFolder;
+      return config.backup.xtrabackupDirectory;
     },
     get identity() {
       const { sshKey: key, sshKnownHosts: knownHosts, sshCompress: compress } = config.backup;
@@ -49,7 +49,7 @@ export async function createSender(
     password: () => secrets.mysqlPassword.reveal(),
     transport: mysql.transport,
     defaultsFile: place.defaultsFile,
-    parentFolder: raft.stateDirectory,
+    parentDirectory: raft.stateDirectory,
   });
   return new Sender({ clock, log, tools });
 }
@@ -62,12 +62,12 @@ export function createXtrabackup(
     readonly clock: Clock;
   },
 ): CopyMethod {
-  const { sshUser, sshHost, sshPort, xtrabackupFolder } = config.backup;
+  const { sshUser, sshHost, sshPort, xtrabackupDirectory } = config.backup;
   return createXtrabackupMethod({
     peers,
     clock,
-    tools: new Receiving(xtrabackupFolder),
-    destination: { user: sshUser, host: sshHost, port: sshPort, toolFolder: xtrabackupFolder },
+    tools: new Receiving(xtrabackupDirectory),
+    destination: { user: sshUser, host: sshHost, port: sshPort, toolFolder: xtrabackupDirectory },
     newId: () => crypto.randomUUID(),
   });
 }

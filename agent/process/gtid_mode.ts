@@ -15,7 +15,7 @@ import { serve } from "../rpc/serve.ts";
 
 /** Only the end of a larger error log is searched. */
 const logBytesMax = 16 * 1024 * 1024;
-const logQuery = "SELECT @@GLOBAL.log_error AS path, @@GLOBAL.datadir AS folder, " +
+const logQuery = "SELECT @@GLOBAL.log_error AS path, @@GLOBAL.datadir AS directory, " +
   "@@GLOBAL.log_error_verbosity AS verbosity";
 const anonymousQuery = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'";
 
@@ -45,7 +45,7 @@ async function readViolations(session: ServerSession): Promise<readonly Violatio
   const [row = {}] = await session.query(logQuery);
   if (integer(row, "verbosity") < 2) return null;
   try {
-    const file = await Deno.open(resolve(text(row, "folder"), text(row, "path")));
+    const file = await Deno.open(resolve(text(row, "directory"), text(row, "path")));
     await file.seek(Math.max(0, (await file.stat()).size - logBytesMax), Deno.SeekMode.Start);
     // Reading the stream to its end closes the file.
     return violationsInLog(await new Response(file.readable).text());

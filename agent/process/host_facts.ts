@@ -28,13 +28,13 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
   const place = await readServerLocation(config);
   const login = witness ? null : await readServerSettings(config, place);
   const session = login?.kind === "in" ? login : null;
-  const [reachable, semiSync, copies, scarceFolder, addresses, helpers, clockKept, port, unit] =
+  const [reachable, semiSync, copies, scarceDirectory, addresses, helpers, clockKept, port, unit] =
     await Promise.all([
       session === null ? null : reaches(config, session),
       session === null || hasSemiSync(session),
       session === null ? null : readRebuildTools(config, session),
       witness ? null : firstNearlyFull(
-        session === null ? [place.dataFolder] : writtenDirectories(session.server.variables),
+        session === null ? [place.dataDirectory] : writtenDirectories(session.server.variables),
       ),
       hostAddresses().catch(() => []),
       config.vip === null ? [] : missingHelpers(config.vip, run),
@@ -48,7 +48,7 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
     reachable,
     semiSync,
     rebuildTools: copies,
-    fullDirectory: scarceFolder,
+    fullDirectory: scarceDirectory,
     addresses,
     addressPrograms: helpers.map(whyFailed),
     refusesClients: config.vip === null || await hasNft(),
@@ -59,7 +59,7 @@ export async function readHostFacts(config: Config): Promise<HostFacts> {
     ownStart: await ownStart(config),
     stopHook: witness || place.service === null ? null : await readStopHook(place.service),
     rewind: session === null ? null : await checkRewind(config, place, session.server),
-    unwritableDirectories: await closedFolders(config),
+    unwritableDirectories: await closedDirectories(config),
   };
 }
 
@@ -81,9 +81,9 @@ async function hasNft(): Promise<boolean> {
 
 async function hasSemiSync({ server: { facts, variables } }: LoggedIn): Promise<boolean> {
   if (facts.semiSyncSource.installed && facts.semiSyncReplica.installed) return true;
-  const folder = variables.get("plugin_dir") ?? "";
+  const directory = variables.get("plugin_dir") ?? "";
   const names = ["semisync_source.so", "semisync_master.so"];
-  const found = await Promise.all(names.map((name) => exists(`${folder}/${name}`)));
+  const found = await Promise.all(names.map((name) => exists(`${directory}/${name}`)));
   return found.includes(true);
 }
 
@@ -91,11 +91,11 @@ async function readRebuildTools(
   { backup }: Config,
   { server }: LoggedIn,
 ): Promise<RebuildToolFacts> {
-  const folder = backup.xtrabackupFolder;
+  const directory = backup.xtrabackupDirectory;
   const [clone, xtrabackup, xbstream, ssh] = await Promise.all([
     exists(`${server.variables.get("plugin_dir") ?? ""}/mysql_clone.so`),
-    toolVersionIn(folder),
-    exists(`${folder}/xbstream`),
+    toolVersionIn(directory),
+    exists(`${directory}/xbstream`),
     run(["ssh", "-V"], { deadlineMs: programMs }),
   ]);
   return { clone, xtrabackup, xbstream, ssh: succeeded(ssh) };
@@ -181,13 +181,15 @@ async function readStopHook(service: string): Promise<HostFacts["stopHook"]> {
   return { unit, commands: text.match(/(?<=^ExecStop=).+/gm) ?? [] };
 }
 
-async function closedFolders({ raft, log }: Config): Promise<HostFacts["unwritableDirectories"]> {
-  const folders = [
+async function closedDirectories(
+  { raft, log }: Config,
+): Promise<HostFacts["unwritableDirectories"]> {
+  const directories = [
     { key: "raft.meta-datadir", path: raft.stateDirectory },
     ...log.file === null ? [] : [{ key: "log.file", path: parentOf(log.file) }],
   ];
-  const closed = await Promise.all(folders.map(({ path }) => isUnwritable(path)));
-  return folders.filter((_, index) => closed[index]);
+  const closed = await Promise.all(directories.map(({ path }) => isUnwritable(path)));
+  return directories.filter((_, index) => closed[index]);
 }
 
 /** The agent creates missing directories, so the nearest existing parent must be writable. */

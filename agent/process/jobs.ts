@@ -44,7 +44,7 @@ export interface JobParts {
 }
 
 /** The data directory of the distribution packages, and the configuration's default. */
-const packagedFolder = "/var/lib/mysql";
+const packagedDirectory = "/var/lib/mysql";
 
 /** Opens the journal and registers every job kind. No job runs before `resume`. */
 export async function openJobs(
@@ -109,7 +109,7 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
     server,
     basedir: mysql.basedir,
     endpoint,
-    savedFolder: config.raft.stateDirectory,
+    savedDirectory: config.raft.stateDirectory,
   });
   const node = nodeOf(parts);
   return {
@@ -121,7 +121,7 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
       calls: createCopyCalls(peers),
       tools,
     }),
-    folders: realDirectories,
+    directories: realDirectories,
     ticker: tickerOf(clock),
     methods: copyMethods(parts, tools),
     limits: {
@@ -130,7 +130,7 @@ export function rebuildOptions(parts: JobParts): RebuildOptions {
       useMemory: backup.useMemory,
     },
     localTransactionsMax: backup.localTransactionsMax,
-    configuredFolder: backup.dataFolder === packagedFolder ? null : backup.dataFolder,
+    configuredDirectory: backup.dataDirectory === packagedDirectory ? null : backup.dataDirectory,
     keepOld: backup.keepOld,
     date: () => Date.now(),
   };
@@ -143,8 +143,8 @@ function copyMethods(parts: JobParts, tools: RebuildTools): readonly CopyMethod[
   return [
     createClone({
       mysqld: place.mysqld,
-      folders: realDirectories,
-      ownFolder: config.raft.stateDirectory,
+      directories: realDirectories,
+      ownDirectory: config.raft.stateDirectory,
       account: copyAccount(secrets),
       transport: config.replication.transport,
       offer: (donor) => calls.offer(donor),

@@ -8,10 +8,10 @@ import { Reload } from "./reload.ts";
 import { reloadedSchema } from "../rpc/wire_node.ts";
 
 /** A configuration and a log in a temporary directory. */
-async function open(folder: string) {
-  const path = `${folder}/xenon.toml`;
-  const passwordFile = `${folder}/password`;
-  const start = `[mysql]\npasswd-file = "${passwordFile}"\n[log]\nfile = "${folder}/one.log"\n`;
+async function open(directory: string) {
+  const path = `${directory}/xenon.toml`;
+  const passwordFile = `${directory}/password`;
+  const start = `[mysql]\npasswd-file = "${passwordFile}"\n[log]\nfile = "${directory}/one.log"\n`;
   Deno.writeTextFileSync(passwordFile, "s3cret\n", { mode: 0o600 });
   Deno.writeTextFileSync(path, start);
   const read = readConfigText(start);
@@ -38,15 +38,15 @@ async function open(folder: string) {
   };
   const logOf = async (name: string) => {
     await logger.flush(1_000);
-    return Deno.readTextFileSync(`${folder}/${name}`);
+    return Deno.readTextFileSync(`${directory}/${name}`);
   };
   return { config, logger, passwordFile, start, write, logOf };
 }
 
 Deno.test("a reload applies a valid file and ignores an invalid one", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-reload-" });
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-reload-" });
   try {
-    const { config, logger, passwordFile, start, write, logOf } = await open(folder);
+    const { config, logger, passwordFile, start, write, logOf } = await open(directory);
     using _logger = logger;
     const wrong = await write(`${start}level = "DEBUG"\nformt = "json"\n`);
     assert.match(wrong.findings[0]?.sentence ?? "", /did you mean format/);
@@ -59,7 +59,7 @@ Deno.test("a reload applies a valid file and ignores an invalid one", async () =
 
     const nowhere = await write(start.replace("one.log", "absent/two.log"));
     assert.match(nowhere.findings[0]?.sentence ?? "", /^Cannot open log file/);
-    assert.equal(config.log.file, `${folder}/one.log`);
+    assert.equal(config.log.file, `${directory}/one.log`);
 
     Deno.writeTextFileSync(passwordFile, "geheim\n");
     const good = await write(start.replace("one.log", "two.log"));
@@ -73,6 +73,6 @@ Deno.test("a reload applies a valid file and ignores an invalid one", async () =
     );
     assert.doesNotMatch(await logOf("one.log") + JSON.stringify(good), /s3cret|geheim/);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });

@@ -28,9 +28,9 @@ export async function checkRewind(
   const server = openServer(config, place, null);
   try {
     const files = await rewindFiles(server, place);
-    const [configured, used] = await Promise.all([logPath(files.folders), logPath(running)]);
+    const [configured, used] = await Promise.all([logPath(files.directories), logPath(running)]);
     if (configured !== used) return { kind: "elsewhere", configured, used };
-    const binaryLog = await checkLogAccess(files.folders);
+    const binaryLog = await checkLogAccess(files.directories);
     const because = await whyNoRewind(server, { ...files, ...place, binaryLog, killed: false });
     return because === null ? { kind: "ready", binaryLog } : { kind: "refused", because };
   } catch (error) {

@@ -37,7 +37,7 @@ import { serve } from "../rpc/serve.ts";
 export interface ServerLocation {
   readonly mysqld: string;
   readonly defaultsFile: string;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** The error log, or the file that receives standard error. */
   readonly errorLog: string;
   /** The systemd unit; null if the agent starts mysqld directly. */
@@ -64,13 +64,13 @@ export async function readServerLocation({ mysql }: Config): Promise<ServerLocat
   const defaultsFile = named ?? (absent ? otherFile : mysql.defaultsFile);
   const paths = await readPaths({ mysqld, words: [`--defaults-file=${defaultsFile}`] });
   const packaged = exists("/var/log/mysql") ? "/var/log/mysql/error.log" : null;
-  const { dataFolder } = paths;
+  const { dataDirectory } = paths;
   return {
     mysqld,
     defaultsFile,
-    dataFolder,
-    errorLog: paths.errorLog ?? packaged ?? `${dataFolder}/${Deno.hostname()}.err`,
-    service: mysql.service ?? await findUnit({ pid: running?.pid ?? null, dataFolder }),
+    dataDirectory,
+    errorLog: paths.errorLog ?? packaged ?? `${dataDirectory}/${Deno.hostname()}.err`,
+    service: mysql.service ?? await findUnit({ pid: running?.pid ?? null, dataDirectory }),
   };
 }
 
@@ -134,14 +134,14 @@ function exists(path: string): boolean {
 }
 
 /** Reading the directories of a service runs systemctl, which is too costly for every disk check. */
-const foldersMs = 300_000;
+const directoriesMs = 300_000;
 
 export function serverPort(server: MysqlServer): MysqlPorts["server"] {
   const checkProcess = new ProcessCheck();
-  let known = { at: -Infinity, folders: [] as readonly string[] };
-  const folderIf = async (is: (folder: string) => Promise<boolean>) => {
-    const { dataFolder } = await server.paths();
-    return await is(dataFolder) ? dataFolder : null;
+  let known = { at: -Infinity, directories: [] as readonly string[] };
+  const directoryIf = async (is: (directory: string) => Promise<boolean>) => {
+    const { dataDirectory } = await server.paths();
+    return await is(dataDirectory) ? dataDirectory : null;
   };
   return {
     identify: () => server.identify(),
@@ -153,13 +153,13 @@ export function serverPort(server: MysqlServer): MysqlPorts["server"] {
     kill: (identity) => server.kill(identity),
     terminate: (identity) => server.terminate(identity),
     whyItDied: () => server.whyItDied(),
-    emptyDataFolder: () => folderIf(holdsNoData),
-    fullDataFolder: () => folderIf(isFull),
-    scarceDataFolder: async () => {
-      if (performance.now() - known.at >= foldersMs) {
-        known = { at: performance.now(), folders: await server.folders() };
+    emptyDataDirectory: () => directoryIf(holdsNoData),
+    fullDataDirectory: () => directoryIf(isFull),
+    scarceDataDirectory: async () => {
+      if (performance.now() - known.at >= directoriesMs) {
+        known = { at: performance.now(), directories: await server.directories() };
       }
-      return await firstNearlyFull(known.folders);
+      return await firstNearlyFull(known.directories);
     },
   };
 }
@@ -177,9 +177,9 @@ export function offlineBinlog(
       if (runs) return "the server was started meanwhile";
       return await whyNoRewind(server, { ...files, ...place, binaryLog, killed });
     };
-    const { folders } = files;
+    const { directories } = files;
     return await openOfflineBinlog({
-      folders,
+      directories,
       keepIn: raft.stateDirectory,
       date: localTime,
       refusal,
@@ -189,7 +189,7 @@ export function offlineBinlog(
 
 interface RewindFiles {
   readonly options: ServerVariables;
-  readonly folders: ServerDirectories;
+  readonly directories: ServerDirectories;
 }
 
 /** The files that a rewind works on. */
@@ -198,15 +198,15 @@ export async function rewindFiles(
   place: ServerLocation,
 ): Promise<RewindFiles> {
   const options = await server.variables(place.mysqld);
-  const folders = directoriesOf(options);
-  if (folders === null) throw new Error("the option files name no data directory");
-  return { options, folders };
+  const directories = directoriesOf(options);
+  if (directories === null) throw new Error("the option files name no data directory");
+  return { options, directories };
 }
 
 /** A rewind removes only transactions that are still prepared and that no client saw committed. */
 export async function whyNoRewind(
   server: MysqlServer,
-  { options, folders, service, binaryLog, killed }: RewindFiles & ServerLocation & {
+  { options, directories, service, binaryLog, killed }: RewindFiles & ServerLocation & {
     readonly binaryLog: string;
     readonly killed: boolean;
   },
@@ -221,7 +221,7 @@ export async function whyNoRewind(
   };
   // File times can mislead after a clock change, and a start can log elsewhere, so both are checked.
   return await checkForcedShutdown(run) ??
-    await laterStart(binaryLog, temporaryTablespace(options, folders)) ??
+    await laterStart(binaryLog, temporaryTablespace(options, directories)) ??
     await loggedRecovery(run);
 }
 

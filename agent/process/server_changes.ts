@@ -131,21 +131,21 @@ export async function readFiles(
   const { defaultsFile: file } = await readServerLocation(config);
   const readsAll = chooseRunning(config.mysql)?.defaultsFile === null;
   const start = { words: readsAll ? [] : [`--defaults-file=${file}`], series: `${major}.${minor}` };
-  const { options, folders } = readOptionFiles(start, optionFiles(readText));
+  const { options, directories } = readOptionFiles(start, optionFiles(readText));
   const places = readOptionFiles(start, optionFiles(placesIn)).options;
   const written = new Map([...options].map(([name, value]): [string, WrittenOption] => {
     const [, line = "0", path = ""] = /(\d+):([^;]*)$/.exec(places.get(name) ?? "") ?? [];
     const place = { file: decodeURIComponent(path), line: Number(line) };
     return [name.replaceAll("-", "_"), { value: value ?? "ON", ...place }];
   }));
-  const folder = folders.findLast((path) => namesIn(path) !== null);
-  const ownFile = folder === undefined ? null : `${folder}/${ownName}`;
+  const directory = directories.findLast((path) => namesIn(path) !== null);
+  const ownFile = directory === undefined ? null : `${directory}/${ownName}`;
   const ownText = ownFile === null ? null : readText(ownFile);
   return { written, file, ownFile: ownText === null || readOwnLines(ownText) ? ownFile : null };
 }
 
 function optionFiles(read: OptionFiles["text"]): OptionFiles {
-  return { text: read, names: (folder) => namesIn(folder) ?? [] };
+  return { text: read, names: (directory) => namesIn(directory) ?? [] };
 }
 
 /** The file with "line:path" in place of each value. */
@@ -166,9 +166,9 @@ function readText(path: string): string | null {
   }
 }
 
-function namesIn(folder: string): readonly string[] | null {
+function namesIn(directory: string): readonly string[] | null {
   try {
-    return Array.from(Deno.readDirSync(folder), ({ name }) => name);
+    return Array.from(Deno.readDirSync(directory), ({ name }) => name);
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return null;
     throw error;

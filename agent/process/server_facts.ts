@@ -94,9 +94,9 @@ function optionPlace(config: Config, place: ServerLocation, { persisted }: Surve
   // A server started without --defaults-file reads several option files.
   const readsAll = running !== null && running.defaultsFile === null;
   const words = readsAll ? [] : [`--defaults-file=${place.defaultsFile}`];
-  const { options, folders } = readWritten(words);
-  const folder = folders.findLast(exists);
-  const ownFile = folder === undefined ? null : `${folder}/${ownName}`;
+  const { options, directories } = readWritten(words);
+  const directory = directories.findLast(exists);
+  const ownFile = directory === undefined ? null : `${directory}/${ownName}`;
   const ownLines = ownFile === null || !exists(ownFile)
     ? []
     : readOwnLines(Deno.readTextFileSync(ownFile));

@@ -20,9 +20,9 @@ async function tell(path: string, asked: Readonly<Record<string, unknown>>, prob
 const debug = { key: "log.level", value: "debug", write: true };
 
 Deno.test("writing a setting keeps the file's mode and links, and a dry run writes nothing", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-set-" });
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-set-" });
   try {
-    const [path, link] = [`${folder}/real.toml`, `${folder}/xenon.toml`];
+    const [path, link] = [`${directory}/real.toml`, `${directory}/xenon.toml`];
     Deno.writeTextFileSync(path, '\ufeff[log] # ours\r\nlevel = "INFO"\r\n');
     Deno.chmodSync(path, 0o640);
     Deno.symlinkSync(path, link);
@@ -36,10 +36,10 @@ Deno.test("writing a setting keeps the file's mode and links, and a dry run writ
     assert.equal(text, '\ufeff[log] # ours\r\nlevel = "DEBUG"\r\n');
     assert.equal((Deno.statSync(path).mode ?? 0) & 0o777, 0o640);
     assert.ok(Deno.lstatSync(link).isSymlink);
-    assert.equal([...Deno.readDirSync(folder)].length, 2);
+    assert.equal([...Deno.readDirSync(directory)].length, 2);
     assert.equal((await tell(link, debug)).answer?.written, false);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });
 

@@ -125,12 +125,12 @@ async function wholeRun(path: string): Promise<string> {
 /** The newest rotated file, such as "error.log.1", "error.log.1.gz" or "error.log-20261223". */
 async function rotated(path: string): Promise<string | null> {
   const cut = path.lastIndexOf("/");
-  const [folder, name] = [path.slice(0, cut), path.slice(cut + 1)];
+  const [directory, name] = [path.slice(0, cut), path.slice(cut + 1)];
   let newest = { path: "", at: -Infinity };
-  for (const entry of Deno.readDirSync(folder === "" ? "/" : folder)) {
+  for (const entry of Deno.readDirSync(directory === "" ? "/" : directory)) {
     if (!/^[.-]\d/.test(entry.name.slice(name.length)) || !entry.name.startsWith(name)) continue;
-    const at = Deno.statSync(`${folder}/${entry.name}`).mtime?.getTime() ?? 0;
-    if (at > newest.at) newest = { path: `${folder}/${entry.name}`, at };
+    const at = Deno.statSync(`${directory}/${entry.name}`).mtime?.getTime() ?? 0;
+    if (at > newest.at) newest = { path: `${directory}/${entry.name}`, at };
   }
   if (newest.path === "") return null;
   if (!newest.path.endsWith(".gz")) return await tail(newest.path);

@@ -13,20 +13,20 @@ const begun = "2026-11-23T15:01:00Z 0 [System] [MY-010116] [Server] mysqld start
 const told = /MY-011145 at 2026-11-23T15:00:00Z: the server was stopped while commits waited/;
 const unknown = /the error log cannot rule that out/;
 
-async function inFolder(test: (folder: string) => Promise<void>): Promise<void> {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-error-log-" });
+async function inDirectory(test: (directory: string) => Promise<void>): Promise<void> {
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-error-log-" });
   try {
-    await test(folder);
+    await test(directory);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }
 
-function lastRun(folder: string, changes: Partial<LastRun> = {}): LastRun {
+function lastRun(directory: string, changes: Partial<LastRun> = {}): LastRun {
   return {
     killed: false,
-    errorLog: `${folder}/error.log`,
-    output: `${folder}/host.err`,
+    errorLog: `${directory}/error.log`,
+    output: `${directory}/host.err`,
     pid: 7,
     journal: () => Promise.resolve(""),
     options: new Map(),
@@ -38,7 +38,7 @@ const written = (path: string, lines: readonly string[]) =>
   Deno.writeTextFileSync(path, lines.map((line) => `${line}\n`).join(""));
 
 Deno.test("checkForcedShutdown() ignores earlier runs, and starts that accepted no connection", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (directory) => {
     const cases = [
       [[ready, forced], true],
       [[ready, forced, begun], true],
@@ -47,54 +47,58 @@ Deno.test("checkForcedShutdown() ignores earlier runs, and starts that accepted 
       // The beginning of a long log is not read.
       [[forced], true],
     ] as const;
-    const run = lastRun(folder);
+    const run = lastRun(directory);
     for (const [lines, found] of cases) {
-      written(`${folder}/error.log`, lines);
+      written(`${directory}/error.log`, lines);
       const said = await checkForcedShutdown(run);
       assert.equal(said !== null, found, lines.join("\n"));
       if (said !== null) assert.match(said, told);
-      const ever = await forcedShutdown(`${folder}/error.log`);
+      const ever = await forcedShutdown(`${directory}/error.log`);
       assert.equal(ever !== null, lines.some((line) => line === forced));
     }
   }));
 
 Deno.test("checkForcedShutdown() does not accept a missing or unreadable log as proof", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (directory) => {
     assert.match(
-      await checkForcedShutdown(lastRun(folder)) ?? "",
+      await checkForcedShutdown(lastRun(directory)) ?? "",
       /cannot rule that out: .*error\.log" is missing/,
     );
-    Deno.mkdirSync(`${folder}/error.log`);
-    assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", unknown);
-    assert.equal(await forcedShutdown(`${folder}/none`), null);
+    Deno.mkdirSync(`${directory}/error.log`);
+    assert.match(await checkForcedShutdown(lastRun(directory)) ?? "", unknown);
+    assert.equal(await forcedShutdown(`${directory}/none`), null);
   }));
 
 Deno.test("checkForcedShutdown() needs no log after an observed crash, but reads one that exists", () =>
-  inFolder(async (folder) => {
-    const killed = lastRun(folder, { killed: true });
+  inDirectory(async (directory) => {
+    const killed = lastRun(directory, { killed: true });
     assert.equal(await checkForcedShutdown(killed), null);
-    written(`${folder}/error.log`, [ready, forced]);
+    written(`${directory}/error.log`, [ready, forced]);
     assert.match(await checkForcedShutdown(killed) ?? "", told);
   }));
 
 Deno.test("checkForcedShutdown() reads a log that was rotated after the shutdown", () =>
-  inFolder(async (folder) => {
-    written(`${folder}/error.log`, []);
-    assert.equal(await checkForcedShutdown(lastRun(folder)), null, "rotated while the server ran");
-    written(`${folder}/error.log-20261123`, [ready, forced]);
-    assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", told);
-    Deno.removeSync(`${folder}/error.log-20261123`);
+  inDirectory(async (directory) => {
+    written(`${directory}/error.log`, []);
+    assert.equal(
+      await checkForcedShutdown(lastRun(directory)),
+      null,
+      "rotated while the server ran",
+    );
+    written(`${directory}/error.log-20261123`, [ready, forced]);
+    assert.match(await checkForcedShutdown(lastRun(directory)) ?? "", told);
+    Deno.removeSync(`${directory}/error.log-20261123`);
     const packed = new Blob([`${ready}\n${forced}\n`]).stream()
       .pipeThrough(new CompressionStream("gzip"));
-    await Deno.writeFile(`${folder}/error.log.1.gz`, packed);
-    assert.match(await checkForcedShutdown(lastRun(folder)) ?? "", told);
-    written(`${folder}/error.log`, [ready]);
-    assert.equal(await checkForcedShutdown(lastRun(folder)), null, "a later run");
+    await Deno.writeFile(`${directory}/error.log.1.gz`, packed);
+    assert.match(await checkForcedShutdown(lastRun(directory)) ?? "", told);
+    written(`${directory}/error.log`, [ready]);
+    assert.equal(await checkForcedShutdown(lastRun(directory)), null, "a later run");
   }));
 
 Deno.test("checkForcedShutdown() uses standard error only if it is from the last run", () =>
-  inFolder(async (folder) => {
-    const run = lastRun(folder, { errorLog: null });
+  inDirectory(async (directory) => {
+    const run = lastRun(directory, { errorLog: null });
     assert.match(
       await checkForcedShutdown(run) ?? "",
       /log_error names no file; add log_error = /,
@@ -123,10 +127,10 @@ Deno.test("checkForcedShutdown() uses standard error only if it is from the last
   }));
 
 Deno.test("checkForcedShutdown() detects settings that suppress the warning", () =>
-  inFolder(async (folder) => {
-    written(`${folder}/error.log`, [ready]);
+  inDirectory(async (directory) => {
+    written(`${directory}/error.log`, [ready]);
     const withOption = (name: string, value: string) =>
-      checkForcedShutdown(lastRun(folder, { options: new Map([[name, value]]) }));
+      checkForcedShutdown(lastRun(directory, { options: new Map([[name, value]]) }));
     const list = "log_error_suppression_list";
     assert.match(await withOption(list, "MY-010068,MY-011145") ?? "", /remove it from my\.cnf/);
     assert.equal(await withOption(list, "MY-010068"), null);
@@ -136,7 +140,7 @@ Deno.test("checkForcedShutdown() detects settings that suppress the warning", ()
   }));
 
 Deno.test("loggedRecovery() finds a start that reached crash recovery and accepted no connection", () =>
-  inFolder(async (folder) => {
+  inDirectory(async (directory) => {
     const innodb =
       "2026-11-23T15:01:01Z 1 [System] [MY-013577] [InnoDB] InnoDB initialization has ended.";
     const cases = [
@@ -145,7 +149,7 @@ Deno.test("loggedRecovery() finds a start that reached crash recovery and accept
       [[begun, innodb, ready, begun, innodb], true],
     ] as const;
     for (const [lines, found] of cases) {
-      written(`${folder}/error.log`, lines);
-      assert.equal(await loggedRecovery(lastRun(folder)) !== null, found, lines.join("\n"));
+      written(`${directory}/error.log`, lines);
+      assert.equal(await loggedRecovery(lastRun(directory)) !== null, found, lines.join("\n"));
     }
   }));

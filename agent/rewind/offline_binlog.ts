@@ -14,14 +14,14 @@ import type { OfflineBinlog } from "./rewind.ts";
 import { readRewindRecord, type RewindRecord } from "./records.ts";
 import { isWritable } from "../host/writable.ts";
 
-const folderName = "taken-back";
+const directoryName = "taken-back";
 const recordName = "record.json";
 const chunkBytes = 4 * 1024 * 1024;
 /** Enough of an event's body to classify it. */
 const bodyBytesMax = 64 * 1024;
 
 export interface OfflineBinlogOptions {
-  readonly folders: ServerDirectories;
+  readonly directories: ServerDirectories;
   /** Each rewind creates a directory below this one. */
   readonly keepIn: string;
   /** Local time in ISO format, for display. */
@@ -37,7 +37,7 @@ export interface OfflineBinlogOptions {
 export async function listRewound(keepIn: string): Promise<readonly RewindRecord[]> {
   const found: RewindRecord[] = [];
   for await (const { name } of Deno.readDir(keepIn)) {
-    if (!name.startsWith(folderName)) continue;
+    if (!name.startsWith(directoryName)) continue;
     // An interrupted rewind may have no record yet.
     const text = await Deno.readTextFile(`${keepIn}/${name}/${recordName}`).catch(() => "");
     const record = readRewindRecord(text);
@@ -51,9 +51,9 @@ export async function listRewound(keepIn: string): Promise<readonly RewindRecord
 
 /** Reads the newest binary log file, or rejects with the reason. */
 export async function openOfflineBinlog(
-  { folders, keepIn, date, refusal }: OfflineBinlogOptions,
+  { directories, keepIn, date, refusal }: OfflineBinlogOptions,
 ): Promise<OfflineBinlog> {
-  const path = await newestFile(folders);
+  const path = await newestFile(directories);
   const scan = await scanFile(path);
   const { headEnd } = scan;
   const mayCut = async () => {
@@ -65,23 +65,23 @@ export async function openOfflineBinlog(
     end: (transactions) => readEnd(path, { scan, transactions }),
     cut: async (cut, readers = []) => {
       await mayCut();
-      const folder = await makeDirectory(`${keepIn}/${folderName}`);
+      const directory = await makeDirectory(`${keepIn}/${directoryName}`);
       try {
-        await keepEnd({ path, folder, headEnd, at: cut.at });
-        await describeKept({ path, folder, gtids: cut.gtids, date: date(), readers });
-        await copyUuid(folders.data, folder);
-        await syncDirectory(folder, { deep: true });
+        await keepEnd({ path, directory, headEnd, at: cut.at });
+        await describeKept({ path, directory, gtids: cut.gtids, date: date(), readers });
+        await copyUuid(directories.data, directory);
+        await syncDirectory(directory, { deep: true });
         await syncDirectory(keepIn, { deep: false });
         await mayCut();
-        await forgetUuid(folders.data);
+        await forgetUuid(directories.data);
       } catch (error) {
         // The server still has the transactions, so remove the record, which may also be filling
         // the disk.
-        await Deno.remove(folder, { recursive: true }).catch(() => {});
+        await Deno.remove(directory, { recursive: true }).catch(() => {});
         throw error;
       }
       await truncate(path, cut.at);
-      return folder;
+      return directory;
     },
   };
 }
@@ -106,10 +106,10 @@ export async function laterStart(binaryLog: string, tablespace: string): Promise
 }
 
 /** The newest binary log, after checking that a rewind has the access that it needs. Changes nothing. */
-export async function checkLogAccess(folders: ServerDirectories): Promise<string> {
-  const path = await newestFile(folders);
+export async function checkLogAccess(directories: ServerDirectories): Promise<string> {
+  const path = await newestFile(directories);
   (await Deno.open(path, { read: true, write: true })).close();
-  if (!await isWritable(folders.data)) throw new Error(`cannot write in ${folders.data}`);
+  if (!await isWritable(directories.data)) throw new Error(`cannot write in ${directories.data}`);
   return path;
 }
 
@@ -185,15 +185,15 @@ interface Kept {
   /** The binary log. */
   readonly path: string;
   /** The directory for the saved transactions. */
-  readonly folder: string;
+  readonly directory: string;
 }
 
 /** Copies the file header that mysqlbinlog needs, and everything from `at` on. */
 async function keepEnd(
-  { path, folder, headEnd, at }: Kept & { readonly headEnd: number; readonly at: number },
+  { path, directory, headEnd, at }: Kept & { readonly headEnd: number; readonly at: number },
 ): Promise<void> {
   using from = await Deno.open(path);
-  using kept = await Deno.open(`${folder}/${nameOf(path)}`, {
+  using kept = await Deno.open(`${directory}/${nameOf(path)}`, {
     write: true,
     createNew: true,
     mode: 0o600,
@@ -214,7 +214,7 @@ async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
 
 /** Writes a README, and the record for `xenon mysql rewound`. */
 async function describeKept(
-  { path, folder, gtids, date, readers }: Kept & {
+  { path, directory, gtids, date, readers }: Kept & {
     readonly gtids: GtidSet;
     readonly date: string;
     readonly readers: readonly string[];
@@ -224,7 +224,7 @@ async function describeKept(
     at: date,
     gtids: formatLine(gtids),
     transactions: Number(count(gtids)),
-    file: `${folder}/${nameOf(path)}`,
+    file: `${directory}/${nameOf(path)}`,
     ...readers.length === 0 ? {} : { readers },
   };
   const texts = {
@@ -232,7 +232,7 @@ async function describeKept(
     [recordName]: JSON.stringify(record),
   };
   for (const [file, text] of Object.entries(texts)) {
-    await Deno.writeTextFile(`${folder}/${file}`, text, { mode: 0o600 });
+    await Deno.writeTextFile(`${directory}/${file}`, text, { mode: 0o600 });
   }
 }
 
@@ -247,8 +247,8 @@ function ignoreMissing(error: unknown): undefined {
 }
 
 /** An interrupted rewind may already have removed the file. */
-async function copyUuid(data: string, folder: string): Promise<void> {
-  await Deno.copyFile(`${data}/${uuidFile}`, `${folder}/${uuidFile}`).catch(ignoreMissing);
+async function copyUuid(data: string, directory: string): Promise<void> {
+  await Deno.copyFile(`${data}/${uuidFile}`, `${directory}/${uuidFile}`).catch(ignoreMissing);
 }
 
 /**

@@ -31,8 +31,8 @@ Deno.test("a rewind saves the transactions, removes the server_uuid and is idemp
     file: `${kept}/${file}`,
   }]);
   // The saved file is a valid binary log with exactly the rewound transactions.
-  const own = { ...place.options.folders, data: kept, binaryLog: indexOf(kept) };
-  assert.equal(await heldIn({ ...place.options, folders: own }), `${uuid}:2-3`);
+  const own = { ...place.options.directories, data: kept, binaryLog: indexOf(kept) };
+  assert.equal(await heldIn({ ...place.options, directories: own }), `${uuid}:2-3`);
 });
 
 Deno.test("a rewind interrupted at any step can be repeated", async () => {
@@ -110,9 +110,9 @@ Deno.test("laterStart() accepts only a temporary tablespace that is no newer tha
 });
 
 class Place implements Disposable {
-  readonly #folder = Deno.makeTempDirSync({ prefix: "xenon-dead-log-" });
-  readonly data = `${this.#folder}/data`;
-  readonly keepIn = `${this.#folder}/meta`;
+  readonly #directory = Deno.makeTempDirSync({ prefix: "xenon-dead-log-" });
+  readonly data = `${this.#directory}/data`;
+  readonly keepIn = `${this.#directory}/meta`;
 
   constructor(bytes: Uint8Array) {
     Deno.mkdirSync(this.data);
@@ -123,10 +123,10 @@ class Place implements Disposable {
   }
 
   get options(): OfflineBinlogOptions {
-    const folders = directoriesOf(new Map([["datadir", this.data], ["log_bin", "binlog"]]));
-    assert.ok(folders !== null);
+    const directories = directoriesOf(new Map([["datadir", this.data], ["log_bin", "binlog"]]));
+    assert.ok(directories !== null);
     return {
-      folders,
+      directories,
       keepIn: this.keepIn,
       date: () => "2026-11-23 15:58:33",
       refusal: () => Promise.resolve(null),
@@ -134,7 +134,7 @@ class Place implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    Deno.removeSync(this.#folder, { recursive: true });
+    Deno.removeSync(this.#directory, { recursive: true });
   }
 }
 

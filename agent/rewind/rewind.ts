@@ -275,14 +275,14 @@ export class Rewind {
     if (cut.kind === "nothing") return;
     if (cut.kind === "refused") throw new Error(cut.because);
     const readers = (this.#options.store.current.memory.readers ?? []).map(readerName);
-    const folder = await dead.cut(cut, readers);
+    const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
     const held = config.positions.subtract(before, position(gtids));
     post({ kind: "tookBack", at: clock.now(), before, held });
     const what = plural(Number(count(cut.gtids)), "unacknowledged transaction");
     const warning = readers.length === 0 ? "" : `; ${readersWarning(readers)}`;
     this.#note = `rewound ${what}: see xenon mysql rewound${warning}`;
-    const message = `Rewound ${what} (${gtids}), saved in ${folder}${warning}`;
+    const message = `Rewound ${what} (${gtids}), saved in ${directory}${warning}`;
     log.write("warning", message, {});
   }
 }

@@ -11,15 +11,15 @@ export interface DirectoryLock {
 }
 
 /** Creates the directory if needed and locks it. Rejects with the holder's pid if it is locked. */
-export async function lockDirectory(folder: string): Promise<DirectoryLock> {
-  const path = `${folder}/agent.lock`;
-  const file = await openLock(folder, path);
+export async function lockDirectory(directory: string): Promise<DirectoryLock> {
+  const path = `${directory}/agent.lock`;
+  const file = await openLock(directory, path);
   if (!await file.tryLock(true)) {
     file.close();
     const holder = (await Deno.readTextFile(path)).trim() || "unknown";
     throw new Error(
       `An agent is already running here (pid ${holder}), with its state in ${
-        JSON.stringify(folder)
+        JSON.stringify(directory)
       }: ` +
         "stop it and wait until it has exited",
     );
@@ -29,13 +29,13 @@ export async function lockDirectory(folder: string): Promise<DirectoryLock> {
   return { path, [Symbol.dispose]: () => file.close() };
 }
 
-async function openLock(folder: string, path: string): Promise<Deno.FsFile> {
+async function openLock(directory: string, path: string): Promise<Deno.FsFile> {
   try {
-    await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+    await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
     return await Deno.open(path, { read: true, write: true, create: true, mode: 0o600 });
   } catch (error) {
     const because = messageOf(error);
-    const subject = `Cannot keep the state of this agent in ${JSON.stringify(folder)}`;
+    const subject = `Cannot keep the state of this agent in ${JSON.stringify(directory)}`;
     throw new Error(`${subject}: ${because}`, { cause: error });
   }
 }

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { lockDirectory } from "./lock.ts";
 
 Deno.test("lockDirectory() admits one agent, and the next after the lock is released", async () => {
-  const folder = await Deno.makeTempDir();
+  const directory = await Deno.makeTempDir();
   {
-    using _lock = await lockDirectory(folder);
+    using _lock = await lockDirectory(directory);
     // The message suggests no other directory, which would make the node forget its vote.
     const said =
       /^Error: An agent is already running here \(pid \d+\), with its state in "[^"]+": stop it/;
-    await assert.rejects(lockDirectory(folder), said);
+    await assert.rejects(lockDirectory(directory), said);
   }
-  using _again = await lockDirectory(folder);
-  await Deno.remove(folder, { recursive: true });
+  using _again = await lockDirectory(directory);
+  await Deno.remove(directory, { recursive: true });
 });
 
 Deno.test("lockDirectory() names a directory that cannot be written", async () => {

@@ -9,8 +9,8 @@ export const keepsDying =
   '"xenon mysql start" starts it at once';
 
 /** Starting would fail and leave files behind. */
-export function noData(folder: string): string {
-  return `its data directory ${JSON.stringify(folder)} is empty: ` +
+export function noData(directory: string): string {
+  return `its data directory ${JSON.stringify(directory)} is empty: ` +
     'rebuild it with "xenon mysql rebuildme"';
 }
 
@@ -18,10 +18,10 @@ export function noData(folder: string): string {
  * A server that starts on a full disk blocks, and takes up to a minute to notice free space. Null
  * if there is space.
  */
-export async function noSpace(server: Pick<Server, "fullDataFolder">): Promise<string | null> {
-  const folder = await server.fullDataFolder();
-  if (folder === null) return null;
-  return `the disk of its data directory ${JSON.stringify(folder)} is full: ` +
+export async function noSpace(server: Pick<Server, "fullDataDirectory">): Promise<string | null> {
+  const directory = await server.fullDataDirectory();
+  if (directory === null) return null;
+  return `the disk of its data directory ${JSON.stringify(directory)} is full: ` +
     "free some space, and it will start";
 }
 

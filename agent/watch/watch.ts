@@ -222,9 +222,9 @@ export class Watch {
     const { server, log, apart, managed } = this.#options;
     const identity = this.#identity;
     if (identity === null || !this.run.answered || apart() !== null || !managed()) return;
-    const folder = await server.emptyDataFolder();
-    if (folder === null || identity !== this.#identity || apart() !== null) return;
-    const why = `its data directory ${JSON.stringify(folder)} has been emptied`;
+    const directory = await server.emptyDataDirectory();
+    if (directory === null || identity !== this.#identity || apart() !== null) return;
+    const why = `its data directory ${JSON.stringify(directory)} has been emptied`;
     log.write("error", `Killing the server because ${why}: it must not acknowledge anything`, {});
     server.kill(identity);
   }
@@ -263,7 +263,7 @@ export class Watch {
     const waits = this.#identity === null ? null : await noSpace(server);
     if (waits !== null && this.#view.health === "dead") this.#notStarted(waits, false);
     if (this.#identity !== null) return;
-    const folder = await server.emptyDataFolder();
+    const directory = await server.emptyDataDirectory();
     const failed = this.#startFailed();
     if (failed !== null || this.#view.health !== "dead") {
       this.#reportUnavailable("dead", failed ?? "the server is not running");
@@ -274,7 +274,7 @@ export class Watch {
       return;
     }
     if (this.#foreignServer !== null) return this.#notStarted(this.#foreignServer, requested);
-    if (folder !== null) return this.#notStarted(noData(folder), requested);
+    if (directory !== null) return this.#notStarted(noData(directory), requested);
     if (requested) {
       this.#restarts = noRestarts;
     } else {

@@ -20,8 +20,8 @@ class Stage {
   glances = 0;
   startable = true;
   startError: string | null = null;
-  emptyFolder: string | null = null;
-  fullFolder: string | null = null;
+  emptyDirectory: string | null = null;
+  fullDirectory: string | null = null;
   apart: string | null = null;
   lookMs = 0;
   stillMs = 0;
@@ -60,9 +60,9 @@ class Stage {
       },
       terminate: () => Promise.resolve(),
       whyItDied: () => "its log says:\nno memory",
-      emptyDataFolder: () => Promise.resolve(this.emptyFolder),
-      fullDataFolder: () => Promise.resolve(this.fullFolder),
-      scarceDataFolder: () => Promise.resolve(null),
+      emptyDataDirectory: () => Promise.resolve(this.emptyDirectory),
+      fullDataDirectory: () => Promise.resolve(this.fullDirectory),
+      scarceDataDirectory: () => Promise.resolve(null),
     },
     log: { write: (_, sentence) => void this.lines.push(sentence) },
     monitor: () => true,
@@ -80,7 +80,7 @@ class Stage {
 Deno.test("a server without data is not started, and the status names the fix", async () => {
   const stage = new Stage();
   stage.runs = false;
-  stage.emptyFolder = "/db/data";
+  stage.emptyDirectory = "/db/data";
   stage.watch.start();
   await stage.clock.advance(5_000);
   assert.deepEqual(stage.done, []);
@@ -93,7 +93,7 @@ Deno.test("a server without data is not started, and the status names the fix", 
     await stage.clock.advance(200);
     await started;
   }, /^Error: its data directory "\/db\/data" is empty/);
-  stage.emptyFolder = null;
+  stage.emptyDirectory = null;
   await stage.clock.advance(1_000);
   assert.deepEqual(stage.done, ["start"]);
   stage.watch.stop();
@@ -102,12 +102,12 @@ Deno.test("a server without data is not started, and the status names the fix", 
 Deno.test("a server whose disk is full is not started before there is space", async () => {
   const stage = new Stage();
   stage.runs = false;
-  stage.fullFolder = "/db/data";
+  stage.fullDirectory = "/db/data";
   stage.watch.start();
   await stage.clock.advance(120_000);
   assert.deepEqual(stage.done, []);
   assert.match(stage.watch.condition, /^dead: the disk of its data directory "\/db\/data" is full/);
-  stage.fullFolder = null;
+  stage.fullDirectory = null;
   await stage.clock.advance(1_000);
   assert.deepEqual(stage.done, ["start"]);
   stage.watch.stop();
@@ -119,7 +119,7 @@ Deno.test("a server that systemd started on a full disk is reported as waiting f
   stage.watch.start();
   await stage.clock.advance(1_000);
   stage.runs = false;
-  stage.fullFolder = "/db/data";
+  stage.fullDirectory = "/db/data";
   await stage.clock.advance(200);
   stage.runs = true;
   stage.look = { kind: "failed", reason: "refused", because: "nobody listens" };
@@ -193,7 +193,7 @@ Deno.test("a server whose data directory was emptied is killed, so that it stops
   stage.watch.start();
   await stage.clock.advance(3_000);
   assert.deepEqual(stage.done, []);
-  stage.emptyFolder = "/db/data";
+  stage.emptyDirectory = "/db/data";
   await stage.clock.advance(2_000);
   assert.deepEqual(stage.done, ["kill"]);
   assert.match(

@@ -27,9 +27,9 @@ import type { Isolate, Isolation } from "../ports.ts";
 export interface CloneOptions {
   /** Path of this host's mysqld. */
   readonly mysqld: string;
-  readonly folders: Directories;
+  readonly directories: Directories;
   /** The agent's state directory, which caches the scratch server's template. */
-  readonly ownFolder: string;
+  readonly ownDirectory: string;
   /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
   readonly account: { readonly user: string; readonly password: string };
   /** TLS settings between servers. By default MySQL prefers TLS. */
@@ -103,16 +103,16 @@ async function startScratch(
     readonly from: Address;
   },
 ): Promise<ScratchServer> {
-  const { mysqld, folders, ownFolder: parent } = options;
+  const { mysqld, directories, ownDirectory: parent } = options;
   const { text: version } = await versionOf(mysqld);
   const offer = await options.offer(donor.id);
   return await ScratchServer.start({
     mysqld,
-    folders,
-    folder: workDirectory,
+    directories,
+    directory: workDirectory,
     owner,
     offer,
-    template: new ScratchTemplate({ parent, folders, version, owner, offer }),
+    template: new ScratchTemplate({ parent, directories, version, owner, offer }),
     donor: formatAddress(from.host, from.port),
     isolation,
     signal,
@@ -182,7 +182,7 @@ async function copy(
 ): Promise<Copied> {
   const { donor, target } = request;
   const { signal } = control;
-  control.say("Starting a temporary MySQL server to receive the clone");
+  control.report("Starting a temporary MySQL server to receive the clone");
   // CLONE accepts no IPv6 address, with or without brackets.
   using forwarded = donor.mysql.host.includes(":") ? await options.forward(donor.mysql) : null;
   const from = forwarded?.address ?? donor.mysql;
@@ -190,7 +190,7 @@ async function copy(
   await untilReady(donorReady, signal);
   await using receiver = await scratch.connect();
   await using watcher = await scratch.connect();
-  control.say(
+  control.report(
     `Cloning from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
   );
   const { settings, clone } = cloneStatements({
@@ -203,7 +203,7 @@ async function copy(
   const attempt = { receiver, watcher, clone, request, control };
   for (let waited = false; await cloneOnce(attempt) === "donor busy"; waited = true) {
     if (!waited) {
-      control.say(`Waiting for another clone from ${donor.id}, such as a backup, to end`);
+      control.report(`Waiting for another clone from ${donor.id}, such as a backup, to end`);
     }
     await waitUnless(signal, { after }, donorBusyRetryMs);
   }

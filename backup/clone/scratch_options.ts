@@ -3,7 +3,7 @@ import type { CloneOffer } from "./offer.ts";
 import { withoutDirectories } from "../fixed_settings.ts";
 
 export interface ScratchOptionFile {
-  readonly folder: string;
+  readonly directory: string;
   readonly data: string;
   readonly socket: string;
   /** The OS user to run as; null for the current user. */
@@ -18,7 +18,7 @@ const earlyLibrary = /^keyring_(encrypted_)?file\.so$/;
 
 /** The server's own data is discarded, so durability is turned off. */
 export function scratchOptionFile(
-  { folder, data, socket, uid, offer, donor }: ScratchOptionFile,
+  { directory, data, socket, uid, offer, donor }: ScratchOptionFile,
 ): string {
   const { fileNameCharacterSet } = offer;
   return [
@@ -26,8 +26,8 @@ export function scratchOptionFile(
     ...(uid === null ? [] : [`user=${uid}`]),
     `datadir="${data}"`,
     `socket="${socket}"`,
-    `pid_file="${folder}/scratch.pid"`,
-    `log_error="${folder}/scratch.log"`,
+    `pid_file="${directory}/scratch.pid"`,
+    `log_error="${directory}/scratch.log"`,
     "skip_networking=ON",
     "skip_log_bin",
     "loose_mysqlx=0",

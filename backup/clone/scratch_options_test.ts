@@ -15,7 +15,7 @@ const earlier = {
 };
 
 function lines(offer: unknown): readonly string[] {
-  const places = { folder: "/j", data: "/j/scratch", socket: "/j/s" };
+  const places = { directory: "/j", data: "/j/scratch", socket: "/j/s" };
   const text = scratchOptionFile({
     ...places,
     uid: null,

@@ -16,9 +16,9 @@ import type { Isolation } from "../ports.ts";
 export interface ScratchOptions {
   readonly mysqld: string;
   /** An existing directory for all of the server's files. */
-  readonly folder: string;
+  readonly directory: string;
   readonly owner: Owner;
-  readonly folders: Directories;
+  readonly directories: Directories;
   readonly offer: CloneOffer;
   readonly isolation: Pick<Isolation, "options" | "manifest">;
   /** Avoids initialization if an earlier clone left a template. */
@@ -47,14 +47,14 @@ export class ScratchServer implements AsyncDisposable {
   }
 
   static async start(options: ScratchOptions): Promise<ScratchServer> {
-    const { folder, folders, owner, template, signal } = options;
-    const socket = socketOf(folder);
-    const data = dataOf(folder);
+    const { directory, directories, owner, template, signal } = options;
+    const socket = socketOf(directory);
+    const data = dataOf(directory);
     const { offer, donor } = options;
     // mysqld's --user also accepts a numeric ID.
     const uid = Deno.uid() === 0 ? owner.uid : null;
-    const text = scratchOptionFile({ folder, data, socket, uid, offer, donor });
-    await folders.write(`${folder}/scratch.cnf`, text, owner);
+    const text = scratchOptionFile({ directory, data, socket, uid, offer, donor });
+    await directories.write(`${directory}/scratch.cnf`, text, owner);
     if (await template.take(data)) {
       try {
         return await ScratchServer.#run(options, socket);
@@ -64,20 +64,22 @@ export class ScratchServer implements AsyncDisposable {
         await template.forget();
       }
     }
-    await folders.removeTree(data);
+    await directories.removeTree(data);
     await initialise(options);
-    await folders.removeFile(`${data}/auto.cnf`);
+    await directories.removeFile(`${data}/auto.cnf`);
     await template.keep(data);
     return await ScratchServer.#run(options, socket);
   }
 
   static async #run(
-    { folder, folders, owner, mysqld, isolation, signal }: ScratchOptions,
+    { directory, directories, owner, mysqld, isolation, signal }: ScratchOptions,
     socket: string,
   ): Promise<ScratchServer> {
     const { manifest, options } = isolation;
-    if (manifest !== null) await folders.write(`${dataOf(folder)}/mysqld.my`, manifest, owner);
-    const scratch = new ScratchServer(serverIn(folder, mysqld, options), socket);
+    if (manifest !== null) {
+      await directories.write(`${dataOf(directory)}/mysqld.my`, manifest, owner);
+    }
+    const scratch = new ScratchServer(serverIn(directory, mysqld, options), socket);
     try {
       await scratch.#untilItAnswers(signal);
       return scratch;
@@ -127,12 +129,12 @@ export class ScratchServer implements AsyncDisposable {
 }
 
 /** Kills a scratch server that an earlier agent may have left in this directory. */
-export async function endScratch(folder: string, mysqld: string): Promise<void> {
-  await end(serverIn(folder, mysqld));
+export async function endScratch(directory: string, mysqld: string): Promise<void> {
+  await end(serverIn(directory, mysqld));
   // mysqld --initialize can also outlive the agent.
-  const option = `--defaults-file=${folder}/scratch.cnf`;
+  const option = `--defaults-file=${directory}/scratch.cnf`;
   const are = (args: readonly string[]) => args.includes(option);
-  await killOrphans({ are, doing: `write to "${folder}"`, endMs: goneMs });
+  await killOrphans({ are, doing: `write to "${directory}"`, endMs: goneMs });
 }
 
 async function end(server: MysqlServer): Promise<void> {
@@ -143,21 +145,21 @@ async function end(server: MysqlServer): Promise<void> {
   await server.waitGone(process, goneMs);
 }
 
-function serverIn(folder: string, mysqld: string, options: readonly string[] = []): MysqlServer {
+function serverIn(directory: string, mysqld: string, options: readonly string[] = []): MysqlServer {
   return new MysqlServer({
     options,
     kind: "direct",
     mysqld,
-    defaultsFile: `${folder}/scratch.cnf`,
-    pidFile: `${folder}/scratch.pid`,
-    errorLog: `${folder}/scratch.log`,
+    defaultsFile: `${directory}/scratch.cnf`,
+    pidFile: `${directory}/scratch.pid`,
+    errorLog: `${directory}/scratch.log`,
   });
 }
 
-async function initialise({ mysqld, folder, isolation, signal }: ScratchOptions): Promise<void> {
+async function initialise({ mysqld, directory, isolation, signal }: ScratchOptions): Promise<void> {
   const command = [
     mysqld,
-    `--defaults-file=${folder}/scratch.cnf`,
+    `--defaults-file=${directory}/scratch.cnf`,
     ...isolation.options,
     "--initialize-insecure",
     // Otherwise half of the time goes to syncs that queue behind the old server's shutdown writes.
@@ -167,18 +169,18 @@ async function initialise({ mysqld, folder, isolation, signal }: ScratchOptions)
   const result = await run(command, { deadlineMs: initialiseMs, signal });
   signal.throwIfAborted();
   if (succeeded(result)) return;
-  const logTail = serverIn(folder, mysqld).whyItDied();
+  const logTail = serverIn(directory, mysqld).whyItDied();
   throw new Error(
     `Cannot initialize the temporary MySQL server: ${describeResult(result)}; ${logTail}`,
   );
 }
 
-function dataOf(folder: string): string {
-  return `${folder}/scratch`;
+function dataOf(directory: string): string {
+  return `${directory}/scratch`;
 }
 
-function socketOf(folder: string): string {
-  const path = `${folder}/scratch.sock`;
+function socketOf(directory: string): string {
+  const path = `${directory}/scratch.sock`;
   const short = new TextEncoder().encode(path).length <= socketPathMax;
   return short ? path : `${Deno.makeTempDirSync({ prefix: "xenon-" })}/scratch.sock`;
 }

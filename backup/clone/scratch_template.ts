@@ -9,7 +9,7 @@ import type { Directories, Owner } from "../ports.ts";
 export interface TemplateOptions {
   /** The agent's state directory. */
   readonly parent: string;
-  readonly folders: Directories;
+  readonly directories: Directories;
   /** The version of this host's mysqld. */
   readonly version: string;
   readonly owner: Owner;
@@ -36,7 +36,7 @@ export class ScratchTemplate {
   /** Copies the template to `data`; false if there is none for this version and these settings. */
   async take(data: string): Promise<boolean> {
     const own = `${this.#directory}/${await this.#name()}`;
-    if (await this.#options.folders.list(own) === null) return false;
+    if (await this.#options.directories.list(own) === null) return false;
     return await copied(own, data);
   }
 
@@ -44,7 +44,7 @@ export class ScratchTemplate {
   async keep(data: string): Promise<void> {
     const unfinished = `${this.#directory}.new`;
     try {
-      if (await this.#options.folders.freeBytes(this.#options.parent) < spareBytes) return;
+      if (await this.#options.directories.freeBytes(this.#options.parent) < spareBytes) return;
       await this.#remove(unfinished);
       await Deno.mkdir(unfinished, { mode: 0o700 });
       if (!await copied(data, `${unfinished}/${await this.#name()}`)) return;
@@ -63,7 +63,7 @@ export class ScratchTemplate {
   }
 
   async #remove(path: string): Promise<void> {
-    if (await this.#options.folders.list(path) !== null) {
+    if (await this.#options.directories.list(path) !== null) {
       await Deno.remove(path, { recursive: true });
     }
   }

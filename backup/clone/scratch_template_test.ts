@@ -15,17 +15,17 @@ const offer = {
   dataBytes: 0,
 };
 
-function temporaryFolder() {
+function temporaryDirectory() {
   const path = Deno.makeTempDirSync({ prefix: "xenon-scratch-" });
   return { path, [Symbol.dispose]: () => Deno.removeSync(path, { recursive: true }) };
 }
 
 function templateIn(parent: string, version: string): ScratchTemplate {
-  return new ScratchTemplate({ parent, folders: realDirectories, version, owner, offer });
+  return new ScratchTemplate({ parent, directories: realDirectories, version, owner, offer });
 }
 
 Deno.test("a template is reused only for the same version and settings", async () => {
-  using temporary = temporaryFolder();
+  using temporary = temporaryDirectory();
   const { path } = temporary;
   const template = templateIn(path, "9.7.0");
   assert.equal(await template.take(`${path}/none`), false);
@@ -43,22 +43,22 @@ Deno.test("a template is reused only for the same version and settings", async (
 });
 
 Deno.test("a template on which the server does not start is replaced", async () => {
-  using temporary = temporaryFolder();
+  using temporary = temporaryDirectory();
   const { path } = temporary;
-  const folder = `${path}/.xenon-job-1`;
-  Deno.mkdirSync(folder);
+  const directory = `${path}/.xenon-job-1`;
+  Deno.mkdirSync(directory);
   const template = templateIn(path, "9.7.0");
   Deno.mkdirSync(`${path}/made`);
   Deno.writeTextFileSync(`${path}/made/torn`, "");
   await template.keep(`${path}/made`);
   const mysqld = `${path}/mysqld`;
-  Deno.writeTextFileSync(mysqld, program(folder), { mode: 0o755 });
+  Deno.writeTextFileSync(mysqld, program(directory), { mode: 0o755 });
   const starting = ScratchServer.start({
     isolation: { options: [], manifest: null },
     mysqld,
-    folder,
+    directory,
     owner,
-    folders: realDirectories,
+    directories: realDirectories,
     offer,
     template,
     donor: "127.0.0.1:3306",
@@ -72,12 +72,12 @@ Deno.test("a template on which the server does not start is replaced", async () 
 });
 
 /** A fake mysqld that initializes one file, and on each start records its data and exits. */
-function program(folder: string): string {
+function program(directory: string): string {
   return `#!/bin/sh
 case "$*" in
 *--version*) echo "mysqld  Ver 9.7.0 for Linux on x86_64" ;;
-*--initialize*) mkdir '${folder}/scratch' && touch '${folder}/scratch/new' ;;
-*) ls '${folder}/scratch' >>'${folder}/../starts'; exit 1 ;;
+*--initialize*) mkdir '${directory}/scratch' && touch '${directory}/scratch/new' ;;
+*) ls '${directory}/scratch' >>'${directory}/../starts'; exit 1 ;;
 esac
 `;
 }

@@ -16,14 +16,14 @@ const outputBytesMax = 4 * 1024 ** 2;
 
 /** Lists the tree, with the checksum of every file. */
 export async function contentsOf(
-  folder: string,
+  directory: string,
   control: { readonly signal: AbortSignal; readonly progress: (bytesDone: number) => void },
 ): Promise<Contents> {
-  const folders: string[] = [];
+  const directories: string[] = [];
   const sized: SizedFile[] = [];
-  for await (const { path, entry } of walk(folder)) {
-    const name = path.slice(folder.length + 1);
-    if (entry.isDirectory) folders.push(name);
+  for await (const { path, entry } of walk(directory)) {
+    const name = path.slice(directory.length + 1);
+    if (entry.isDirectory) directories.push(name);
     else if (entry.isFile) {
       sized.push({ path: name, bytes: (await Deno.lstat(path)).size });
     } else throw new Error(`Cannot back up "${path}": it is not a regular file or a directory`);
@@ -31,34 +31,36 @@ export async function contentsOf(
   const files: ManifestFile[] = [];
   let bytesDone = 0;
   for (const batch of batchesOf(sized)) {
-    files.push(...await sumsOf(folder, batch, control.signal));
+    files.push(...await sumsOf(directory, batch, control.signal));
     bytesDone += batch.reduce((sum, { bytes }) => sum + bytes, 0);
     control.progress(bytesDone);
   }
-  return { folders: folders.sort(), files: files.sort((a, b) => a.path < b.path ? -1 : 1) };
+  return { folders: directories.sort(), files: files.sort((a, b) => a.path < b.path ? -1 : 1) };
 }
 
 async function sumsOf(
-  folder: string,
+  directory: string,
   batch: readonly SizedFile[],
   signal: AbortSignal,
 ): Promise<readonly ManifestFile[]> {
   // With -z names are not escaped and lines end in NUL.
   const command = ["sha256sum", "-b", "-z", "--", ...batch.map(({ path }) => path)];
   const result = await run(command, {
-    folder,
+    directory,
     signal,
     deadlineMs: batchMs,
     stdoutBytesMax: outputBytesMax,
   });
   signal.throwIfAborted();
   if (!succeeded(result)) {
-    throw new Error(`Cannot compute checksums in "${folder}": ${describeResult(result)}`);
+    throw new Error(`Cannot compute checksums in "${directory}": ${describeResult(result)}`);
   }
   const sums = result.stdoutTail.split("\0").filter((line) => line !== "");
   return batch.map(({ path, bytes }, index) => {
     const [, sha256 = "", name] = /^([0-9a-f]{64}) \*([\s\S]*)$/.exec(sums[index] ?? "") ?? [];
-    if (name !== path) throw new Error(`Cannot compute the checksum of "${path}" in "${folder}"`);
+    if (name !== path) {
+      throw new Error(`Cannot compute the checksum of "${path}" in "${directory}"`);
+    }
     return { path, bytes, sha256 };
   });
 }

@@ -20,15 +20,15 @@ export async function copyFiles(
     readonly progress: (progress: CopyProgress) => void;
   },
 ): Promise<void> {
-  for (const folder of manifest.folders) {
-    await Deno.mkdir(`${to}/${folder}`, { recursive: true, mode: 0o750 });
+  for (const directory of manifest.folders) {
+    await Deno.mkdir(`${to}/${directory}`, { recursive: true, mode: 0o750 });
   }
   let bytesDone = 0;
   for (const batch of batchesOf(manifest.files)) {
     const paths = batch.map(({ path }) => path);
     const command = ["cp", "--reflink=auto", "--parents", "-t", to, "--", ...paths];
     const { signal } = control;
-    const result = await run(command, { folder: from, deadlineMs: batchMs, signal });
+    const result = await run(command, { directory: from, deadlineMs: batchMs, signal });
     signal.throwIfAborted();
     if (!succeeded(result)) throw new Error(`Cannot copy the backup: ${describeResult(result)}`);
     bytesDone += batch.reduce((sum, { bytes }) => sum + bytes, 0);

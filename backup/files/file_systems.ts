@@ -9,16 +9,16 @@ const shownMax = 3;
 
 /** Why a location's entries cannot be renamed into a subdirectory, or null. */
 export async function mountPointProblem(
-  folders: Directories,
+  directories: Directories,
   place: DataLocation,
 ): Promise<string | null> {
-  const device = await folders.device(place.folder);
+  const device = await directories.device(place.folder);
   const mounted: string[] = [];
-  for (const name of await folders.list(place.folder) ?? []) {
+  for (const name of await directories.list(place.folder) ?? []) {
     const path = `${place.folder}/${name}`;
     if (!belongs(place, name)) continue;
     // Null for files, and for entries that the running server has removed since the listing.
-    const own = await folders.device(path);
+    const own = await directories.device(path);
     if (own !== null && own !== device) mounted.push(path);
   }
   if (mounted.length === 0) return null;
@@ -28,8 +28,8 @@ export async function mountPointProblem(
 }
 
 /** The device of a directory or, if it does not exist yet, of its nearest ancestor. */
-export async function deviceFor(folders: Directories, path: string): Promise<number | null> {
-  const device = await folders.device(path || "/");
+export async function deviceFor(directories: Directories, path: string): Promise<number | null> {
+  const device = await directories.device(path || "/");
   if (device !== null || path === "") return device;
-  return await deviceFor(folders, path.slice(0, path.lastIndexOf("/")));
+  return await deviceFor(directories, path.slice(0, path.lastIndexOf("/")));
 }

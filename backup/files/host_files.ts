@@ -30,7 +30,7 @@ const depthMax = 4;
 
 /** Classifies the entries of the data directory, which is the first location. */
 export async function findHostFiles(
-  folders: Directories,
+  directories: Directories,
   places: readonly DataLocation[],
   variables: ServerVariables,
 ): Promise<HostFiles> {
@@ -40,15 +40,15 @@ export async function findHostFiles(
   const system = (variables.get("innodb_data_file_path") ?? "").split(/[;:]/);
   const kept: string[] = [];
   const links: string[] = [];
-  for (const name of await folders.list(data.folder) ?? []) {
+  for (const name of await directories.list(data.folder) ?? []) {
     if (!belongs(data, name)) continue;
     const path = `${data.folder}/${name}`;
-    const real = await folders.realPath(path) ?? path;
+    const real = await directories.realPath(path) ?? path;
     const isLink = real !== path;
     const isPlace = others.some(({ folder }) => `${folder}/`.startsWith(`${real}/`));
     // The server reaches a log directory through such a link; its content is replaced separately.
     const stays = isPlace ? isLink : !system.includes(name) && !dataFile.test(name) &&
-      await holdsHostFiles(folders, real, named.has(name));
+      await holdsHostFiles(directories, real, named.has(name));
     if (stays) kept.push(name);
     else if (isLink) links.push(`${path} -> ${real}`);
     if (stays && isPlace) named.add(name);
@@ -66,22 +66,26 @@ export function keeping(
 
 /** An empty directory is a schema without tables, unless a variable names it. */
 async function holdsHostFiles(
-  folders: Directories,
+  directories: Directories,
   path: string,
   named: boolean,
 ): Promise<boolean> {
-  if (await folders.device(path) === null) return true;
-  const names = await folders.list(path) ?? [];
-  return names.length === 0 ? named : !await holdsData(folders, path, depthMax);
+  if (await directories.device(path) === null) return true;
+  const names = await directories.list(path) ?? [];
+  return names.length === 0 ? named : !await holdsData(directories, path, depthMax);
 }
 
-async function holdsData(folders: Directories, directory: string, depth: number): Promise<boolean> {
-  const names = await folders.list(directory) ?? [];
+async function holdsData(
+  directories: Directories,
+  directory: string,
+  depth: number,
+): Promise<boolean> {
+  const names = await directories.list(directory) ?? [];
   if (names.some((name) => dataFile.test(name))) return true;
   for (const name of depth === 0 ? [] : names) {
     const path = `${directory}/${name}`;
-    const isDirectory = await folders.device(path) !== null;
-    if (isDirectory && await holdsData(folders, path, depth - 1)) return true;
+    const isDirectory = await directories.device(path) !== null;
+    if (isDirectory && await holdsData(directories, path, depth - 1)) return true;
   }
   return false;
 }

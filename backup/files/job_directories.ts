@@ -19,25 +19,25 @@ const numbersMax = 1_000;
  * journal counts from 1 again, and a directory with that number may hold kept data.
  */
 export async function jobDirectories(
-  folders: Directories,
+  directories: Directories,
   places: readonly DataLocation[],
   job: number,
 ): Promise<JobDirectories> {
   for (let number = job; number < job + numbersMax; number++) {
     const names = { aside: `${ownPrefix}old-${number}`, work: `${ownPrefix}job-${number}` };
-    if (await areFree(folders, places, names)) return names;
+    if (await areFree(directories, places, names)) return names;
   }
   throw new Error(`Too many "${ownPrefix}*" directories exist: remove those that are not needed`);
 }
 
 async function areFree(
-  folders: Directories,
+  directories: Directories,
   places: readonly DataLocation[],
   { aside, work }: JobDirectories,
 ): Promise<boolean> {
   for (const { folder } of separateLocations(places)) {
     for (const name of [aside, work]) {
-      if (await folders.realPath(`${folder}/${name}`) !== null) return false;
+      if (await directories.realPath(`${folder}/${name}`) !== null) return false;
     }
   }
   return true;

@@ -34,11 +34,11 @@ Deno.test("old data kept by an earlier job with the same number is left intact",
   for (const fails of [false, true]) {
     const node = new FakeNode({ ...oldFiles, ...kept });
     const { task, lines } = taskOf();
-    const say = (line: string) => {
-      task.say(line);
+    const report = (line: string) => {
+      task.report(line);
       if (fails && line.startsWith("Started MySQL")) node.failing = "forgetSource";
     };
-    const end = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
+    const end = await rebuild(optionsOf(node), { ...task, report }, rebuildRequest).catch(String);
     assert.equal(node.data, fails ? "old" : "new", end);
     for (const [path, text] of Object.entries(kept)) assert.equal(node.disk.files.get(path), text);
     assert.ok(lines.includes("Moved the old data to /db/data/.xenon-old-8"));

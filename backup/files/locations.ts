@@ -25,8 +25,8 @@ const redoNames = ["#innodb_redo", "ib_logfile\\d+"];
 const undoNames = ["undo_?\\d+", ".*\\.ibu"];
 
 /** The data directory, followed by every location that differs from it. */
-export function locationsOf(folders: ServerDirectories): readonly DataLocation[] {
-  const { data, redo, undo, system, systemFiles, binaryLog, relayLog } = folders;
+export function locationsOf(directories: ServerDirectories): readonly DataLocation[] {
+  const { data, redo, undo, system, systemFiles, binaryLog, relayLog } = directories;
   const all: DataLocation[] = [
     { role: "data", folder: data, names: null },
     { role: "system", folder: system, names: systemFiles.map(quoted) },
@@ -44,14 +44,14 @@ function logLocations(
 ): readonly DataLocation[] {
   if (log === null) return [];
   const slash = log.index.lastIndexOf("/");
-  const [indexFolder, indexName] = [log.index.slice(0, slash), log.index.slice(slash + 1)];
+  const [indexDirectory, indexName] = [log.index.slice(0, slash), log.index.slice(slash + 1)];
   const numbered = `${quoted(log.base)}\\.\\d{6,}`;
-  if (indexFolder === log.folder) {
+  if (indexDirectory === log.folder) {
     return [{ role, folder: log.folder, names: [numbered, quoted(indexName)] }];
   }
   return [
     { role, folder: log.folder, names: [numbered] },
-    { role, folder: indexFolder, names: [quoted(indexName)] },
+    { role, folder: indexDirectory, names: [quoted(indexName)] },
   ];
 }
 
@@ -118,11 +118,11 @@ const serverFiles =
   /^(ibdata\d+|mysql\.ibd|auto\.cnf|#innodb_(redo|temp)|#ib_\d+_\d+\.dblwr|#clone|ib_logfile\d+|undo_?\d+)$/;
 
 /** A message if a data directory is not empty and contains no MySQL files. */
-export function contentProblem(folder: string, names: readonly string[]): string | null {
+export function contentProblem(directory: string, names: readonly string[]): string | null {
   const entries = names.filter((name) => !name.startsWith(ownPrefix) && name !== "lost+found");
   if (entries.length === 0 || entries.some((name) => serverFiles.test(name))) return null;
   const shown = entries.slice(0, 5).join(", ");
-  return `The data directory ${JSON.stringify(folder)} contains files, but no MySQL data ` +
+  return `The data directory ${JSON.stringify(directory)} contains files, but no MySQL data ` +
     `(${shown}): empty it, or correct datadir in the option file`;
 }
 

@@ -37,16 +37,16 @@ export function dataOf({ places }: Moved): DataLocation {
 
 /** Moves the old data to the holding directories, and returns their paths. */
 export async function moveAside(
-  folders: Directories,
+  directories: Directories,
   checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const moved: string[] = [];
   for (const place of separateLocations(checkpoint.places)) {
-    const entries = await entriesOf(folders, place);
+    const entries = await entriesOf(directories, place);
     if (entries.length === 0) continue;
     const aside = asideOf(checkpoint, place);
-    await folders.make(aside, checkpoint.owner);
-    await moveAll(folders, { names: entries, from: place.folder, to: aside });
+    await directories.make(aside, checkpoint.owner);
+    await moveAll(directories, { names: entries, from: place.folder, to: aside });
     moved.push(aside);
   }
   return moved;
@@ -56,30 +56,30 @@ export async function moveAside(
  * Copies files destined for another file system into the job's directory there, so that
  * `putInPlace` only has to rename.
  */
-export async function stageCopy(folders: Directories, checkpoint: Moved): Promise<void> {
+export async function stageCopy(directories: Directories, checkpoint: Moved): Promise<void> {
   const target = targetOf(checkpoint);
   const data = dataOf(checkpoint);
-  const device = await folders.device(target);
-  for (const name of await folders.list(target) ?? []) {
+  const device = await directories.device(target);
+  for (const name of await directories.list(target) ?? []) {
     const place = locationFor(checkpoint.places, name);
     if (place === data && data.kept?.includes(name)) {
-      if (await folders.device(`${target}/${name}`) !== null) {
+      if (await directories.device(`${target}/${name}`) !== null) {
         throw new Error(
           `The copy has a schema "${name}", and "${data.folder}/${name}" holds other files: ` +
             "move them out of the data directory",
         );
       }
-      await folders.removeFile(`${target}/${name}`);
-    } else if (await deviceFor(folders, place.folder) !== device) {
+      await directories.removeFile(`${target}/${name}`);
+    } else if (await deviceFor(directories, place.folder) !== device) {
       const staged = stagedOf(checkpoint, place);
-      for (const folder of [place.folder, `${place.folder}/${checkpoint.work}`, staged]) {
-        await folders.make(folder, checkpoint.owner);
+      for (const directory of [place.folder, `${place.folder}/${checkpoint.work}`, staged]) {
+        await directories.make(directory, checkpoint.owner);
       }
-      await folders.copy(name, target, staged);
-      await folders.removeTree(`${target}/${name}`);
+      await directories.copy(name, target, staged);
+      await directories.removeTree(`${target}/${name}`);
     }
   }
-  await folders.sync(target);
+  await directories.sync(target);
 }
 
 function stagedOf({ work }: Moved, { folder }: DataLocation): string {
@@ -87,65 +87,69 @@ function stagedOf({ work }: Moved, { folder }: DataLocation): string {
 }
 
 /** Moves the finished copy to where the server reads it. */
-export async function putInPlace(folders: Directories, checkpoint: Moved): Promise<void> {
+export async function putInPlace(directories: Directories, checkpoint: Moved): Promise<void> {
   const target = targetOf(checkpoint);
-  for (const name of await folders.list(target) ?? []) {
+  for (const name of await directories.list(target) ?? []) {
     const place = locationFor(checkpoint.places, name);
-    await folders.make(place.folder, checkpoint.owner);
-    await folders.move(name, target, place.folder);
+    await directories.make(place.folder, checkpoint.owner);
+    await directories.move(name, target, place.folder);
   }
   // A log directory inside the data directory moved with the old data, and the server needs it.
   for (const place of checkpoint.places.filter(({ role }) => role !== "tablespace")) {
     const staged = stagedOf(checkpoint, place);
-    await folders.make(place.folder, checkpoint.owner);
-    const names = await folders.list(staged) ?? [];
-    await moveAll(folders, { names, from: staged, to: place.folder });
+    await directories.make(place.folder, checkpoint.owner);
+    const names = await directories.list(staged) ?? [];
+    await moveAll(directories, { names, from: staged, to: place.folder });
   }
-  await folders.sync(target);
+  await directories.sync(target);
 }
 
 /**
  * First half of a rollback: removes the new files, while all old data is in the holding
  * directories. Its completion must be journaled before `putBack` starts.
  */
-export async function takeOut(folders: Directories, checkpoint: Moved): Promise<void> {
+export async function takeOut(directories: Directories, checkpoint: Moved): Promise<void> {
   for (const place of separateLocations(checkpoint.places)) {
-    await discard(folders, checkpoint, { place, names: await entriesOf(folders, place) });
+    await discard(directories, checkpoint, { place, names: await entriesOf(directories, place) });
   }
 }
 
 /** Moves entries into the work directory, to be removed with it. */
 async function discard(
-  folders: Directories,
+  directories: Directories,
   checkpoint: Moved,
   { place, names }: { readonly place: DataLocation; readonly names: readonly string[] },
 ): Promise<void> {
   if (names.length === 0) return;
   const work = `${place.folder}/${checkpoint.work}`;
-  await folders.make(work, checkpoint.owner);
-  const discarded = await newDirectory(folders, `${work}/discarded`, checkpoint.owner);
-  await moveAll(folders, { names, from: place.folder, to: discarded });
+  await directories.make(work, checkpoint.owner);
+  const discarded = await newDirectory(directories, `${work}/discarded`, checkpoint.owner);
+  await moveAll(directories, { names, from: place.folder, to: discarded });
 }
 
 /** Durable on return, because the caller then writes a checkpoint or removes the other copy. */
 async function moveAll(
-  folders: Directories,
+  directories: Directories,
   { names, from, to }: {
     readonly names: readonly string[];
     readonly from: string;
     readonly to: string;
   },
 ): Promise<void> {
-  for (const name of names) await folders.move(name, from, to);
-  await folders.sync(to);
-  await folders.sync(from);
+  for (const name of names) await directories.move(name, from, to);
+  await directories.sync(to);
+  await directories.sync(from);
 }
 
 /** A new numbered directory, since a retry may discard the same names again. */
-async function newDirectory(folders: Directories, wanted: string, owner: Owner): Promise<string> {
+async function newDirectory(
+  directories: Directories,
+  wanted: string,
+  owner: Owner,
+): Promise<string> {
   for (let number = 1; number <= discardedMax; number++) {
-    const folder = `${wanted}-${number}`;
-    if (await folders.makeNew(folder, owner)) return folder;
+    const directory = `${wanted}-${number}`;
+    if (await directories.makeNew(directory, owner)) return directory;
   }
   throw new Error(`Cannot create "${wanted}-N": too many exist; remove them`);
 }
@@ -154,38 +158,41 @@ async function newDirectory(folders: Directories, wanted: string, owner: Owner):
  * Second half of a rollback: moves the old entries back. An entry that collides with an old one was
  * left by a server started in the empty directory, and is discarded.
  */
-export async function putBack(folders: Directories, checkpoint: RebuildCheckpoint): Promise<void> {
+export async function putBack(
+  directories: Directories,
+  checkpoint: RebuildCheckpoint,
+): Promise<void> {
   for (const place of separateLocations(checkpoint.places)) {
     const aside = asideOf(checkpoint, place);
-    const names = await folders.list(aside) ?? [];
-    const present = await entriesOf(folders, place);
-    await discard(folders, checkpoint, {
+    const names = await directories.list(aside) ?? [];
+    const present = await entriesOf(directories, place);
+    await discard(directories, checkpoint, {
       place,
       names: names.filter((name) => present.includes(name)),
     });
-    await moveAll(folders, { names, from: aside, to: place.folder });
-    await folders.removeTree(aside);
+    await moveAll(directories, { names, from: aside, to: place.folder });
+    await directories.removeTree(aside);
   }
-  await removeWork(folders, checkpoint);
+  await removeWork(directories, checkpoint);
 }
 
 /** Removes the job's work directories. */
-export async function removeWork(folders: Directories, checkpoint: Moved): Promise<void> {
+export async function removeWork(directories: Directories, checkpoint: Moved): Promise<void> {
   for (const place of separateLocations(checkpoint.places)) {
-    await folders.removeTree(`${place.folder}/${checkpoint.work}`);
+    await directories.removeTree(`${place.folder}/${checkpoint.work}`);
   }
 }
 
 /** Permanently deletes the old data, and returns the removed paths. */
 export async function removeOld(
-  folders: Directories,
+  directories: Directories,
   checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const removed: string[] = [];
   for (const place of separateLocations(checkpoint.places)) {
     const aside = asideOf(checkpoint, place);
-    if (await folders.list(aside) === null) continue;
-    await folders.removeTree(aside);
+    if (await directories.list(aside) === null) continue;
+    await directories.removeTree(aside);
     removed.push(aside);
   }
   return removed;
@@ -193,18 +200,21 @@ export async function removeOld(
 
 /** The holding directories that currently exist. */
 export async function oldDirectories(
-  folders: Directories,
+  directories: Directories,
   checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const found: string[] = [];
   for (const place of separateLocations(checkpoint.places)) {
     const aside = asideOf(checkpoint, place);
-    if (await folders.list(aside) !== null) found.push(aside);
+    if (await directories.list(aside) !== null) found.push(aside);
   }
   return found;
 }
 
-async function entriesOf(folders: Directories, place: DataLocation): Promise<readonly string[]> {
-  const names = await folders.list(place.folder) ?? [];
+async function entriesOf(
+  directories: Directories,
+  place: DataLocation,
+): Promise<readonly string[]> {
+  const names = await directories.list(place.folder) ?? [];
   return names.filter((name) => belongs(place, name));
 }

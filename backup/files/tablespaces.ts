@@ -14,7 +14,7 @@ const tablespaceFile = ".*\\.ib[du]";
  * The directories with old or new external tablespaces, and donor files that have no location here.
  */
 export async function tablespaceLocations(
-  folders: Directories,
+  directories: Directories,
   { variables, data, donorFiles }: {
     readonly variables: ServerVariables;
     /** Real path of the data directory. */
@@ -23,14 +23,14 @@ export async function tablespaceLocations(
   },
 ): Promise<{ readonly places: readonly DataLocation[]; readonly problems: readonly string[] }> {
   const roots = tablespaceRoots(variables);
-  const realRoots = await Promise.all(roots.map((root) => realPathOf(folders, root)));
+  const realRoots = await Promise.all(roots.map((root) => realPathOf(directories, root)));
   const found = new Set<string>();
   for (const root of realRoots) {
-    for (const directory of await withTablespaces(folders, root, data)) found.add(directory);
+    for (const directory of await withTablespaces(directories, root, data)) found.add(directory);
   }
   const problems: string[] = [];
   for (const file of donorFiles) {
-    const directory = await realPathOf(folders, directoryOf(file));
+    const directory = await realPathOf(directories, directoryOf(file));
     if (!isWithin(directory, data) && realRoots.some((root) => isWithin(directory, root))) {
       found.add(directory);
     } else {
@@ -61,26 +61,26 @@ export function hasTablespaces({ places }: { readonly places: readonly DataLocat
 }
 
 /** Where a path is, or will be when it is created: a link above it may lead elsewhere. */
-export async function realPathOf(folders: Directories, path: string): Promise<string> {
-  const real = await folders.realPath(path);
+export async function realPathOf(directories: Directories, path: string): Promise<string> {
+  const real = await directories.realPath(path);
   if (real !== null || path === "") return real ?? path;
   const slash = path.lastIndexOf("/");
-  return `${await realPathOf(folders, path.slice(0, slash))}${path.slice(slash)}`;
+  return `${await realPathOf(directories, path.slice(0, slash))}${path.slice(slash)}`;
 }
 
 /** InnoDB searches recursively and skips hidden directories. */
 async function withTablespaces(
-  folders: Directories,
+  directories: Directories,
   directory: string,
   data: string,
 ): Promise<readonly string[]> {
-  if (isWithin(directory, data) || await folders.device(directory) === null) return [];
-  const names = await folders.list(directory) ?? [];
+  if (isWithin(directory, data) || await directories.device(directory) === null) return [];
+  const names = await directories.list(directory) ?? [];
   const isTablespace = (name: string) => new RegExp(`^${tablespaceFile}$`).test(name);
   const found = names.some(isTablespace) ? [directory] : [];
   for (const name of names) {
     if (name.startsWith(".") || name === "lost+found" || isTablespace(name)) continue;
-    found.push(...await withTablespaces(folders, `${directory}/${name}`, data));
+    found.push(...await withTablespaces(directories, `${directory}/${name}`, data));
   }
   return found;
 }

@@ -24,12 +24,12 @@ export function backupsIn(names: readonly string[]): readonly string[] {
 }
 
 /** Why a directory with these entries cannot hold backups, or null. */
-export function backupDirectoryProblem(folder: string, names: readonly string[]): string | null {
+export function backupDirectoryProblem(directory: string, names: readonly string[]): string | null {
   const isOurs = (name: string) => nameShape.test(name) || name.startsWith(partPrefix);
   const foreign = names.filter((name) => !isOurs(name) && name !== "lost+found");
   if (foreign.length === 0) return null;
   const shown = foreign.slice(0, 3).map((name) => JSON.stringify(name)).join(", ");
-  return `Cannot write a backup to "${folder}" because it contains other files (${shown}): use a ` +
+  return `Cannot write a backup to "${directory}" because it contains other files (${shown}): use a ` +
     `directory that is new, empty, or contains only xenon backups`;
 }
 

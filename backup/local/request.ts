@@ -28,12 +28,12 @@ export interface BackupOptions {
     Host,
     "self" | "survey" | "variables" | "dataBytes" | "fixedSettings" | "inventory"
   >;
-  readonly folders: Directories;
+  readonly directories: Directories;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
   /** Verifies that a server starts on the copy; see backup/start_once.ts. */
   readonly startOnce: (
-    copy: Pick<StartOnce, "dataFolder" | "workDirectory" | "signal"> & {
+    copy: Pick<StartOnce, "dataDirectory" | "workDirectory" | "signal"> & {
       readonly owner: Owner;
       /** Of the donor; null if its agent does not report them. */
       readonly settings: FixedSettings | null;

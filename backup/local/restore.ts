@@ -41,7 +41,7 @@ export async function restore(options: RestoreOptions, task: RestoreTask): Promi
   await stopAndRecheck(options, task, { checkpoint, manifest });
   return await withRollback(options, { task, checkpoint }, async () => {
     await enter(task, checkpoint, "R3");
-    await discardFiles(options.folders, checkpoint, "leftovers");
+    await discardFiles(options.directories, checkpoint, "leftovers");
     await copyAndVerify(options, task, { checkpoint, manifest });
     return await installAndStart(options, task, { ...checkpoint, phase: "placing" });
   });
@@ -55,7 +55,7 @@ async function resume(options: RestoreOptions, task: RestoreTask): Promise<strin
     case "placing":
     case "starting":
       if (await isMember(options)) return await markDone(task, checkpoint);
-      task.say(`The agent restarted in the restore phase "${checkpoint.phase}": resuming`);
+      task.report(`The agent restarted in the restore phase "${checkpoint.phase}": resuming`);
       return await withRollback(
         options,
         { task, checkpoint },
@@ -83,20 +83,20 @@ async function isMember({ host }: RestoreOptions): Promise<boolean> {
 /** A host can be added only after its restore, so only the final checkpoint was missing. */
 async function markDone(task: RestoreTask, checkpoint: RestoreCheckpoint): Promise<string> {
   await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
-  task.say("This node has joined a cluster, so the restore had finished: nothing was changed");
+  task.report("This node has joined a cluster, so the restore had finished: nothing was changed");
   return completed;
 }
 
 /** Pauses automatic restarts, stops the server, and checks that its directories are still empty. */
 async function stopAndRecheck(
-  { host, folders }: RestoreOptions,
+  { host, directories }: RestoreOptions,
   task: RestoreTask,
   { checkpoint, manifest }: { readonly checkpoint: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
   await enter(task, { ...checkpoint, phase: "stopping" }, "R2");
   try {
     await host.stopServer();
-    const problems = await locationProblems(folders, checkpoint.places, manifest);
+    const problems = await locationProblems(directories, checkpoint.places, manifest);
     if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
   } catch (error) {
     if (!task.agentEnds()) await task.remember({ step: "R2", memo: null, apart: null });
@@ -106,17 +106,17 @@ async function stopAndRecheck(
 
 /** Copies the files, verifies them against the manifest, and prepares the first start. */
 async function copyAndVerify(
-  { host, folders, date }: RestoreOptions,
+  { host, directories, date }: RestoreOptions,
   task: RestoreTask,
   { checkpoint, manifest }: { readonly checkpoint: RestoreCheckpoint; readonly manifest: Manifest },
 ): Promise<void> {
   const { owner, backup } = checkpoint;
   const [work, target] = [workOf(checkpoint), targetOf(checkpoint)];
-  await folders.make(dataOf(checkpoint).folder, owner);
-  await folders.make(work, owner);
-  await folders.make(target, owner);
+  await directories.make(dataOf(checkpoint).folder, owner);
+  await directories.make(work, owner);
+  await directories.make(target, owner);
   await copyFiles({ from: `${backup}/${dataName}`, to: target, manifest }, task);
-  task.say(`Copied ${plural(manifest.files.length, "file")}`);
+  task.report(`Copied ${plural(manifest.files.length, "file")}`);
   const { files } = await contentsOf(target, { signal: task.signal, progress: () => {} });
   const wrong = differences(manifest, files);
   if (wrong.length > 0) {
@@ -124,18 +124,18 @@ async function copyAndVerify(
     const found = plural(wrong.length, "file differs", "files differ");
     throw new Error(`The backup "${backup}" is damaged, ${found}: ${shown}`);
   }
-  task.say("Verified all checksums");
+  task.report("Verified all checksums");
   const version = parseVersion(manifest.serverVersion);
   const text = version.ok
     ? persistedSettings(null, { version: version.version, timestampMs: date() })
     : null;
-  if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, owner);
+  if (text !== null) await directories.write(`${target}/mysqld-auto.cnf`, text, owner);
   const log = directoriesOf(await host.variables())?.binaryLog ?? null;
-  await adoptBinaryLog(folders, { target, log, owner });
-  await folders.give(target, owner);
+  await adoptBinaryLog(directories, { target, log, owner });
+  await directories.give(target, owner);
   await syncDirectory(target, { deep: true });
-  await stageCopy(folders, checkpoint);
-  task.say("Prepared the files for a read-only first start");
+  await stageCopy(directories, checkpoint);
+  task.report("Prepared the files for a read-only first start");
 }
 
 /** Installs the completed copy, starts the server and verifies it. */
@@ -144,11 +144,11 @@ async function installAndStart(
   task: RestoreTask,
   checkpoint: RestoreCheckpoint,
 ): Promise<string> {
-  const { folders, host } = options;
+  const { directories, host } = options;
   if (checkpoint.phase === "placing") {
     await enter(task, checkpoint, "R6");
-    await putInPlace(folders, checkpoint);
-    task.say(`Installed the data in ${dataOf(checkpoint).folder}`);
+    await putInPlace(directories, checkpoint);
+    task.report(`Installed the data in ${dataOf(checkpoint).folder}`);
   }
   await enter(task, { ...checkpoint, phase: "starting" }, "R7");
   await host.startServer();
@@ -157,11 +157,11 @@ async function installAndStart(
   await refuseIncomplete(host, task, checkpoint);
   const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
   if (serverLacksSome) await host.setPurged(set);
-  task.say("MySQL is running and has all transactions of the backup");
-  await removeWork(folders, checkpoint);
+  task.report("MySQL is running and has all transactions of the backup");
+  await removeWork(directories, checkpoint);
   await task.remember({ step: "R8", memo: { ...checkpoint, phase: "done" }, apart: null });
   host.hurry();
-  task.say(`Next: run "xenon cluster add ${host.self}" on a cluster member`);
+  task.report(`Next: run "xenon cluster add ${host.self}" on a cluster member`);
   return completed;
 }
 
@@ -180,7 +180,7 @@ async function refuseIncomplete(
   ].filter((problem) => problem !== false).join("; ");
   if (problems === "") return;
   if (decodeRestoreRequest(task.wish).force) {
-    return task.say(`warning: incomplete backup: ${problems}`);
+    return task.report(`warning: incomplete backup: ${problems}`);
   }
   throw new Error(
     `The backup "${checkpoint.backup}" is incomplete: ${problems}. Use --force to restore the rest`,
@@ -212,7 +212,7 @@ async function withRollback(
 
 /** The directories were empty, so everything in them came from the backup. */
 async function undo(
-  { host, folders }: RestoreOptions,
+  { host, directories }: RestoreOptions,
   task: RestoreTask,
   checkpoint: RestoreCheckpoint,
 ): Promise<void> {
@@ -220,26 +220,26 @@ async function undo(
   const apart = `job ${task.number} is rolling back a restore`;
   await task.remember({ step: "R0", memo: { ...checkpoint, phase: "undoing" }, apart });
   await host.stopServer();
-  await discardFiles(folders, checkpoint, "undone");
-  await removeWork(folders, checkpoint);
+  await discardFiles(directories, checkpoint, "undone");
+  await removeWork(directories, checkpoint);
   await task.remember({ step: "R0", memo: null, apart: null });
 }
 
 /** Moves the server's files into the job's work directory, which is removed at the end. */
 async function discardFiles(
-  folders: Directories,
+  directories: Directories,
   checkpoint: RestoreCheckpoint,
   into: string,
 ): Promise<void> {
   for (const place of separateLocations(checkpoint.places)) {
-    const entries = await entriesOf(folders, place);
+    const entries = await entriesOf(directories, place);
     if (entries.length === 0) continue;
     const work = `${place.folder}/${checkpoint.work}`;
     const discarded = `${work}/${into}`;
-    await folders.make(work, checkpoint.owner);
-    await folders.make(discarded, checkpoint.owner);
-    for (const name of entries) await folders.move(name, place.folder, discarded);
-    await folders.sync(place.folder);
+    await directories.make(work, checkpoint.owner);
+    await directories.make(discarded, checkpoint.owner);
+    for (const name of entries) await directories.move(name, place.folder, discarded);
+    await directories.sync(place.folder);
   }
 }
 

@@ -6,7 +6,7 @@ import { locationSchema } from "../rebuild/checkpoint.ts";
 
 export interface RestoreOptions {
   readonly host: Host;
-  readonly folders: Directories;
+  readonly directories: Directories;
   readonly ticker: Ticker;
   /** The version of this host's mysqld. */
   readonly serverVersion: () => Promise<string>;

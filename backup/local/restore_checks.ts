@@ -32,45 +32,46 @@ export async function checkRestore(options: RestoreOptions, task: RestoreTask): 
   readonly checkpoint: RestoreCheckpoint;
   readonly manifest: Manifest;
 }> {
-  const { host, folders } = options;
+  const { host, directories } = options;
   await task.remember({ step: "R1", memo: null });
   const { backup, manifest, sealed } = await findBackup(
-    folders,
+    directories,
     decodeRestoreRequest(task.wish).from,
   );
-  task.say(`Backup: ${backup}, taken from ${manifest.source} at ${manifest.endedAt}`);
+  task.report(`Backup: ${backup}, taken from ${manifest.source} at ${manifest.endedAt}`);
   if (!sealed) {
-    task.say("The manifest is from an older xenon version and has no checksum of its own");
+    task.report("The manifest is from an older xenon version and has no checksum of its own");
   }
   const variables = await host.variables();
   const named = directoriesOf(variables);
-  const real = named === null ? [] : await realLocations(folders, locationsOf(named));
-  const places = keeping(real, (await findHostFiles(folders, real, variables)).expected);
+  const real = named === null ? [] : await realLocations(directories, locationsOf(named));
+  const places = keeping(real, (await findHostFiles(directories, real, variables)).expected);
   const problems = [
     whyNotRestorable(manifest, await options.serverVersion()),
     ...fixedProblems({ of: "the backup", settings: manifest.settings ?? null }, variables),
     whyWritable(manifest.serverVersion, variables),
     ...await nodeProblems(host),
     named === null ? "the data directory is unknown: set datadir in the option file" : null,
-    ...await locationProblems(folders, places, manifest),
+    ...await locationProblems(directories, places, manifest),
   ].filter((problem) => problem !== null);
   if (problems.length > 0) {
     throw new Error(`Cannot restore; nothing was changed: ${problems.join("; ")}`);
   }
   const data = places[0]?.folder ?? "";
-  const owner = await folders.owner(data) ?? await folders.ownerNamed(variables.get("user"));
-  const { work } = await jobDirectories(folders, places, task.number);
+  const owner = await directories.owner(data) ??
+    await directories.ownerNamed(variables.get("user"));
+  const { work } = await jobDirectories(directories, places, task.number);
   const { gtids, method } = manifest;
-  task.say(`Preflight checks passed; restoring into ${data}`);
+  task.report(`Preflight checks passed; restoring into ${data}`);
   return { checkpoint: { phase: "copying", backup, gtids, method, places, owner, work }, manifest };
 }
 
 /** `from` is a backup, or a directory of backups, in which case the newest is used. */
-async function findBackup(folders: Directories, from: string) {
-  const newest = backupsIn(await folders.list(from) ?? []).at(-1);
+async function findBackup(directories: Directories, from: string) {
+  const newest = backupsIn(await directories.list(from) ?? []).at(-1);
   const candidates = [from, ...newest === undefined ? [] : [`${from}/${newest}`]];
   for (const backup of candidates) {
-    const text = await folders.read(`${backup}/${manifestName}`);
+    const text = await directories.read(`${backup}/${manifestName}`);
     if (text === null) continue;
     return { backup, manifest: decodeManifest(text), sealed: isSealed(text) };
   }
@@ -99,7 +100,7 @@ async function nodeProblems(host: Host): Promise<readonly string[]> {
 
 /** Every server directory must be empty, at a permitted path, and have enough free space. */
 export async function locationProblems(
-  folders: Directories,
+  directories: Directories,
   places: readonly DataLocation[],
   { bytes }: Manifest,
 ): Promise<readonly string[]> {
@@ -107,7 +108,7 @@ export async function locationProblems(
   for (const place of places) {
     const wrong = pathProblem(place.folder, place.role);
     if (wrong !== null) problems.push(wrong);
-    const names = (await entriesOf(folders, place)).filter((name) => !leftover.test(name));
+    const names = (await entriesOf(directories, place)).filter((name) => !leftover.test(name));
     if (names.length === 0) continue;
     const shown = names.slice(0, shownMax).join(", ");
     problems.push(
@@ -116,7 +117,7 @@ export async function locationProblems(
     );
   }
   const data = places[0]?.folder;
-  const free = data === undefined ? Infinity : await folders.freeBytes(data);
+  const free = data === undefined ? Infinity : await directories.freeBytes(data);
   if (free < bytes * spaceFactor) {
     problems.push(
       `"${data}" has ${free} bytes free, but the backup has ${bytes}: free up disk space`,
@@ -127,9 +128,9 @@ export async function locationProblems(
 
 /** The server's files in this directory. */
 export async function entriesOf(
-  folders: Directories,
+  directories: Directories,
   place: DataLocation,
 ): Promise<readonly string[]> {
-  const names = await folders.list(place.folder) ?? [];
+  const names = await directories.list(place.folder) ?? [];
   return names.filter((name) => belongs(place, name) && !harmless.test(name));
 }

@@ -123,7 +123,7 @@ Deno.test("an older backup without a manifest checksum is restored with a notice
   using place = await new Place().describe();
   place.rewriteManifest((text) => text.replace(/,\n {2}"checksum": "\w+"/, ""));
   const said: string[] = [];
-  const { job } = task(place, { say: (line) => void said.push(line) });
+  const { job } = task(place, { report: (line) => void said.push(line) });
   assert.equal(await restore(place.options, job), "completed OK!");
   assert.ok(said.some((line) => /manifest is from an older xenon version/.test(line)));
 });
@@ -164,7 +164,7 @@ Deno.test("after a kill during rollback, the restarted agent finishes the rollba
   const first = task(place);
   const { options } = place;
   const killed = () => Promise.reject(new Error("the agent was killed"));
-  const dying = { ...options, folders: { ...options.folders, removeTree: killed } };
+  const dying = { ...options, directories: { ...options.directories, removeTree: killed } };
   await assert.rejects(restore(dying, first.job), /killed/);
   place.startServer = () => Promise.resolve();
   place.done.length = 0;

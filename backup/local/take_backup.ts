@@ -75,23 +75,23 @@ export async function takeBackup(options: BackupOptions, task: BackupTask): Prom
 async function make(options: BackupOptions, backup: Backup, task: BackupTask): Promise<string> {
   try {
     await task.remember({ step: "S2", memo: { part: backup.part } });
-    await options.folders.make(backup.copy.workDirectory, backup.copy.owner);
-    task.say(`Writing the backup to ${backup.part} until it is verified`);
+    await options.directories.make(backup.copy.workDirectory, backup.copy.owner);
+    task.report(`Writing the backup to ${backup.part} until it is verified`);
     const gtids = await copyAndPrepare(backup, task);
     const manifest = await verify(options, { backup, task, gtids });
     await finish(options, backup, manifest);
-    task.say("Wrote the manifest with all checksums");
+    task.report("Wrote the manifest with all checksums");
     return `${backup.request.to}/${backup.name} holds ${sizeOf(manifest)}`;
   } catch (error) {
     // On agent shutdown, the restarted agent cleans up.
-    if (!task.agentEnds()) await options.folders.removeTree(backup.part);
+    if (!task.agentEnds()) await options.directories.removeTree(backup.part);
     throw error;
   }
 }
 
 /** An interrupted transfer cannot be resumed, so its files are removed. */
 async function discardInterrupted(
-  { methods, folders, limits }: BackupOptions,
+  { methods, directories, limits }: BackupOptions,
   task: BackupTask,
 ): Promise<never> {
   const part = decodePart(task.memo);
@@ -105,7 +105,7 @@ async function discardInterrupted(
       owner: { uid: 0, gid: 0 },
     };
     for (const method of methods) await method.abandon?.(copy);
-    await folders.removeTree(part);
+    await directories.removeTree(part);
   }
   throw new Error(
     "The agent restarted during the backup, and the partial backup was removed: " +
@@ -115,7 +115,7 @@ async function discardInterrupted(
 
 /** Selects the donor and the method, and runs the preflight checks. Changes nothing. */
 async function choose(options: BackupOptions, task: BackupTask): Promise<Backup> {
-  const { host, folders, limits } = options;
+  const { host, directories, limits } = options;
   const request = decodeBackupRequest(task.wish);
   await task.remember({ step: "S1", memo: null });
   const survey = await host.survey(request.from);
@@ -143,7 +143,7 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((one) => one !== null);
   const reasons = [...problems, ...found, ...method.problems];
   if (method.method === null || reasons.length > 0) throw cannot(reasons);
-  task.say(`Donor: ${id} (${choice.why}); method: ${method.method.name}`);
+  task.report(`Donor: ${id} (${choice.why}); method: ${method.method.name}`);
   return { ...draft, method: method.method };
 }
 
@@ -151,29 +151,29 @@ async function choose(options: BackupOptions, task: BackupTask): Promise<Backup>
  * Checks the destination. The backup belongs to the server's OS user, which must read and write it.
  */
 async function checkDestination(
-  { host, folders }: BackupOptions,
+  { host, directories }: BackupOptions,
   to: string,
 ): Promise<{ readonly owner: Owner; readonly problems: readonly string[] }> {
   const variables = await host.variables();
   const data = directoriesOf(variables)?.data ?? null;
-  const owner = (data === null ? null : await folders.owner(data)) ??
-    await folders.ownerNamed(variables.get("user"));
+  const owner = (data === null ? null : await directories.owner(data)) ??
+    await directories.ownerNamed(variables.get("user"));
   const problems = [
     data === null ? null : whyOverlaps(
-      await realPathOf(folders, to),
-      await realPathOf(folders, data),
+      await realPathOf(directories, to),
+      await realPathOf(directories, data),
     ),
-    backupDirectoryProblem(to, await folders.list(to) ?? []),
+    backupDirectoryProblem(to, await directories.list(to) ?? []),
   ];
   return { owner, problems: problems.filter((problem) => problem !== null) };
 }
 
 async function spaceProblem(
-  { folders, reserveBytes = 0 }: BackupOptions,
+  { directories, reserveBytes = 0 }: BackupOptions,
   to: string,
   dataBytes: number,
 ): Promise<string | null> {
-  const free = await folders.freeBytes(to);
+  const free = await directories.freeBytes(to);
   return free >= dataBytes * spaceFactor + reserveBytes
     ? null
     : `"${to}" has ${free} bytes free, but the donor has ${dataBytes} bytes of data: free up ` +
@@ -211,15 +211,15 @@ function cannot(reasons: readonly string[]): Error {
 /**
  * Creates the hidden directory exclusively. If another host took the name, tries the next second.
  */
-async function reserve({ folders }: BackupOptions, chosen: Backup): Promise<Backup> {
+async function reserve({ directories }: BackupOptions, chosen: Backup): Promise<Backup> {
   const { to } = chosen.request;
   // The server's user and the ssh user must be able to enter it.
   makeOpenDirectory(to);
   for (let second = 0; second < namesMax; second++) {
     const backup = named(chosen, new Date(chosen.startedAt.getTime() + 1_000 * second));
-    if (!await folders.makeNew(backup.part, chosen.copy.owner)) continue;
-    if (await folders.realPath(`${to}/${backup.name}`) === null) return backup;
-    await folders.removeTree(backup.part);
+    if (!await directories.makeNew(backup.part, chosen.copy.owner)) continue;
+    if (await directories.realPath(`${to}/${backup.name}`) === null) return backup;
+    await directories.removeTree(backup.part);
   }
   const { name } = chosen;
   throw new Error(
@@ -242,16 +242,16 @@ function named<Nameless extends Pick<Backup, "request" | "copy">>(
 async function copyAndPrepare({ method, copy, part }: Backup, task: BackupTask) {
   await task.remember({ step: "S3", memo: { part }, word: "BACKUPING" });
   const { gtids } = await method.copy(copy, task);
-  task.say(`Copied the data from ${copy.donor.id} with ${method.name}`);
+  task.report(`Copied the data from ${copy.donor.id} with ${method.name}`);
   await task.remember({ step: "S4", memo: { part }, word: "APPLYLOGGING" });
   await method.prepare?.(copy, task);
-  if (method.prepare !== undefined) task.say("Prepared the backup");
+  if (method.prepare !== undefined) task.report("Prepared the backup");
   return gtids;
 }
 
 /** Starts a server on the copy, checks its content, and checksums every file. */
 async function verify(
-  { folders, startOnce, now }: BackupOptions,
+  { directories, startOnce, now }: BackupOptions,
   { backup, task, gtids }: {
     readonly backup: Backup;
     readonly task: BackupTask;
@@ -260,16 +260,22 @@ async function verify(
 ): Promise<Manifest> {
   const { target, workDirectory, donor, owner } = backup.copy;
   const { signal } = task;
-  await folders.give(target, owner);
+  await directories.give(target, owner);
   const { settings, method: { name: method } } = backup;
-  const started = await startOnce({ dataFolder: target, workDirectory, owner, settings, signal });
+  const started = await startOnce({
+    dataDirectory: target,
+    workDirectory,
+    owner,
+    settings,
+    signal,
+  });
   // The donor's tables may have changed since the preflight, and older agents do not report them.
   const problems = inventoryProblems(started.inventory, { method, purpose: "backup" });
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
   const { set } = gtidsOfCopy(started.executed, gtids);
   const missing = missingFrom(set, backup.wanted);
   if (missing !== null) throw new Error(`The copy lacks transactions of the donor: ${missing}`);
-  task.say("Verified: MySQL starts on the backup and has all of the donor's transactions");
+  task.report("Verified: MySQL starts on the backup and has all of the donor's transactions");
   const { folders: below, files } = await contentsOf(target, {
     signal,
     progress: (bytesDone) => task.progress({ bytesDone, bytesTotal: null }),
@@ -292,12 +298,12 @@ async function verify(
 
 /** Everything is on disk before the backup gets its name. */
 async function finish(
-  { folders }: BackupOptions,
+  { directories }: BackupOptions,
   { request, name, part, copy }: Backup,
   manifest: Manifest,
 ): Promise<void> {
-  await folders.removeTree(copy.workDirectory);
-  await folders.write(`${part}/${manifestName}`, encodeManifest(manifest), copy.owner);
+  await directories.removeTree(copy.workDirectory);
+  await directories.write(`${part}/${manifestName}`, encodeManifest(manifest), copy.owner);
   await syncDirectory(part, { deep: true });
   await Deno.rename(part, `${request.to}/${name}`);
   await syncDirectory(request.to, { deep: false });
@@ -305,23 +311,25 @@ async function finish(
 
 /** Applies the retention policy, after the new backup is complete. */
 async function removeExpired(
-  { folders, retention, now }: BackupOptions,
+  { directories, retention, now }: BackupOptions,
   { request, name: made }: Backup,
   task: BackupTask,
 ): Promise<void> {
   const names: string[] = [];
-  for (const name of backupsIn(await folders.list(request.to) ?? [])) {
+  for (const name of backupsIn(await directories.list(request.to) ?? [])) {
     const manifest = `${request.to}/${name}/${manifestName}`;
-    if (await folders.realPath(manifest) !== null) names.push(name);
+    if (await directories.realPath(manifest) !== null) names.push(name);
   }
   const old = expiredBackups({ names, made }, retention, now().getTime());
   for (const name of old) {
     // Rename first, so that a partly removed backup does not look valid.
     const part = `${request.to}/${partName(name)}`;
     await Deno.rename(`${request.to}/${name}`, part);
-    await folders.removeTree(part);
+    await directories.removeTree(part);
   }
-  task.say(old.length === 0 ? "No expired backups" : `Removed expired backups: ${old.join(", ")}`);
+  task.report(
+    old.length === 0 ? "No expired backups" : `Removed expired backups: ${old.join(", ")}`,
+  );
 }
 
 function sizeOf({ bytes, files }: Manifest): string {

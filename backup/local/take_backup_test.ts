@@ -15,8 +15,8 @@ class Place implements Disposable {
   readonly path = Deno.makeTempDirSync({ prefix: "xenon-backup-" });
   readonly to = `${this.path}/backups`;
 
-  names(folder = this.to): readonly string[] {
-    return [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
+  names(directory = this.to): readonly string[] {
+    return [...Deno.readDirSync(directory)].map(({ name }) => name).sort();
   }
 
   /** Creates a complete backup with this name. */
@@ -81,7 +81,7 @@ function options(place: Place, { members, dataBytes, ...change }: Change = {}): 
       dataBytes: () => Promise.resolve(dataBytes ?? 4),
       fixedSettings: () => Promise.resolve({ lower_case_table_names: "1" }),
     },
-    folders: realDirectories,
+    directories: realDirectories,
     methods: [method],
     startOnce: () => Promise.resolve({ executed: `${uuid}:1-5`, inventory: plainInventory }),
     serverVersion: () => Promise.resolve("8.0.36"),
@@ -103,7 +103,7 @@ function task(place: Place, change: Partial<BackupTask> = {}) {
     resumed: false,
     signal: new AbortController().signal,
     agentEnds: () => false,
-    say: () => {},
+    report: () => {},
     progress: () => {},
     remember: ({ memo, word = "NONE" }) => {
       memos.push(memo);
@@ -121,9 +121,9 @@ Deno.test("a backup gets its final name once it is complete and has a manifest",
   const sentence = await takeBackup(options(place), job);
   assert.match(sentence, /2026-01-02T03-04-05Z holds 1 file, .*: completed OK!$/);
   assert.deepEqual(place.names(), ["2026-01-02T03-04-05Z"]);
-  const folder = `${place.to}/2026-01-02T03-04-05Z`;
-  assert.deepEqual(place.names(folder), ["data", "manifest.json"]);
-  const manifest = decodeManifest(Deno.readTextFileSync(`${folder}/manifest.json`));
+  const directory = `${place.to}/2026-01-02T03-04-05Z`;
+  assert.deepEqual(place.names(directory), ["data", "manifest.json"]);
+  const manifest = decodeManifest(Deno.readTextFileSync(`${directory}/manifest.json`));
   assert.equal(manifest.source, "donor:8801");
   assert.equal(manifest.gtids, `${uuid}:1-5`);
   assert.deepEqual(manifest.folders, ["empty"]);

@@ -44,7 +44,7 @@ export interface RebuildRequest {
 
 export interface CheckOptions {
   readonly host: Host;
-  readonly folders: Directories;
+  readonly directories: Directories;
   /** In order of preference. */
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
@@ -53,7 +53,7 @@ export interface CheckOptions {
   /** A manual rebuild discards at most this many errant transactions. */
   readonly localTransactionsMax: number;
   /** The configured data directory; null if only the server's options define it. */
-  readonly configuredFolder: string | null;
+  readonly configuredDirectory: string | null;
   readonly keepOld: boolean;
   readonly control: CopyControl;
 }
@@ -82,11 +82,11 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     readClusterState(options),
     findLocations(options),
   ]);
-  control.say(
+  control.report(
     survey.leader === null ? "The cluster has no primary" : `Primary: ${survey.leader.id}`,
   );
   const choice = chooseDonor(survey.members, { self: host.self, from: request.from });
-  if (choice.kind === "donor") control.say(`Donor: ${choice.donor.id} (${choice.why})`);
+  if (choice.kind === "donor") control.report(`Donor: ${choice.donor.id} (${choice.why})`);
   const extra = errantTransactions(local, survey);
   const problems = [
     ...clusterProblems(options, { local, survey }),
@@ -104,7 +104,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   problems.push(...fixedProblems({ of: id, settings }, found.variables));
   const open = whyWritable(choice.donor.seen?.version ?? "", found.variables);
   if (open !== null) problems.push(open);
-  const external = await tablespaceLocations(options.folders, {
+  const external = await tablespaceLocations(options.directories, {
     variables: found.variables,
     data: found.places[0]?.folder ?? "",
     donorFiles: inventory?.externalFiles ?? [],
@@ -112,7 +112,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   problems.push(...external.problems);
   if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, survey));
   const places = [...found.places, ...external.places];
-  const named = await jobDirectories(options.folders, places, options.job);
+  const named = await jobDirectories(options.directories, places, options.job);
   const seen = { choice, survey, found: { ...found, places }, local, extra, dataBytes, named };
   const draft = initialCheckpoint(options, seen);
   const copying = await copyProblems(options, draft, inventory);
@@ -121,7 +121,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     return { kind: "problems", problems: [...problems, ...more] };
   }
   for (const link of found.links) {
-    control.say(
+    control.report(
       `warning: the rebuild replaces the symbolic link ${link}; its target is not removed`,
     );
   }
@@ -246,7 +246,7 @@ async function errantProblems(
   if (isEmpty(extra)) return [];
   const number = count(extra);
   const here = `This node has ${plural(number, "transaction")} that the primary lacks`;
-  control.say(`${here}: ${formatLine(extra)}`);
+  control.report(`${here}: ${formatLine(extra)}`);
   const problems: string[] = [];
   if (local.onlyCopy !== null && !request.force) problems.push(`${local.onlyCopy}, or use --force`);
   const forced = await host.forcedShutdown().catch((error) => (error as Error).message);
@@ -334,17 +334,19 @@ async function copyProblems(
 
 /** The old data is kept until the new server is verified, so the disk must hold both. */
 async function spaceProblems(
-  { folders }: CheckOptions,
+  { directories }: CheckOptions,
   checkpoint: RebuildCheckpoint,
 ): Promise<readonly string[]> {
   const { dataBytes, id } = checkpoint.donor;
-  const folder = checkpoint.places[0]?.folder ?? "";
-  const free = await folders.freeBytes(folder);
+  const directory = checkpoint.places[0]?.folder ?? "";
+  const free = await directories.freeBytes(directory);
   const needed = (dataBytes ?? 0) + spareBytes;
   if (free >= needed) return [];
   const megabytes = (bytes: number) => `${Math.ceil(bytes / 1_048_576)} MB`;
   return [
-    `The data of ${id} needs ${megabytes(needed)} in addition to the old data, but "${folder}" ` +
+    `The data of ${id} needs ${
+      megabytes(needed)
+    } in addition to the old data, but "${directory}" ` +
     `has only ${megabytes(free)} free: free up disk space`,
   ];
 }

@@ -28,41 +28,41 @@ export interface FoundLocations {
 
 /** Locates the server's files from its variables, with symbolic links resolved. */
 export async function findLocations(
-  { host, folders, configuredFolder }: {
+  { host, directories, configuredDirectory }: {
     readonly host: Pick<Host, "variables">;
-    readonly folders: Directories;
-    readonly configuredFolder: string | null;
+    readonly directories: Directories;
+    readonly configuredDirectory: string | null;
   },
 ): Promise<FoundLocations> {
   const variables = await host.variables().catch((error) => error as Error);
   if (variables instanceof Error) return notFound(variables.message);
-  const owner = await folders.ownerNamed(variables.get("user"));
+  const owner = await directories.ownerNamed(variables.get("user"));
   const named = directoriesOf(variables);
   if (named === null) {
     return notFound("The data directory is unknown: set datadir in the server's option file");
   }
-  const real = await realLocations(folders, locationsOf(named));
+  const real = await realLocations(directories, locationsOf(named));
   const data = real[0]?.folder ?? named.data;
   const problems: (string | null)[] = [];
-  if (configuredFolder !== null && await realPathOf(folders, configuredFolder) !== data) {
+  if (configuredDirectory !== null && await realPathOf(directories, configuredDirectory) !== data) {
     problems.push(
-      `backup.backupdir is "${configuredFolder}", but the server's datadir is "${named.data}": ` +
+      `backup.backupdir is "${configuredDirectory}", but the server's datadir is "${named.data}": ` +
         "make them match",
     );
   }
-  const { kept, expected, links } = await findHostFiles(folders, real, variables);
+  const { kept, expected, links } = await findHostFiles(directories, real, variables);
   const places = keeping(real, kept);
   const oldData: string[] = [];
   let holdsData = false;
   for (const place of places) {
     const { folder, role } = place;
-    const names = await folders.list(folder) ?? [];
+    const names = await directories.list(folder) ?? [];
     problems.push(
       pathProblem(folder, role),
       role === "data"
         ? contentProblem(folder, names.filter((one) => !expected.includes(one)))
         : null,
-      await mountPointProblem(folders, place),
+      await mountPointProblem(directories, place),
     );
     if (names.some((name) => belongs(place, name))) oldData.push(folder);
     holdsData ||= names.some((name) => mayHoldData(place, name));
@@ -74,18 +74,18 @@ export async function findLocations(
     links,
     variables,
     problems: problems.filter((problem) => problem !== null),
-    owner: await folders.owner(data) ?? owner,
+    owner: await directories.owner(data) ?? owner,
   };
 }
 
 /** Resolves symbolic links, and drops locations that turn out to be the data directory. */
 export async function realLocations(
-  folders: Directories,
+  directories: Directories,
   places: readonly DataLocation[],
 ): Promise<readonly DataLocation[]> {
   const real: DataLocation[] = [];
   for (const place of places) {
-    const folder = await realPathOf(folders, place.folder);
+    const folder = await realPathOf(directories, place.folder);
     if (folder !== real[0]?.folder) real.push({ ...place, folder });
   }
   return real;

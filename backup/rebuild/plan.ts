@@ -61,7 +61,7 @@ export function rebuildPlan(facts: PlanFacts): readonly Step[] {
   const stopped = facts.runs ? null : "MySQL is not running";
   const empty = facts.oldData.length === 0 ? "there is no old data" : null;
   const alone = facts.member ? null : "this node is not in a cluster yet";
-  const asides = facts.oldData.map((folder) => `${folder}/${facts.aside}`).join(", ");
+  const asides = facts.oldData.map((directory) => `${directory}/${facts.aside}`).join(", ");
   return [
     step("S1", "find the primary"),
     step("S2", `select the donor: ${donor}`),

@@ -40,7 +40,7 @@ async function begin(run: Run, request: RebuildRequest): Promise<string> {
   const result = await checkRebuild({ ...options, request, job: task.number, control });
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { method } = result.checked;
-  task.say(`Preflight checks passed; method: ${method.name}`);
+  task.report(`Preflight checks passed; method: ${method.name}`);
   if (request.dryRun) return printPlan(task, result.checked);
   const saved = await save(run, result.checked);
   return await withRollback(run, saved, () => replace(run, saved, method));
@@ -57,10 +57,10 @@ async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string
   }
   const { phase } = begun;
   if (next === "goOn") {
-    task.say(`The agent restarted in the rebuild phase "${phase}": resuming`);
+    task.report(`The agent restarted in the rebuild phase "${phase}": resuming`);
     return await withRollback(run, begun, () => continueRebuild(run, begun));
   }
-  task.say(`The agent restarted in the rebuild phase "${phase}": rolling back`);
+  task.report(`The agent restarted in the rebuild phase "${phase}": rolling back`);
   const because = "The agent restarted during the rebuild";
   await undo(run, begun, because);
   throw new Error(
@@ -70,7 +70,7 @@ async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string
 
 /** Prints one line per problem. The error repeats them all for the job status. */
 function refusal(task: Task, problems: readonly string[]): Error {
-  for (const problem of problems) task.say(`problem: ${problem}`);
+  for (const problem of problems) task.report(`problem: ${problem}`);
   const found = plural(problems.length, "problem");
   return new Error(
     `Cannot rebuild this node (${found}); nothing was changed: ` +
@@ -90,7 +90,7 @@ function printPlan(task: Task, { checkpoint, oldData, method }: Checked): string
     keepOld: checkpoint.keepOld,
   });
   for (const { does, notNeeded } of plan.slice(3)) {
-    task.say(notNeeded === null ? `Would ${does}` : `Would skip (${notNeeded}): ${does}`);
+    task.report(notNeeded === null ? `Would ${does}` : `Would skip (${notNeeded}): ${does}`);
   }
   return "Dry run: nothing was changed on this node";
 }
@@ -100,7 +100,7 @@ async function save({ options, task, record }: Run, checked: Checked): Promise<R
   const { extra, checkpoint } = checked;
   if (extra === null || isEmpty(extra)) return checkpoint;
   const saved = await options.host.saveTransactions(formatLine(extra), task.number);
-  task.say(`Saved the transactions that the primary lacks to ${saved.folder}: ${saved.what}`);
+  task.report(`Saved the transactions that the primary lacks to ${saved.directory}: ${saved.what}`);
   return await record.write(
     { ...checkpoint, keepOld: checkpoint.keepOld || !saved.complete },
     "S3",
@@ -125,7 +125,7 @@ async function withRollback(
       case "none":
         throw new Error(await noRollbackMessage(run, now, because));
       case "rollBack":
-        run.task.say(`${because}: rolling back`);
+        run.task.report(`${because}: rolling back`);
         await undo(run, now, because);
         throw new Error(`${because}; rolled back to the old data, nothing was lost`);
     }
@@ -169,20 +169,20 @@ async function journalRollback(
 /** Restores the old data and returns control of the server to the agent. */
 async function rollBack(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { options, record } = run;
-  const { host, folders } = options;
+  const { host, directories } = options;
   const { phase } = checkpoint;
   let at = checkpoint;
   // Never move files under a running server, however it was started. If nothing was moved, it keeps
   // running.
-  const isAside = (await oldDirectories(folders, checkpoint)).length > 0;
+  const isAside = (await oldDirectories(directories, checkpoint)).length > 0;
   if (isAside && await host.serverRuns()) await host.stopServer();
   if (phase === "undoing") {
     await host.stopServer();
-    await takeOut(folders, checkpoint);
+    await takeOut(directories, checkpoint);
     at = await record.write({ ...checkpoint, phase: "movingAside" }, "undo");
   }
-  if (phase === "stopping") await removeWork(folders, at);
-  else await putBack(folders, at);
+  if (phase === "stopping") await removeWork(directories, at);
+  else await putBack(directories, at);
   if (checkpoint.ran) await startOld(run);
   await record.write({ ...at, phase: "checking" }, "undo");
 }
@@ -192,7 +192,7 @@ async function startOld({ options, task }: Run): Promise<void> {
   try {
     await options.host.startServer();
   } catch (error) {
-    task.say(messageOf(error));
+    task.report(messageOf(error));
   }
 }
 
@@ -201,7 +201,7 @@ async function noRollbackMessage(
   checkpoint: RebuildCheckpoint,
   because: string,
 ): Promise<string> {
-  const old = await oldDirectories(options.folders, checkpoint);
+  const old = await oldDirectories(options.directories, checkpoint);
   const kept = old.length === 0 ? "" : `; the old data is kept in ${old.join(", ")}`;
   return `${because}; not rolled back, because the new server may have acknowledged transactions` +
     `${kept}. Run "xenon cluster status" to see its state`;

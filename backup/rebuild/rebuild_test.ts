@@ -93,9 +93,9 @@ Deno.test("a transient donor failure while the server stops only delays the copy
       return await method.copy(wish, control);
     },
   };
-  const say = (line: string) =>
+  const report = (line: string) =>
     void (line.startsWith("Automatic restarts") && (node.failing = "survey"));
-  const task = { ...taskOf().task, say };
+  const task = { ...taskOf().task, report };
   assert.equal(await rebuild(optionsOf(node, waiting), task, rebuildRequest), "completed OK!");
   assert.equal(node.failing, "", "it was missed");
 });
@@ -114,10 +114,10 @@ Deno.test("a cancel at any step rolls back until the agent takes over the new se
   for (const [index, step] of output.entries()) {
     const node = new FakeNode();
     const { task, abort, journal } = taskOf();
-    const say = (line: string) => {
+    const report = (line: string) => {
       if (line.startsWith(step)) abort.abort(new Error("An operator canceled the job"));
     };
-    const ended = await rebuild(optionsOf(node), { ...task, say }, rebuildRequest).catch(String);
+    const ended = await rebuild(optionsOf(node), { ...task, report }, rebuildRequest).catch(String);
     if (index < output.indexOf(handedBack)) {
       assert.match(ended, /An operator canceled the job/, step);
       assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles, step);

@@ -24,7 +24,7 @@ export interface SaveOptions {
   readonly connection: Connection;
   readonly gtids: GtidSet;
   /** Created with mode 0700. A number is appended if the name is taken. */
-  readonly folder: string;
+  readonly directory: string;
   /** Candidate paths of mysqlbinlog; the first that works is used. */
   readonly tools: readonly string[];
 }
@@ -43,18 +43,22 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
   const logged = intersect(gtids, executed);
   const paths = await filesWith(connection, { gtids: logged, executed });
   // Never overwrite what an earlier job with the same number saved.
-  const folder = await makeDirectory(wanted.folder);
+  const directory = await makeDirectory(wanted.directory);
   const sql = paths.length === 0
     ? null
-    : await asSql({ ...wanted, folder }, { paths, gtids: logged });
-  if (sql === null) { for (const path of paths) await Deno.copyFile(path, inFolder(folder, path)); }
+    : await asSql({ ...wanted, directory }, { paths, gtids: logged });
+  if (sql === null) {
+    for (const path of paths) await Deno.copyFile(path, inDirectory(directory, path));
+  }
   const found = await coverage(connection, { paths, gtids: logged });
   const missing = subtract(gtids, found);
   const names = sql === null ? paths.map((path) => path.split("/").at(-1) ?? "") : ["extra.sql"];
-  await Deno.writeTextFile(`${folder}/README`, readme({ gtids, missing, names }), { mode: 0o600 });
+  await Deno.writeTextFile(`${directory}/README`, readme({ gtids, missing, names }), {
+    mode: 0o600,
+  });
   // The server's data may be deleted only after this is on disk.
-  await syncDirectory(folder, { deep: true });
-  await syncDirectory(folder.slice(0, folder.lastIndexOf("/")), { deep: false });
+  await syncDirectory(directory, { deep: true });
+  await syncDirectory(directory.slice(0, directory.lastIndexOf("/")), { deep: false });
   const whole = sql === null && names.length > 0
     ? " (complete binary logs, because no suitable mysqlbinlog is installed)"
     : "";
@@ -62,7 +66,7 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
     names.join(", ") || "no file"
   }${whole}`;
   const rest = isEmpty(missing) ? "" : "; the others are only in the old data, which is kept";
-  return { folder, what: `${number}${rest}`, complete: isEmpty(missing) };
+  return { directory, what: `${number}${rest}`, complete: isEmpty(missing) };
 }
 
 /** The binary logs that hold any of the transactions, oldest first. */
@@ -71,7 +75,7 @@ async function filesWith(
   { gtids, executed }: { readonly gtids: GtidSet; readonly executed: GtidSet },
 ): Promise<readonly string[]> {
   const base = await one(connection, "SELECT @@GLOBAL.log_bin_basename AS value");
-  const folder = base.slice(0, base.lastIndexOf("/"));
+  const directory = base.slice(0, base.lastIndexOf("/"));
   const logs = rowsOf(await connection.query("SHOW BINARY LOGS", { deadlineMs: statementMs }));
   const names = logs.map((row) => text(row, "Log_name")).reverse().slice(0, filesMax);
   const paths: string[] = [];
@@ -81,7 +85,7 @@ async function filesWith(
     if (isEmpty(left)) break;
     const before = await previousOf(connection, name);
     const inside = intersect(left, subtract(after, before));
-    if (!isEmpty(inside)) paths.push(`${folder}/${name}`);
+    if (!isEmpty(inside)) paths.push(`${directory}/${name}`);
     left = subtract(left, inside);
     after = before;
   }
@@ -109,13 +113,13 @@ async function previousOf(connection: Connection, name: string): Promise<GtidSet
 
 /** The path of the SQL file; null if no mysqlbinlog produced one with every transaction. */
 async function asSql(
-  { tools, folder }: SaveOptions,
+  { tools, directory }: SaveOptions,
   { paths, gtids }: { readonly paths: readonly string[]; readonly gtids: GtidSet },
 ): Promise<string | null> {
   for (const tool of tools) {
     const version = await run([tool, "--version"], { deadlineMs: versionMs });
     if (!succeeded(version) || /mariadb/i.test(version.stdoutTail)) continue;
-    const path = `${folder}/extra.sql`;
+    const path = `${directory}/extra.sql`;
     const result = await run(
       [tool, `--include-gtids=${formatLine(gtids)}`, `--result-file=${path}`, ...paths],
       { deadlineMs: toolMs },
@@ -149,8 +153,8 @@ async function one(connection: Connection, sql: string): Promise<string> {
   return text(row, "value", "");
 }
 
-function inFolder(folder: string, path: string): string {
-  return `${folder}/${path.split("/").at(-1)}`;
+function inDirectory(directory: string, path: string): string {
+  return `${directory}/${path.split("/").at(-1)}`;
 }
 
 function readme(

@@ -20,17 +20,17 @@ function watched(node: FakeNode, startedAfter = ""): RebuildOptions {
     await node.disk.move(name, from, to);
     if (`${to}/${name}` === startedAfter) node.running = true;
   };
-  return { ...options, folders: { ...node.disk, move } };
+  return { ...options, directories: { ...node.disk, move } };
 }
 
 Deno.test("a server started while the donor catches up is stopped before its data moves", async () => {
   const node = new FakeNode();
   const { task, lines } = taskOf();
-  const say = (line: string) => {
-    task.say(line);
+  const report = (line: string) => {
+    task.report(line);
     if (line.startsWith("Donor b:1 is ready")) node.running = true;
   };
-  assert.equal(await rebuild(watched(node), { ...task, say }, rebuildRequest), "completed OK!");
+  assert.equal(await rebuild(watched(node), { ...task, report }, rebuildRequest), "completed OK!");
   assert.ok(lines.some((line) => line.startsWith("MySQL was started outside this job")));
   assert.equal(node.data, "new");
 });

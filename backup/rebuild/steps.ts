@@ -28,12 +28,12 @@ import { gtidsOfCopy, missingFrom, untilAnswers } from "../verify.ts";
 
 export interface RebuildOptions {
   readonly host: Host;
-  readonly folders: Directories;
+  readonly directories: Directories;
   readonly ticker: Ticker;
   readonly methods: readonly CopyMethod[];
   readonly limits: CopyLimits;
   readonly localTransactionsMax: number;
-  readonly configuredFolder: string | null;
+  readonly configuredDirectory: string | null;
   readonly keepOld: boolean;
   /** Unix time in milliseconds, for mysqld-auto.cnf. */
   readonly date: () => number;
@@ -62,27 +62,27 @@ export async function replace(
   checkpoint: RebuildCheckpoint,
   method: CopyMethod,
 ): Promise<string> {
-  const { host, folders } = run.options;
+  const { host, directories } = run.options;
   const { task } = run;
   let at = await run.record.enter(checkpoint, "stopping", "S4");
-  task.say("This node is a learner during the rebuild: it does not vote or run for election");
-  task.say("Automatic restarts of MySQL are paused");
-  await folders.make(dataOf(at).folder, at.owner);
-  await folders.make(workOf(at), at.owner);
+  task.report("This node is a learner during the rebuild: it does not vote or run for election");
+  task.report("Automatic restarts of MySQL are paused");
+  await directories.make(dataOf(at).folder, at.owner);
+  await directories.make(workOf(at), at.owner);
   using early = beginCopy(run, at, method);
   if (host.local().running) {
     await host.stopServer();
-    task.say("Stopped MySQL");
+    task.report("Stopped MySQL");
   } else {
-    task.say("MySQL is already stopped");
+    task.report("MySQL is already stopped");
   }
   await checkDonorAgain(run, at, { maySend: early.begunAt !== null });
   early.donorReady();
   await stopAgain(run);
   at = await run.record.enter(at, "movingAside", "S8");
-  const moved = await moveAside(folders, at);
+  const moved = await moveAside(directories, at);
   await ensureStopped(run);
-  task.say(
+  task.report(
     moved.length === 0 ? "No old data to move" : `Moved the old data to ${moved.join(", ")}`,
   );
   at = await copy(run, at, { method, begunAt: early.begunAt });
@@ -93,7 +93,7 @@ export async function replace(
 async function stopAgain({ options: { host }, task }: Run): Promise<void> {
   if (!await host.serverRuns()) return;
   await host.stopServer();
-  task.say("MySQL was started outside this job: stopped it again");
+  task.report("MySQL was started outside this job: stopped it again");
 }
 
 /**
@@ -143,7 +143,7 @@ async function checkDonorAgain(
   how: { readonly maySend: boolean },
 ): Promise<void> {
   await untilDonorReady(run, checkpoint, { ...how, signal: run.task.signal });
-  run.task.say(`Donor ${checkpoint.donor.id} is ready`);
+  run.task.report(`Donor ${checkpoint.donor.id} is ready`);
 }
 
 /**
@@ -179,62 +179,62 @@ async function copy(
   checkpoint: RebuildCheckpoint,
   { method, begunAt }: { readonly method: CopyMethod; readonly begunAt: number | null },
 ): Promise<RebuildCheckpoint> {
-  const { folders, limits, ticker } = run.options;
+  const { directories, limits, ticker } = run.options;
   const { task } = run;
   let at = await run.record.enter(checkpoint, "copying", "S9");
   const request = copyRequestOf(at, limits);
-  task.say(`Copying data from ${at.donor.id} with ${method.name}`);
+  task.report(`Copying data from ${at.donor.id} with ${method.name}`);
   const startedAt = begunAt ?? ticker.now();
   const copied = await method.copy(request, controlOf(run.task));
-  task.say(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
+  task.report(`Copied ${sizeOf(copied.bytes, ticker.now() - startedAt)}`);
   at = { ...at, gtids: copied.gtids };
   if (method.prepare === undefined) {
-    task.say("The new data needs no prepare phase");
+    task.report("The new data needs no prepare phase");
   } else {
     await run.record.write(at, "S10");
     await method.prepare(request, controlOf(run.task));
-    task.say("Prepared the new data");
+    task.report("Prepared the new data");
   }
   await prepareFirstStart(run, at);
-  await adoptBinaryLog(folders, { target: targetOf(at), log: at.binaryLog, owner: at.owner });
-  await folders.give(targetOf(at), at.owner);
-  await stageCopy(folders, at);
+  await adoptBinaryLog(directories, { target: targetOf(at), log: at.binaryLog, owner: at.owner });
+  await directories.give(targetOf(at), at.owner);
+  await stageCopy(directories, at);
   return await run.record.enter(at, "placing", "S10");
 }
 
 /** Makes the first start use a new server_uuid, read-only and without replication. */
 async function prepareFirstStart(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
-  const { folders, date } = run.options;
+  const { directories, date } = run.options;
   const target = targetOf(checkpoint);
-  await folders.removeFile(`${target}/auto.cnf`);
+  await directories.removeFile(`${target}/auto.cnf`);
   const read = parseVersion(checkpoint.donor.version);
-  const before = await folders.read(
+  const before = await directories.read(
     `${dataOf(checkpoint).folder}/${checkpoint.aside}/mysqld-auto.cnf`,
   );
   const text = read.ok
     ? persistedSettings(before, { version: read.version, timestampMs: date() })
     : null;
-  if (text !== null) await folders.write(`${target}/mysqld-auto.cnf`, text, checkpoint.owner);
+  if (text !== null) await directories.write(`${target}/mysqld-auto.cnf`, text, checkpoint.owner);
 }
 
 /** Installs the completed copy and finishes the rebuild. Also the entry point for a resume. */
 export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): Promise<string> {
-  const { folders, host } = run.options;
+  const { directories, host } = run.options;
   let at = checkpoint;
   if (at.phase === "placing") {
     await ensureStopped(run);
-    await putInPlace(folders, at);
+    await putInPlace(directories, at);
     // From here on, a running server must have started on the new data.
     await ensureStopped(run);
     at = await run.record.enter(at, "starting", "S11");
   }
   if (at.phase === "starting") {
     await start(run, at);
-    await removeWork(folders, at);
+    await removeWork(directories, at);
     // The last point at which a cancel rolls back.
     at = await run.record.enter(at, "following", "S16");
     host.hurry();
-    run.task.say("The agent manages MySQL again; automatic restarts are resumed");
+    run.task.report("The agent manages MySQL again; automatic restarts are resumed");
   }
   await follow(run, at);
   return await finish(run, at);
@@ -245,23 +245,25 @@ async function start(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { host } = run.options;
   const { task } = run;
   await host.startServer();
-  task.say("Started MySQL");
+  task.report("Started MySQL");
   const executed = await untilAnswers(run.options, task.signal);
-  task.say("MySQL accepts connections");
+  task.report("MySQL accepts connections");
   const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
   const missing = missingFrom(set, checkpoint.wanted);
   if (missing !== null) {
     throw new Error(`The new data lacks transactions of the primary: ${missing.slice(0, 500)}`);
   }
   await refuseIncomplete(host, checkpoint);
-  task.say("Verified: MySQL has every transaction that the primary had when the rebuild started");
+  task.report(
+    "Verified: MySQL has every transaction that the primary had when the rebuild started",
+  );
   await host.forgetSource();
-  task.say("Reset the replication settings copied from the donor");
+  task.report("Reset the replication settings copied from the donor");
   if (serverLacksSome) {
     await host.setPurged(set);
-    task.say("Set gtid_purged");
+    task.report("Set gtid_purged");
   } else {
-    task.say("gtid_purged needs no change");
+    task.report("gtid_purged needs no change");
   }
 }
 
@@ -281,18 +283,18 @@ async function refuseIncomplete(host: Host, { method }: RebuildCheckpoint): Prom
 async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { task } = run;
   if (!checkpoint.member) {
-    task.say("Replication was not started: this node is not in a cluster yet");
-    task.say(
+    task.report("Replication was not started: this node is not in a cluster yet");
+    task.report(
       `Next: run "xenon cluster add ${run.options.host.self}" on a cluster member`,
     );
     await run.record.write(checkpoint, "S18");
     return;
   }
   await until(run, "start replicating", ({ follows }) => follows);
-  task.say("Replicating from the primary");
+  task.report("Replicating from the primary");
   await run.record.write(checkpoint, "S17");
   await until(run, "catch up with the primary", ({ inStep }) => inStep);
-  task.say("Caught up with the primary");
+  task.report("Caught up with the primary");
   await run.record.write(checkpoint, "S18");
 }
 
@@ -314,24 +316,24 @@ async function until(
 }
 
 async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> {
-  const { folders, ticker } = run.options;
+  const { directories, ticker } = run.options;
   const { task } = run;
   if (checkpoint.keepOld) {
-    const kept = await oldDirectories(folders, checkpoint);
+    const kept = await oldDirectories(directories, checkpoint);
     if (kept.length > 0) {
-      task.say(`The old data is kept in ${kept.join(", ")}: remove it when no longer needed`);
+      task.report(`The old data is kept in ${kept.join(", ")}: remove it when no longer needed`);
     }
   } else {
-    const removed = await removeOld(folders, checkpoint);
-    if (removed.length > 0) task.say(`Removed the old data in ${removed.join(", ")}`);
+    const removed = await removeOld(directories, checkpoint);
+    if (removed.length > 0) task.report(`Removed the old data in ${removed.join(", ")}`);
   }
   const seconds = Math.round((ticker.now() - run.startedAt) / 1_000);
-  task.say(`This node was rebuilt from ${checkpoint.donor.id} in ${seconds} s`);
+  task.report(`This node was rebuilt from ${checkpoint.donor.id} in ${seconds} s`);
   return completed;
 }
 
-export function controlOf({ signal, progress, say }: Task): CopyControl {
-  return { signal, progress, say };
+export function controlOf({ signal, progress, report }: Task): CopyControl {
+  return { signal, progress, report };
 }
 
 /** "2.1 GB in 12 s, 180 MB/s". */

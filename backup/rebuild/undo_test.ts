@@ -35,7 +35,7 @@ async function killedInUndo(node: FakeNode, killedAt: number) {
   const options = optionsWith(node);
   const killed = Promise.withResolvers<void>();
   let moves = 0;
-  const say = (line: string) => {
+  const report = (line: string) => {
     if (line.startsWith("MySQL accepts")) abort.abort(new Error("An operator canceled the job"));
   };
   const move: Directories["move"] = (name, from, to) => {
@@ -43,8 +43,10 @@ async function killedInUndo(node: FakeNode, killedAt: number) {
     killed.resolve();
     return new Promise(() => {});
   };
-  const folders = { ...node.disk, move };
-  rebuild({ ...options, folders }, { ...task, say }, rebuildRequest).catch(() => killed.resolve());
+  const directories = { ...node.disk, move };
+  rebuild({ ...options, directories }, { ...task, report }, rebuildRequest).catch(() =>
+    killed.resolve()
+  );
   await killed.promise;
   return journal;
 }
@@ -68,7 +70,7 @@ Deno.test("after a failed rollback the server stays stopped, and a restarted age
     from.endsWith(".xenon-old-7")
       ? Promise.reject(new Error("Cannot move: disk trouble"))
       : node.disk.move(name, from, to);
-  const broken = { ...options, folders: { ...node.disk, move } };
+  const broken = { ...options, directories: { ...node.disk, move } };
   await assert.rejects(
     rebuild(broken, task, rebuildRequest),
     /restart the agent to retry the rollback/,

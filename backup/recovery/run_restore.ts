@@ -37,7 +37,7 @@ export interface RestoreHost {
 
 export interface RestoreReporter {
   planned(plan: Plan): void;
-  say(line: string): void;
+  report(line: string): void;
   progress(step: "download" | "replay", bytesDone: number, bytesTotal: number): void;
 }
 
@@ -81,10 +81,10 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await checkHost(run, plan, state);
   await realDirectories.make(run.work, run.owner);
   await stopServerIn(run.work);
-  if (state?.phase === "replaying") reporter.say("Continuing the interrupted restore");
+  if (state?.phase === "replaying") reporter.report("Continuing the interrupted restore");
   else state = await download(run, plan);
   const server = await replayInto(run, plan);
-  reporter.say("The GTID set of the restored data matches the plan");
+  reporter.report("The GTID set of the restored data matches the plan");
   await using connection = await server.connect();
   if (run.result === "server") {
     await connection.query("SET GLOBAL super_read_only = ON", limits);
@@ -197,7 +197,7 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
     gtids: formatLine(plan.gtids),
     phase: "downloading",
   });
-  reporter.say(`Downloading the backup ${backup.name}`);
+  reporter.report(`Downloading the backup ${backup.name}`);
   let bytesDone = 0;
   await downloadBackup(repository, {
     name: backup.name,
@@ -234,7 +234,7 @@ async function replayInto(run: Run, plan: Plan): Promise<TemporaryServer> {
   });
   try {
     await completeGtids(server, plan);
-    reporter.say(`Replaying ${plural(plan.transactions, "transaction")}`);
+    reporter.report(`Replaying ${plural(plan.transactions, "transaction")}`);
     const progress = (bytesDone: number) => reporter.progress("replay", bytesDone, plan.logBytes);
     await replay({ repository, plan, server, signal, progress });
     return server;

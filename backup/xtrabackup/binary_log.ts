@@ -8,7 +8,7 @@ import { positionFileName } from "./commands.ts";
 
 /** Renames the copied binary log for this host and writes a matching index. Other copies stay as they are. */
 export async function adoptBinaryLog(
-  folders: Directories,
+  directories: Directories,
   { target, log, owner }: {
     readonly target: string;
     /** Where this host's server keeps its binary log; null if it has none. */
@@ -16,19 +16,19 @@ export async function adoptBinaryLog(
     readonly owner: Owner;
   },
 ): Promise<void> {
-  const position = await folders.read(`${target}/${positionFileName}`);
+  const position = await directories.read(`${target}/${positionFileName}`);
   const base = /([^/\t]+)\.\d+\t/.exec(position ?? "")?.[1];
   if (base === undefined) return;
-  const names = await folders.list(target) ?? [];
+  const names = await directories.list(target) ?? [];
   for (const name of names) {
-    if (name.endsWith(".index")) await folders.removeFile(`${target}/${name}`);
+    if (name.endsWith(".index")) await directories.removeFile(`${target}/${name}`);
   }
   const numbers = names.filter((name) => name.startsWith(`${base}.`))
     .map((name) => name.slice(base.length)).filter((number) => /^\.\d{6,}$/.test(number));
   if (log === null || numbers.length === 0) return;
   for (const number of base === log.base ? [] : numbers) {
-    await folders.rename(`${target}/${base}${number}`, `${target}/${log.base}${number}`);
+    await directories.rename(`${target}/${base}${number}`, `${target}/${log.base}${number}`);
   }
   const index = numbers.map((number) => `${log.folder}/${log.base}${number}\n`).join("");
-  await folders.write(`${target}${log.index.slice(log.index.lastIndexOf("/"))}`, index, owner);
+  await directories.write(`${target}${log.index.slice(log.index.lastIndexOf("/"))}`, index, owner);
 }

@@ -10,16 +10,16 @@ const endMs = 5_000;
  * password. The processes do not exit on their own, because one end of a FIFO waits for the other
  * forever. Returns a message for each stream whose processes could not be killed.
  */
-export async function removeOldSends(parentFolder: string): Promise<readonly string[]> {
+export async function removeOldSends(parentDirectory: string): Promise<readonly string[]> {
   const problems: string[] = [];
-  for (const { name } of [...Deno.readDirSync(parentFolder)]) {
+  for (const { name } of [...Deno.readDirSync(parentDirectory)]) {
     if (!name.startsWith(sendPrefix)) continue;
-    const folder = `${parentFolder}/${name}`;
-    const own = [`${folder}/pipe`, `--defaults-file=${folder}/options.cnf`];
+    const directory = `${parentDirectory}/${name}`;
+    const own = [`${directory}/pipe`, `--defaults-file=${directory}/options.cnf`];
     const are = (args: readonly string[]) => args.some((arg) => own.includes(arg));
-    const ended = killOrphans({ are, doing: `send the copy of "${folder}"`, endMs });
+    const ended = killOrphans({ are, doing: `send the copy of "${directory}"`, endMs });
     await ended.catch((error: Error) => problems.push(error.message));
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
   return problems;
 }

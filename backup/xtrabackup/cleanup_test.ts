@@ -6,16 +6,16 @@ import { removeOldSends } from "./cleanup.ts";
 Deno.test("a process blocked on a leftover FIFO is killed and its directory removed", async () => {
   const parent = Deno.makeTempDirSync({ prefix: "xenon-sends-" });
   try {
-    const folder = `${parent}/send-1`;
-    Deno.mkdirSync(folder);
+    const directory = `${parent}/send-1`;
+    Deno.mkdirSync(directory);
     Deno.mkdirSync(`${parent}/other`);
-    await run(["mkfifo", `${folder}/pipe`], { deadlineMs: 5_000 });
-    const words = ["sh", "-c", 'exec "$@" >"$0"', `${folder}/pipe`, "sleep", "60"];
+    await run(["mkfifo", `${directory}/pipe`], { deadlineMs: 5_000 });
+    const words = ["sh", "-c", 'exec "$@" >"$0"', `${directory}/pipe`, "sleep", "60"];
     const started = Promise.withResolvers<number>();
     const waiting = run(words, { deadlineMs: 60_000, onStart: started.resolve });
     const pid = await started.promise;
     // A process shows its own arguments only after exec.
-    while (!argumentsOf(pid).includes(`${folder}/pipe`)) {
+    while (!argumentsOf(pid).includes(`${directory}/pipe`)) {
       await new Promise((go) => setTimeout(go, 1));
     }
     assert.deepEqual(await removeOldSends(parent), []);

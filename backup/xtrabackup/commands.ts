@@ -34,7 +34,7 @@ export interface XtrabackupRequest {
 
 export interface PrepareRequest {
   readonly toolFolder: string;
-  readonly folder: string;
+  readonly directory: string;
   /** Such as "2GB". */
   readonly useMemory: string;
 }
@@ -88,27 +88,27 @@ export function backupCommand(request: XtrabackupRequest): readonly string[] {
 
 /** Makes a copy startable. It needs no server and no password. */
 export function prepareCommand(
-  { toolFolder, folder, useMemory }: PrepareRequest,
+  { toolFolder, directory, useMemory }: PrepareRequest,
 ): readonly string[] {
   return [
     `${toolFolder}/xtrabackup`,
     // Written by --backup. The option files of this host name the files of its real server.
-    `--defaults-file=${folder}/backup-my.cnf`,
+    `--defaults-file=${directory}/backup-my.cnf`,
     `--use-memory=${useMemory}`,
     "--prepare",
-    `--target-dir=${folder}`,
+    `--target-dir=${directory}`,
   ];
 }
 
 /** Unpacks standard input into an existing directory. */
 export function receiveCommand(
-  { toolFolder, folder, parallel }: {
+  { toolFolder, directory, parallel }: {
     readonly toolFolder: string;
-    readonly folder: string;
+    readonly directory: string;
     readonly parallel: number;
   },
 ): readonly string[] {
-  return [`${toolFolder}/xbstream`, "-x", `--parallel=${parallel}`, "-C", folder];
+  return [`${toolFolder}/xbstream`, "-x", `--parallel=${parallel}`, "-C", directory];
 }
 
 /**

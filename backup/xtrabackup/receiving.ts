@@ -25,14 +25,14 @@ const outputBytesMax = 262_144;
 const endMs = 5_000;
 
 export class Receiving {
-  readonly #toolFolder: string;
+  readonly #toolDirectory: string;
 
-  constructor(toolFolder: string) {
-    this.#toolFolder = toolFolder;
+  constructor(toolDirectory: string) {
+    this.#toolDirectory = toolDirectory;
   }
 
   version(): Promise<string | null> {
-    return toolVersionIn(this.#toolFolder);
+    return toolVersionIn(this.#toolDirectory);
   }
 
   async makeTarget({ target, owner }: CopyRequest): Promise<void> {
@@ -68,7 +68,11 @@ export class Receiving {
     for await (const { name } of Deno.readDir(target)) {
       if (keyringConfigName.test(name)) await Deno.remove(`${target}/${name}`);
     }
-    const request = { toolFolder: this.#toolFolder, folder: target, useMemory: limits.useMemory };
+    const request = {
+      toolFolder: this.#toolDirectory,
+      directory: target,
+      useMemory: limits.useMemory,
+    };
     const result = await run(prepareCommand(request), {
       deadlineMs: prepareMs,
       termMs: prepareTermMs,

@@ -38,7 +38,7 @@ export interface SendingSettings {
   /** The option file of the server. */
   readonly defaultsFile: string;
   /** Each copy creates a private subdirectory here. */
-  readonly parentFolder: string;
+  readonly parentDirectory: string;
 }
 
 /** An ssh login and the directory of xbstream on that host. */
@@ -95,10 +95,10 @@ export class Sending {
   ): Promise<{ readonly because: string | null; readonly bytes: number }> {
     const { destination, target, parallel, throttle } = order;
     const { toolFolder, identity, server, password, transport } = this.#settings;
-    const { defaultsFile, parentFolder } = this.#settings;
+    const { defaultsFile, parentDirectory } = this.#settings;
     const wrong = sshTargetProblem(destination);
     if (wrong !== null) return { because: wrong, bytes: 0 };
-    const workDirectory = Deno.makeTempDirSync({ dir: parentFolder, prefix: sendPrefix });
+    const workDirectory = Deno.makeTempDirSync({ dir: parentDirectory, prefix: sendPrefix });
     try {
       await using applier = await this.#applierAtRisk();
       const options = `${workDirectory}/options.cnf`;
@@ -111,7 +111,7 @@ export class Sending {
       };
       const receive = receiveCommand({
         toolFolder: destination.toolFolder,
-        folder: target,
+        directory: target,
         parallel,
       });
       return await sendCopy({
@@ -204,14 +204,14 @@ export class Sending {
 }
 
 /** The check is a build option, and newer releases deprecate it. */
-async function hasVersionCheck(toolFolder: string): Promise<boolean> {
+async function hasVersionCheck(toolDirectory: string): Promise<boolean> {
   const limits = { deadlineMs: versionMs, stdoutBytesMax: helpBytesMax };
-  const result = await run([`${toolFolder}/xtrabackup`, "--no-defaults", "--help"], limits);
+  const result = await run([`${toolDirectory}/xtrabackup`, "--no-defaults", "--help"], limits);
   return !succeeded(result) || result.stdoutTail.includes("--no-version-check");
 }
 
 /** The version of the xtrabackup in a directory, or null. */
-export async function toolVersionIn(toolFolder: string): Promise<string | null> {
-  const result = await run([`${toolFolder}/xtrabackup`, "--version"], { deadlineMs: versionMs });
+export async function toolVersionIn(toolDirectory: string): Promise<string | null> {
+  const result = await run([`${toolDirectory}/xtrabackup`, "--version"], { deadlineMs: versionMs });
   return readToolVersion(`${result.stdoutTail}\n${result.stderrTail}`) ?? null;
 }

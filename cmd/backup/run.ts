@@ -87,7 +87,7 @@ async function startJob({ kind, common }: BackupCommand, around: CommandContext)
     throw new CommandError(answer.because, { next: "see xenon backup list" });
   }
   const { node, job } = answer.result;
-  around.world.say(`Started job ${job} on ${node}`);
+  around.world.report(`Started job ${job} on ${node}`);
   return await followJob({ ...cluster, local: node }, {
     number: job,
     around,

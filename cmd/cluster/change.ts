@@ -131,7 +131,7 @@ async function whileCatchingUp(
       return await change();
     } catch (error) {
       if (!(error instanceof CatchingUp) || world.now() >= endsAt) throw error;
-      world.say(`Waiting: ${error.details.join("; ")}`);
+      world.report(`Waiting: ${error.details.join("; ")}`);
       await world.sleep(retryMs);
     }
   }

@@ -82,7 +82,7 @@ class GtidProcedure {
         "yet; next: change the option files as listed, then repeat the command";
       return { ...failure(1, why), stdout: printed([...lines, "", drift]).stdout };
     }
-    if (pending.length > 0) this.#say([...lines, `GTIDs are enabled on all servers. ${drift}`]);
+    if (pending.length > 0) this.#report([...lines, `GTIDs are enabled on all servers. ${drift}`]);
     return null;
   }
 
@@ -108,7 +108,7 @@ class GtidProcedure {
         !byGtid
       ).map(({ user, host }) => `the binary log reader ${user}@${host} will receive GTID events`);
       const found = lines.length === 0 ? ["no violation of GTID consistency was seen"] : lines;
-      this.#say([...found, ...readers].map((line) =>
+      this.#report([...found, ...readers].map((line) =>
         `${id}: ${line}`
       ));
     }
@@ -156,7 +156,7 @@ class GtidProcedure {
     const { world } = this.#around;
     const endsAt = world.now() + workDeadlineMs(this.#request.common);
     for (let round = 0; !await isDone(); round++) {
-      if (round === 5) world.say(`Waiting until ${what}`);
+      if (round === 5) world.report(`Waiting until ${what}`);
       if (world.now() >= endsAt) {
         throw new CommandError(`Cannot enable GTIDs yet: timed out waiting until ${what}`, {
           next: "repeat the command, with a longer --timeout; replication keeps working meanwhile",
@@ -177,8 +177,8 @@ class GtidProcedure {
     throw new CommandError(`Cannot enable GTIDs: ${reply.failure}`, { next: repeat });
   }
 
-  #say(lines: readonly string[]): void {
-    for (const line of lines) this.#around.world.say(line.replace(/\p{Cc}/gu, " "));
+  #report(lines: readonly string[]): void {
+    for (const line of lines) this.#around.world.report(line.replace(/\p{Cc}/gu, " "));
   }
 }
 

@@ -233,7 +233,7 @@ async function confirm(
   const { cluster } = survey;
   const name = cluster.slice(0, nameLength);
   const plan = planOf(survey, to, world.columns);
-  if (given === undefined) { for (const line of plan.trimEnd().split("\n")) world.say(line); }
+  if (given === undefined) { for (const line of plan.trimEnd().split("\n")) world.report(line); }
   const typed = given ?? await askClusterId(programs, name);
   if (typed.length >= nameLength && cluster.startsWith(typed.toLowerCase())) return;
   throw new CommandError(
@@ -253,7 +253,7 @@ async function askClusterId(programs: Programs, name: string): Promise<string> {
 interface PromoteCall extends MethodCall<"raft.tryToLeader" | "cluster.failover"> {
   /** Limit for the election, including retries. */
   readonly limitMs: number;
-  readonly world: Pick<World, "now" | "sleep" | "say">;
+  readonly world: Pick<World, "now" | "sleep" | "report">;
 }
 
 /** Returns the resulting primary. That is another node if the candidate has priority 0. */
@@ -270,7 +270,7 @@ async function promote(
   let seen = await poll();
   if (isPending(seen)) {
     const what = seen?.view?.role === "LEADER" ? "a writable primary" : "the next election";
-    world.say(`Waiting for ${what}: ${oneLine(answer.because)}`);
+    world.report(`Waiting for ${what}: ${oneLine(answer.because)}`);
   }
   while (isPending(seen) && world.now() < endsAt) {
     await world.sleep(pauseMs);

@@ -111,7 +111,7 @@ async function failover(words: string, place: Place = {}) {
   const said: string[] = [];
   const world = createFakeWorld({
     readText: () => Promise.resolve("[server]"),
-    say: (line) => said.push(line),
+    report: (line) => said.push(line),
   });
   const typedWords = words.split(" ").filter((word) => word !== "");
   const outcome = await run(["cluster", "failover", "--to", left, ...typedWords], {

@@ -13,7 +13,7 @@ export interface StartOptions {
   readonly ask: () => Promise<FailoverSurvey>;
   /** Total limit for all servers. */
   readonly limitMs: number;
-  readonly world: Pick<World, "now" | "sleep" | "say">;
+  readonly world: Pick<World, "now" | "sleep" | "report">;
 }
 
 const pauseMs = 250;
@@ -30,7 +30,7 @@ export async function startServers(
     const node = stoppedIn(survey);
     if (node === null || started.has(node)) return survey;
     started.add(node);
-    world.say(`Starting MySQL on ${node} to read its GTID set`);
+    world.report(`Starting MySQL on ${node} to read its GTID set`);
     await callAgent(cluster, node, {
       method: "mysql.start",
       params: {},

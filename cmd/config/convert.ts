@@ -152,10 +152,10 @@ function convertVip({ settings, notes }: Work): void {
 }
 
 function convertServer({ settings, notes }: Work): void {
-  const folder = String(settings.get("raft.meta-datadir") ?? "/");
-  if (!folder.startsWith("/")) {
+  const directory = String(settings.get("raft.meta-datadir") ?? "/");
+  if (!directory.startsWith("/")) {
     notes.push(
-      `raft.meta-datadir: ${JSON.stringify(folder)} depends on the agent's working directory: ` +
+      `raft.meta-datadir: ${JSON.stringify(directory)} depends on the agent's working directory: ` +
         "use an absolute path",
     );
   }

@@ -57,7 +57,7 @@ Deno.test("convertConfig() converts a typical configuration, including its timin
   assert.deepEqual([raft.leaderStartCommand, raft.leaderStopCommand], [null, null]);
   assert.equal(mysql.password.kind === "inline" && mysql.password.secret.reveal(), "s3cret-admin");
   assert.equal(replication.user, "rep");
-  assert.deepEqual([backup.dataFolder, backup.useMemory, backup.parallel], [
+  assert.deepEqual([backup.dataDirectory, backup.useMemory, backup.parallel], [
     "/data/mysql5001",
     "1GB",
     4,

@@ -21,9 +21,11 @@ export async function findMysqld(named: string | undefined, world: World): Promi
       next: `specify the mysqld of ${requirement}`,
     });
   }
-  const folders = (world.env("PATH") ?? "").split(":").filter((folder) => folder.startsWith("/"));
-  for (const folder of new Set([...folders, "/usr/sbin", "/usr/local/sbin"])) {
-    const path = `${folder}/mysqld`;
+  const directories = (world.env("PATH") ?? "").split(":").filter((directory) =>
+    directory.startsWith("/")
+  );
+  for (const directory of new Set([...directories, "/usr/sbin", "/usr/local/sbin"])) {
+    const path = `${directory}/mysqld`;
     if (isFile(path) && await whyUnusable(path) === null) return path;
   }
   throw new CommandError(`Cannot find ${requirement} on this machine`, {

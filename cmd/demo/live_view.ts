@@ -21,7 +21,7 @@ export class LiveView implements AsyncDisposable {
   #block: readonly string[] = [];
 
   /** Prints a progress line with the elapsed time. */
-  say(message: string): void {
+  report(message: string): void {
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
     writeOut(`${this.#erase()}${seconds} s  ${message}\n`);
     this.#draw();

@@ -20,8 +20,10 @@ export function withRepository(config: string, directory: string, intervalMs = 1
     'schedule = ""\ndrill-schedule = ""\n';
 }
 
-export async function untilFirstBackup(lab: Lab, say: Say): Promise<void> {
-  say("A replica takes the first backup; the primary's agent archives the binary log from now on");
+export async function untilFirstBackup(lab: Lab, report: Say): Promise<void> {
+  report(
+    "A replica takes the first backup; the primary's agent archives the binary log from now on",
+  );
   const taken = await poll(limits.deadlineMs, async () => {
     const status = await (await lab.leader())?.status();
     const failure = status?.troubles.find(({ name }) => name === "backup_overdue");
@@ -32,13 +34,13 @@ export async function untilFirstBackup(lab: Lab, say: Say): Promise<void> {
 }
 
 /** True if the table has the same rows afterwards. */
-export async function dropAndRecover(lab: Lab, say: Say): Promise<boolean> {
+export async function dropAndRecover(lab: Lab, report: Say): Promise<boolean> {
   const primary = await lab.waitForLeader(limits.deadlineMs);
   if (primary === null) return false;
-  const xenon = (...words: string[]) => runShown(lab, primary, { words, say });
+  const xenon = (...words: string[]) => runShown(lab, primary, { words, report });
   await using production = await primary.root(limits.deadlineMs);
   const before = await numbersOn(production);
-  say(
+  report(
     `Now a mistake: DROP TABLE ${tableName}, with ${before.length} rows. Every replica repeats it`,
   );
   await production.query(`DROP TABLE ${tableName}`, limits);
@@ -58,19 +60,19 @@ export async function dropAndRecover(lab: Lab, say: Say): Promise<boolean> {
   }
   await xenon("restore", "--stop");
   const after = await numbersOn(production);
-  say(`Copied the table back to the primary: ${after.length} of ${before.length} rows`);
+  report(`Copied the table back to the primary: ${after.length} of ${before.length} rows`);
   return after.join() === before.join();
 }
 
 async function runShown(
   lab: Lab,
   node: LabNode,
-  { words, say }: { readonly words: readonly string[]; readonly say: Say },
+  { words, report }: { readonly words: readonly string[]; readonly report: Say },
 ): Promise<string> {
-  say(`$ xenon ${words.join(" ")}`);
+  report(`$ xenon ${words.join(" ")}`);
   const result = await lab.xenon(node, words, limits);
   if (!succeeded(result)) throw new Error(describeResult(result));
-  for (const line of result.stdoutTail.trimEnd().split("\n")) say(`  ${line}`);
+  for (const line of result.stdoutTail.trimEnd().split("\n")) report(`  ${line}`);
   return result.stdoutTail;
 }
 

@@ -39,8 +39,8 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
     cacheDirectory: templateDirectory(world),
     program,
     timing: "default",
-    edit: (config) => recovers ? withRepository(config, `${lab.folder}/repository`) : config,
-    say: (sentence) => view.say(sentence),
+    edit: (config) => recovers ? withRepository(config, `${lab.directory}/repository`) : config,
+    report: (sentence) => view.report(sentence),
   });
   const interrupt = listenForStop();
   let kept = false;
@@ -50,7 +50,7 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
     scenario.catch(() => {});
     const ended = await Promise.race([scenario, interrupt.signalled]);
     if (typeof ended === "string") {
-      view.say(`Received ${ended}: stopping all servers and agents`);
+      view.report(`Received ${ended}: stopping all servers and agents`);
       return exitCodes.failed;
     }
     kept = options.keep;
@@ -65,8 +65,11 @@ export async function runDemo(options: DemoOptions, world: World): Promise<numbe
 
 /** After a signal, the temporary server of a backup or restore may still be running. */
 async function close(lab: Lab): Promise<void> {
-  const are = (words: readonly string[]) => words.some((word) => word.includes(`${lab.folder}/`));
-  await killOrphans({ are, doing: `use ${lab.folder}`, endMs: 30_000 }).finally(() => lab.close());
+  const are = (words: readonly string[]) =>
+    words.some((word) => word.includes(`${lab.directory}/`));
+  await killOrphans({ are, doing: `use ${lab.directory}`, endMs: 30_000 }).finally(() =>
+    lab.close()
+  );
 }
 
 interface ScenarioOptions {
@@ -79,11 +82,11 @@ async function runScenario(
   lab: Lab,
   { view, writers, recovers }: ScenarioOptions,
 ): Promise<number> {
-  const say = (sentence: string) => view.say(sentence);
+  const report = (sentence: string) => view.report(sentence);
   await lab.open();
   await lab.waitHealthy(20_000);
   await lab.warm();
-  if (recovers) await untilFirstBackup(lab, say);
+  if (recovers) await untilFirstBackup(lab, report);
   await view.table(lab);
   const ledger = new Ledger();
   const failovers: Failover[] = [];
@@ -94,7 +97,7 @@ async function runScenario(
     workload.start();
     await using table = view;
     table.watch(lab, ledger);
-    view.say(`Started ${writers} writers; each inserts a unique integer every 5 ms`);
+    view.report(`Started ${writers} writers; each inserts a unique integer every 5 ms`);
     await pause(steadyMs);
     failovers.push(await killServer(lab, ledger, view));
     await pause(steadyMs);
@@ -102,23 +105,23 @@ async function runScenario(
     await pause(steadyMs);
   }
   await view.table(lab);
-  view.say("Writers stopped; checking every acknowledged write on every server");
+  view.report("Writers stopped; checking every acknowledged write on every server");
   const verdict = await verifyWrites(lab, ledger);
   if (!recovers) {
-    say("Skipping the restore of a dropped table, which needs MySQL 8.0.17 or later here");
+    report("Skipping the restore of a dropped table, which needs MySQL 8.0.17 or later here");
   }
-  const recovered = !recovers || await dropAndRecover(lab, say);
+  const recovered = !recovers || await dropAndRecover(lab, report);
   const code = reportResult(verdict, failovers, view);
   return recovered ? code : exitCodes.failed;
 }
 
 /** First fault: the primary's mysqld crashes while its agent keeps running. */
 async function killServer(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failover> {
-  const say = (sentence: string) => view.say(sentence);
+  const report = (sentence: string) => view.report(sentence);
   const failover = await failOver({
     lab,
     ledger,
-    say,
+    report,
     what: "kill -9 of mysqld",
     fault: (leader) => leader.signalServer("SIGKILL"),
   });
@@ -128,11 +131,11 @@ async function killServer(lab: Lab, ledger: Ledger, view: LiveView): Promise<Fai
 
 /** Second fault: the primary's mysqld and agent die together, as in a host failure. */
 async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failover> {
-  const say = (sentence: string) => view.say(sentence);
+  const report = (sentence: string) => view.report(sentence);
   const failover = await failOver({
     lab,
     ledger,
-    say,
+    report,
     what: "kill -9 of mysqld and agent",
     fault: async (leader) => {
       leader.signalAgent("SIGKILL");
@@ -140,7 +143,7 @@ async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failo
     },
   });
   await pause(nodeDownMs);
-  say(`Restarting agent ${failover.former.id}, which starts its MySQL server`);
+  report(`Restarting agent ${failover.former.id}, which starts its MySQL server`);
   await failover.former.startAgent();
   await rejoin(lab, failover.former, view);
   return failover;
@@ -148,11 +151,13 @@ async function killNode(lab: Lab, ledger: Ledger, view: LiveView): Promise<Failo
 
 /** Waits for the old primary to become a replica. Rebuilds it if it has diverged. */
 async function rejoin(lab: Lab, former: LabNode, view: LiveView): Promise<void> {
-  const say = (sentence: string) => view.say(sentence);
-  if (await waitForRejoin(lab, former, say) !== "invalid") return;
-  say(`${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`);
+  const report = (sentence: string) => view.report(sentence);
+  if (await waitForRejoin(lab, former, report) !== "invalid") return;
+  report(
+    `${former.id} has unacknowledged transactions; rebuilding it from an empty data directory`,
+  );
   await former.resetDataDirectory();
-  await waitForRejoin(lab, former, say);
+  await waitForRejoin(lab, former, report);
 }
 
 function reportResult(
@@ -161,15 +166,15 @@ function reportResult(
   view: LiveView,
 ): number {
   const seen = failovers.filter(({ leader }) => leader !== null).length;
-  view.say(
+  view.report(
     `${verdict.unknown} writes had an unknown outcome, ${verdict.failed} were rejected; ` +
       `verified on ${verdict.checked.join(", ")}`,
   );
-  for (const server of verdict.behind) view.say(`${server} did not catch up with the primary`);
+  for (const server of verdict.behind) view.report(`${server} did not catch up with the primary`);
   const outages = failovers.map(({ outageMs }) => `${Math.round(outageMs)} ms`).join(" and ");
-  view.say(`${seen} of ${failovers.length} failovers completed. Write downtime: ${outages}`);
+  view.report(`${seen} of ${failovers.length} failovers completed. Write downtime: ${outages}`);
   const examples = verdict.lost === 0 ? "" : `, for example ${verdict.examples.join(", ")}`;
-  view.say(`${verdict.acknowledged} acknowledged, ${verdict.lost} lost${examples}`);
+  view.report(`${verdict.acknowledged} acknowledged, ${verdict.lost} lost${examples}`);
   const complete = verdict.lost === 0 && verdict.behind.length === 0;
   const good = complete && verdict.acknowledged > 0 && seen === failovers.length;
   return good ? exitCodes.ok : exitCodes.failed;
@@ -183,17 +188,17 @@ async function printKeptCluster(
   const [node] = lab.nodes;
   if (node === undefined) return;
   const xenon = program.join(" ");
-  view.say(`The cluster is still running in ${lab.folder}`);
+  view.report(`The cluster is still running in ${lab.directory}`);
   for (const { configPath, mysql, sandbox } of lab.nodes) {
-    view.say(`  config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
+    view.report(`  config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
   }
-  view.say(`Status:  ${xenon} --config ${node.configPath} cluster status`);
+  view.report(`Status:  ${xenon} --config ${node.configPath} cluster status`);
   const link = (await lab.xenon(node, ["ui"])).stdoutTail.trim();
-  view.say(
+  view.report(
     `Dashboard:  ${link} (works once; ${xenon} --config ${node.configPath} ui prints another)`,
   );
-  view.say(`The root password is in ${lab.folder}/root.password`);
-  view.say(`To stop it:  pkill -9 -f ${lab.folder}; rm -r ${lab.folder}`);
+  view.report(`The root password is in ${lab.directory}/root.password`);
+  view.report(`To stop it:  pkill -9 -f ${lab.directory}; rm -r ${lab.directory}`);
 }
 
 /** Resolves on the first stop signal. Later signals are ignored so that cleanup can finish. */

@@ -28,13 +28,13 @@ export async function applyFixes(
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
   const lines = fixes.filter((one) => one.kind === "line");
   const statements = fixes.flatMap((one) => one.kind === "statement" ? [one.sql] : []);
-  if (lines.length > 0) world.say(`Write to ${ownFile}, for the next start of MySQL:`);
-  for (const { name, value } of lines) world.say(`  ${name} = ${value}`);
-  if (statements.length > 0) world.say("Run in MySQL now:");
-  for (const sql of statements) world.say(`  ${sql}`);
+  if (lines.length > 0) world.report(`Write to ${ownFile}, for the next start of MySQL:`);
+  for (const { name, value } of lines) world.report(`  ${name} = ${value}`);
+  if (statements.length > 0) world.report("Run in MySQL now:");
+  for (const sql of statements) world.report(`  ${sql}`);
   if (hook !== null) {
-    world.say(`Write to ${stopHookPath(hook.unit)}, then run systemctl daemon-reload:`);
-    world.say("  an ExecStop that runs xenon mysql prestop");
+    world.report(`Write to ${stopHookPath(hook.unit)}, then run systemctl daemon-reload:`);
+    world.report("  an ExecStop that runs xenon mysql prestop");
   }
   if (!yes) {
     const { interactive, ask } = await programs.openSetup();

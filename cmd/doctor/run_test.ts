@@ -63,7 +63,7 @@ async function doctor(words: string, host: Host = {}) {
   } as unknown as Programs;
   const world = createFakeWorld({
     readText: (path) => Promise.resolve(path.endsWith(".toml") && text !== null ? text : undefined),
-    say: (line) => said.push(line),
+    report: (line) => said.push(line),
   });
   const typed = ["doctor", ...words.split(" ").filter((word) => word !== "")];
   return { written, told, said, seen, ...await run(typed, { world, programs }) };

@@ -77,7 +77,7 @@ async function commitAll(
       });
     }
     if (world.now() - toldAt > stalledMs) {
-      world.say(`${plural(count(parse(left)), "transaction")} left to commit`);
+      world.report(`${plural(count(parse(left)), "transaction")} left to commit`);
       toldAt = world.now();
     }
     gtids = left;
@@ -161,7 +161,9 @@ async function checksum(
   for (let calls = 0;; calls++) {
     const result = await ask(cluster, node, call);
     if (result !== null) return result;
-    if (calls === 0) world.say(`Waiting for the checksum of ${nameOf(request.table)} on ${node}`);
+    if (calls === 0) {
+      world.report(`Waiting for the checksum of ${nameOf(request.table)} on ${node}`);
+    }
   }
 }
 

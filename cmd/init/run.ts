@@ -119,7 +119,7 @@ async function prompt<Value>(
       if (tries === answersMax) {
         throw new CommandError(`Too many invalid answers: ${because}`, { next });
       }
-      world.say(`${because}: ${next}`);
+      world.report(`${because}: ${next}`);
     }
   }
 }
@@ -193,7 +193,7 @@ async function replicationOf(request: Complete, world: World): Promise<Settings>
   }
   for (let tries = 1;; tries++) {
     if (word === undefined) {
-      world.say(`Password of "${request.replicationUser}" (the same on all nodes):`);
+      world.report(`Password of "${request.replicationUser}" (the same on all nodes):`);
     }
     const password = await world.readSecret(sourceOf(word), "--replpwd-file");
     try {
@@ -201,7 +201,7 @@ async function replicationOf(request: Complete, world: World): Promise<Settings>
     } catch (error) {
       // The check of the whole configuration reports this later, with any other errors.
       if (word !== undefined || tries === answersMax) return { [key]: password };
-      world.say(messageOf(error));
+      world.report(messageOf(error));
     }
   }
 }

@@ -67,7 +67,7 @@ async function init(line: string, host: Host = {}) {
     readText: (path) => Promise.resolve(written[path] ?? files[path]),
     readSecret: (source) =>
       Promise.resolve(source.kind === "given" ? source.text : typed.shift() ?? "s3cret"),
-    say: (sentence) => said.push(sentence),
+    report: (sentence) => said.push(sentence),
   });
   const words = line.split(" ").filter((word) => word !== "");
   return { written, replaced, asked, said, ...await run(["init", ...words], { world, programs }) };

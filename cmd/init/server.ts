@@ -75,15 +75,15 @@ async function tryLogin(
     return { settings: {}, messages: [...messages, next] };
   }
   // The operator should know that the password cannot be tested.
-  if (kind === "silent") world.say(messages.join());
+  if (kind === "silent") world.report(messages.join());
   for (let tries = 1;; tries++) {
-    world.say(`Password of "${user}", the agent's account on this MySQL:`);
+    world.report(`Password of "${user}", the agent's account on this MySQL:`);
     const password = await world.readSecret({ kind: "prompt" }, option);
     const { kind, messages } = await logIn(password);
     if (kind !== "refused") return { settings: { "mysql.passwd": password }, messages };
     const next = "run xenon init again with the correct password";
     if (tries === triesMax) throw new CommandError(messages.join(), { next });
-    world.say(messages.join());
+    world.report(messages.join());
   }
 }
 

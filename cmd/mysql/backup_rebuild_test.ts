@@ -58,9 +58,9 @@ Deno.test("rebuildme does not ask in a script, with --yes, or on an unhealthy re
 });
 
 Deno.test("a backup directory is resolved against the command's working directory", async () => {
-  const folderOf = async (line: string, key: string) =>
+  const directoryOf = async (line: string, key: string) =>
     ((await xenon(line)).wish as Readonly<Record<string, unknown>>)[key];
-  assert.equal(await folderOf("mysql backup --to=backup", "to"), "/home/op/backup");
-  assert.equal(await folderOf("mysql backup --to=../backup/", "to"), "/home/backup");
-  assert.equal(await folderOf("mysql restore --from=./a//b", "from"), "/home/op/a/b");
+  assert.equal(await directoryOf("mysql backup --to=backup", "to"), "/home/op/backup");
+  assert.equal(await directoryOf("mysql backup --to=../backup/", "to"), "/home/backup");
+  assert.equal(await directoryOf("mysql restore --from=./a//b", "from"), "/home/op/a/b");
 });

@@ -43,7 +43,7 @@ export async function startOrStopServer(
     }
     const { sentences } = page;
     const steps = page.state === "running" ? sentences.length : sentences.length - 1;
-    for (const sentence of sentences.slice(printed, steps)) world.say(sentence);
+    for (const sentence of sentences.slice(printed, steps)) world.report(sentence);
     printed = steps;
     if (page.state !== "running") return outcomeOf(what, page);
     if (world.now() >= endsAt) {

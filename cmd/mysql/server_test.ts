@@ -31,7 +31,7 @@ const start = { what: "start", params: {}, deadlineMs: 10_000 } as const;
 
 Deno.test("each step is printed once, and the last one is the result", async () => {
   const said: string[] = [];
-  const world = createFakeWorld({ say: (line) => said.push(line) });
+  const world = createFakeWorld({ report: (line) => said.push(line) });
   const { cluster, calls } = agent(
     page("running"),
     page("running", "Starting mysqld"),

@@ -10,12 +10,12 @@ const members = [
 const state = encodeState({ durable: { membership: { cluster: "one", epoch: 1, members } } });
 
 async function readFrom(text: string) {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-files-" });
+  const directory = await Deno.makeTempDir({ prefix: "xenon-files-" });
   try {
-    await Deno.writeTextFile(`${folder}/state.json`, text);
-    return await readMembers(folder);
+    await Deno.writeTextFile(`${directory}/state.json`, text);
+    return await readMembers(directory);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 

@@ -2,7 +2,7 @@
 import { CommandError } from "../exit.ts";
 
 const privateMode = 0o600;
-const folderMode = 0o755;
+const directoryMode = 0o755;
 
 /** Creates the directory if needed. Overwrites only if `replace` is set. */
 export async function writePrivate(
@@ -10,10 +10,10 @@ export async function writePrivate(
   text: string,
   { replace }: { readonly replace: boolean },
 ): Promise<void> {
-  const folder = path.replace(/[^/]*$/, "") || "./";
+  const directory = path.replace(/[^/]*$/, "") || "./";
   try {
-    await Deno.mkdir(folder, { recursive: true, mode: folderMode });
-    const temporary = `${folder}.xenon-${crypto.randomUUID()}`;
+    await Deno.mkdir(directory, { recursive: true, mode: directoryMode });
+    const temporary = `${directory}.xenon-${crypto.randomUUID()}`;
     try {
       await writeSynced(temporary, text);
       // Both are atomic: link fails if the file exists, rename replaces it.
@@ -21,7 +21,7 @@ export async function writePrivate(
     } finally {
       await Deno.remove(temporary).catch(() => "Already renamed");
     }
-    using opened = await Deno.open(folder);
+    using opened = await Deno.open(directory);
     await opened.sync();
   } catch (error) {
     throw failureOf(path, error);

@@ -1,36 +1,36 @@
 import assert from "node:assert/strict";
 import { writePrivate } from "./private_file.ts";
 
-async function inFolder(test: (folder: string) => Promise<void>): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-private-" });
+async function inDirectory(test: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await Deno.makeTempDir({ prefix: "xenon-private-" });
   try {
-    await test(folder);
+    await test(directory);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
-function namesIn(folder: string): readonly string[] {
-  return [...Deno.readDirSync(folder)].map(({ name }) => name);
+function namesIn(directory: string): readonly string[] {
+  return [...Deno.readDirSync(directory)].map(({ name }) => name);
 }
 
 Deno.test("writePrivate() creates a private file and its directory", async () => {
-  await inFolder(async (folder) => {
-    const path = `${folder}/etc/xenon.toml`;
+  await inDirectory(async (directory) => {
+    const path = `${directory}/etc/xenon.toml`;
     await writePrivate(path, "text", { replace: false });
     assert.equal(await Deno.readTextFile(path), "text");
     assert.equal((await Deno.stat(path)).mode! & 0o777, 0o600);
-    assert.deepEqual(namesIn(`${folder}/etc`), ["xenon.toml"]);
+    assert.deepEqual(namesIn(`${directory}/etc`), ["xenon.toml"]);
   });
 });
 
 Deno.test("writePrivate() overwrites only with replace, and leaves no temporary file", async () => {
-  await inFolder(async (folder) => {
-    const path = `${folder}/xenon.toml`;
+  await inDirectory(async (directory) => {
+    const path = `${directory}/xenon.toml`;
     await Deno.writeTextFile(path, "old", { mode: 0o644 });
     await assert.rejects(writePrivate(path, "new", { replace: false }), /already exists/);
     assert.equal(await Deno.readTextFile(path), "old");
-    assert.deepEqual(namesIn(folder), ["xenon.toml"]);
+    assert.deepEqual(namesIn(directory), ["xenon.toml"]);
     await writePrivate(path, "new", { replace: true });
     assert.equal(await Deno.readTextFile(path), "new");
     assert.equal((await Deno.stat(path)).mode! & 0o777, 0o600, "the old mode is gone too");

@@ -45,7 +45,7 @@ async function findServer(place: MysqlLocation): Promise<FoundServer | null> {
   return {
     pid,
     socket: [paths.socket, ...usualSockets].find((path) => path !== null && isThere(path)) ?? null,
-    service: await findUnit({ pid, dataFolder: paths.dataFolder }),
+    service: await findUnit({ pid, dataDirectory: paths.dataDirectory }),
     defaultsFile,
     mysqld: mysqld === packagedProgram ? null : mysqld,
   };

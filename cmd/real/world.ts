@@ -20,7 +20,7 @@ export function createWorld(version: string): World {
     now: () => performance.now(),
     sleep: (ms) => pause(ms),
     date: () => Date.now(),
-    say: (line) => {
+    report: (line) => {
       Deno.stderr.writeSync(new TextEncoder().encode(`${escapeControls(line)}\n`));
     },
     readSecret: async (source, fileOption) => await readSecret(source, fileOption),

@@ -103,7 +103,7 @@ function reporterOn(screen: Screen, world: World): RestoreReporter {
   let meter: Meter | null = null;
   return {
     planned: (plan) => planLines(plan).forEach((line) => screen.line(line)),
-    say: (line) => {
+    report: (line) => {
       meter = null;
       screen.line(line);
     },

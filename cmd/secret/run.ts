@@ -47,7 +47,7 @@ export async function runSecret(command: SecretCommand, around: CommandContext):
     if (step === "check") continue;
     await updateOwnFile({ path, step, secret }, around);
     cluster = await openCluster(common, around);
-    around.world.say(progress[step]);
+    around.world.report(progress[step]);
   }
   await renewCloneAccount(cluster, deadlineMs);
   return success(

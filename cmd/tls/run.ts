@@ -71,7 +71,7 @@ async function changeMode(
       retry: `xenon tls ${action}`,
     });
     if (write) {
-      around.world.say(`tls.mode is "${mode}" on ${pending.join(", ") || "no further node"}`);
+      around.world.report(`tls.mode is "${mode}" on ${pending.join(", ") || "no further node"}`);
     }
   }
   const state = target === "off" ? "TLS is off" : "Mutual TLS is required";

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { newestLogFile } from "./files.ts";
 
 Deno.test("newestLogFile() returns the size of the file with the highest number", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-log-" });
-  const write = (name: string, text: string) => Deno.writeTextFileSync(`${folder}/${name}`, text);
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-log-" });
+  const write = (name: string, text: string) =>
+    Deno.writeTextFileSync(`${directory}/${name}`, text);
   try {
-    const base = `${folder}/db.log`;
+    const base = `${directory}/db.log`;
     await assert.rejects(newestLogFile(base), /^Error: Cannot find the files of the binary log/);
-    await assert.rejects(newestLogFile(`${folder}/absent/binlog`), Deno.errors.NotFound);
+    await assert.rejects(newestLogFile(`${directory}/absent/binlog`), Deno.errors.NotFound);
     for (const name of ["db.log.index", "db.log.999998", "db-log.9999999", "db.log.1.bak"]) {
       write(name, "other");
     }
@@ -18,6 +19,6 @@ Deno.test("newestLogFile() returns the size of the file with the highest number"
     write("db.log.1000000", "1234");
     assert.equal(await newestLogFile(base), "db.log.1000000:4");
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });

@@ -67,7 +67,7 @@ export function readFacts(rows: FactRows): ServerFacts {
     },
     performanceSchema: flag(settings, "performance_schema"),
     connectAttributesBytes: integer(settings, "performance_schema_session_connect_attrs_size"),
-    dataFolder: text(settings, "datadir").replace(/(?<=.)\/+$/, ""),
+    dataDirectory: text(settings, "datadir").replace(/(?<=.)\/+$/, ""),
     lowerCaseTableNames: integer(settings, "lower_case_table_names"),
     initConnect: text(settings, "init_connect", "").trim(),
     logErrorVerbosity: integer(settings, "log_error_verbosity"),

@@ -50,7 +50,7 @@ export interface ServerFacts {
   /** `performance_schema_session_connect_attrs_size`. */
   readonly connectAttributesBytes: number;
   /** `datadir` without a trailing slash. */
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly lowerCaseTableNames: number;
   /** `init_connect`; "" if unset. */
   readonly initConnect: string;

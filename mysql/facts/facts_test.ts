@@ -113,7 +113,7 @@ Deno.test("readFacts() decodes a complete poll", () => {
   assert.equal(facts.durability.flushLogAtTrxCommit, 2);
   assert.ok(facts.performanceSchema);
   assert.equal(facts.connectAttributesBytes, 512);
-  assert.equal(facts.dataFolder, "/var/lib/mysql");
+  assert.equal(facts.dataDirectory, "/var/lib/mysql");
   assert.equal(facts.uptimeSeconds, 77);
 });
 

@@ -26,7 +26,7 @@ export interface BlockingSessionsParts {
   readonly version: Version;
   readonly deadlineMs: number;
   /** Reports killed sessions. */
-  readonly say: (sentence: string) => void;
+  readonly report: (sentence: string) => void;
 }
 
 /** How long a killed session may take to release its locks. */
@@ -82,5 +82,5 @@ function seenOf({ sessions }: BlockingSessionsParts, list: unknown) {
 async function kill(parts: BlockingSessionsParts, found: BlockingSession | null): Promise<void> {
   if (found === null) return;
   await killSessions(parts.connection, found.ids, { deadlineMs: parts.deadlineMs });
-  parts.say(killedMessage(found));
+  parts.report(killedMessage(found));
 }

@@ -135,29 +135,29 @@ async function runKillingBlockers(
 
 /** Called when there is no progress. If the check fails, the promotion keeps waiting. */
 async function killBlockers(parts: PromotionParts, { version }: ServerFacts): Promise<void> {
-  const { runner, spare, statementMs: deadlineMs, progress: say } = parts;
+  const { runner, spare, statementMs: deadlineMs, progress: report } = parts;
   try {
     const connection = await spare.fresh();
-    const request = { connection, sessions: spare, version, deadlineMs, say };
+    const request = { connection, sessions: spare, version, deadlineMs, report };
     const what = "kill client sessions that block the promotion";
     await runner.guarded(connection, { what, run: () => killBlockingClients(request) })
       .finally(() => spare.release(connection));
   } catch (error) {
-    say(`Cannot check for sessions that block the promotion: ${messageOf(error)}`);
+    report(`Cannot check for sessions that block the promotion: ${messageOf(error)}`);
   }
 }
 
 /** A global lock would block STOP REPLICA, or the writes on the new primary. */
 async function clearServerLocks(parts: PromotionParts, { version }: ServerFacts): Promise<void> {
-  const { runner, work, spare, statementMs: deadlineMs, progress: say } = parts;
-  const request = { connection: work, sessions: spare, version, deadlineMs, say };
+  const { runner, work, spare, statementMs: deadlineMs, progress: report } = parts;
+  const request = { connection: work, sessions: spare, version, deadlineMs, report };
   const what = "kill client sessions that hold a global lock";
   try {
     await runner.guarded(work, { what, run: () => killLockHolders(request) });
   } catch (error) {
     // An older server may not support the query, or the account may lack the privilege.
     if (!(error instanceof DatabaseError) || error.kind !== "sql") throw error;
-    say(`Cannot check for global locks: ${messageOf(error)}`);
+    report(`Cannot check for global locks: ${messageOf(error)}`);
   }
 }
 

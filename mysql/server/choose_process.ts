@@ -19,7 +19,7 @@ export interface Candidate {
    * Its working directory: this node's data directory, another one, or none because it has just
    * started. "hidden" if the agent may not read it.
    */
-  readonly folder: "ours" | "another" | "none" | "hidden";
+  readonly directory: "ours" | "another" | "none" | "hidden";
   /** Its pid is in this node's pid file. */
   readonly named: boolean;
   /** Its options specify this node's data directory. */
@@ -48,10 +48,12 @@ export function chooseServer(candidates: readonly Candidate[]): Choice {
     .toSorted((a, b) => Number(b.named) - Number(a.named) || a.startedAt - b.startedAt);
   const ours = near.find(usesOurDirectory);
   if (ours !== undefined) return { kind: "ours", pid: ours.pid };
-  const stranger = working.find(({ folder }) => folder === "ours");
+  const stranger = working.find(({ directory }) => directory === "ours");
   if (stranger === undefined) {
     // In another namespace the same path may be a different directory.
-    const starting = near.find((one) => one.home === "here" && one.folder === "none" && one.bound);
+    const starting = near.find((one) =>
+      one.home === "here" && one.directory === "none" && one.bound
+    );
     return starting === undefined ? { kind: "none" } : { kind: "starting", pid: starting.pid };
   }
   const { pid } = stranger;
@@ -65,8 +67,8 @@ function isInitializing({ words }: Candidate): boolean {
   return words.some((arg) => initializeOption.test(arg));
 }
 
-function usesOurDirectory({ folder, named, bound }: Candidate): boolean {
-  return folder === "ours" || folder === "hidden" && (named || bound);
+function usesOurDirectory({ directory, named, bound }: Candidate): boolean {
+  return directory === "ours" || directory === "hidden" && (named || bound);
 }
 
 /**

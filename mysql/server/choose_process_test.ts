@@ -6,7 +6,7 @@ const server: Candidate = {
   startedAt: 100,
   words: ["--defaults-file=/etc/mysql/my.cnf"],
   home: "here",
-  folder: "ours",
+  directory: "ours",
   named: false,
   bound: false,
 };
@@ -14,10 +14,10 @@ const container: Candidate = {
   ...server,
   pid: 8,
   home: "container",
-  folder: "another",
+  directory: "another",
   named: true,
 };
-const starting: Candidate = { ...server, folder: "none", bound: true };
+const starting: Candidate = { ...server, directory: "none", bound: true };
 const none = { kind: "none" };
 const ours = { kind: "ours", pid: 7 };
 
@@ -26,17 +26,21 @@ Deno.test("chooseServer() selects the process in the data directory, whatever th
     ["nothing runs", [], none],
     ["a container with the same command line, and our stale pid file", [container], none],
     ["both", [container, server], ours],
-    ["another instance of this host", [{ ...server, folder: "another", named: true }], none],
+    ["another instance of this host", [{ ...server, directory: "another", named: true }], none],
     ["a service with a /tmp of its own", [{ ...server, home: "service" }], ours],
     ["a server that has not entered its data directory", [starting], { kind: "starting", pid: 7 }],
     ["the same in another mount namespace", [{ ...starting, home: "service" }], none],
-    ["a server starting on another directory", [{ ...server, folder: "none", named: true }], none],
+    [
+      "a server starting on another directory",
+      [{ ...server, directory: "none", named: true }],
+      none,
+    ],
     [
       "hidden by the kernel, and in our pid file",
-      [{ ...server, folder: "hidden", named: true }],
+      [{ ...server, directory: "hidden", named: true }],
       ours,
     ],
-    ["hidden, and nothing speaks for it", [{ ...server, folder: "hidden" }], none],
+    ["hidden, and nothing speaks for it", [{ ...server, directory: "hidden" }], none],
     ["one that only prints its help", [{ ...server, words: ["--verbose", "--help"] }], none],
   ];
   for (const [name, candidates, choice] of tables) {
@@ -51,7 +55,7 @@ Deno.test("chooseServer() prefers the running server to one that waits for its l
 });
 
 Deno.test("chooseServer() reports a foreign process in the data directory", () => {
-  deepEqual(chooseServer([{ ...container, folder: "ours" }]), {
+  deepEqual(chooseServer([{ ...container, directory: "ours" }]), {
     kind: "stranger",
     pid: 8,
     because: "process 8 in a container is using the data directory",

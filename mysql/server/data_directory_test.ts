@@ -2,37 +2,37 @@ import assert from "node:assert/strict";
 import { holdsNoData, isFull, isLittle } from "./data_directory.ts";
 
 Deno.test("holdsNoData() ignores files left by a failed start", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-data-" });
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-data-" });
   try {
-    assert.equal(await holdsNoData(`${folder}/absent`), true);
+    assert.equal(await holdsNoData(`${directory}/absent`), true);
     for (const name of ["auto.cnf", "binlog.index"]) {
-      Deno.writeTextFileSync(`${folder}/${name}`, "");
+      Deno.writeTextFileSync(`${directory}/${name}`, "");
     }
-    assert.equal(await holdsNoData(folder), true);
-    Deno.writeTextFileSync(`${folder}/mysql.ibd`, "x");
-    assert.equal(await holdsNoData(folder), false);
+    assert.equal(await holdsNoData(directory), true);
+    Deno.writeTextFileSync(`${directory}/mysql.ibd`, "x");
+    assert.equal(await holdsNoData(directory), false);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });
 
 Deno.test("holdsNoData() recognizes the mysql directory of servers before 8.0", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-data-" });
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-data-" });
   try {
-    Deno.mkdirSync(`${folder}/mysql`);
-    assert.equal(await holdsNoData(folder), false);
+    Deno.mkdirSync(`${directory}/mysql`);
+    assert.equal(await holdsNoData(directory), false);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });
 
 Deno.test("isFull() checks the directory's file system", async () => {
   assert.equal(await isFull("/proc"), true, "a file system without any space of its own");
-  const folder = Deno.makeTempDirSync({ prefix: "xenon-data-" });
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-data-" });
   try {
-    assert.equal(await isFull(folder), false);
+    assert.equal(await isFull(directory), false);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });
 

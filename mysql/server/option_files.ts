@@ -40,22 +40,22 @@ export function readServerOptions(start: ServerStart, files: OptionFiles): Serve
 export interface ReadFiles {
   readonly options: ServerOptions;
   /** The !includedir directories, in order, without a trailing slash. */
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
 }
 
 /** The options, and the directories in which further option files can be placed. */
 export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFiles {
   const found = new Map<string, string | null>();
-  const folders: string[] = [];
+  const directories: string[] = [];
   const given = commandLineOptions(start.words);
   const suffix = given.get("defaults-group-suffix") ?? "";
   const names = ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
   const groups = new Set(names.flatMap((name) => [name, name + suffix]));
   for (const path of filesOf(given)) {
-    readFile(path, { files, groups, found, folders, depth: 0 });
+    readFile(path, { files, groups, found, directories, depth: 0 });
   }
   for (const [name, value] of given) keep(found, name, value);
-  return { options: found, folders };
+  return { options: found, directories };
 }
 
 function filesOf(given: ServerOptions): readonly string[] {
@@ -83,7 +83,7 @@ interface Reading {
   readonly files: OptionFiles;
   readonly groups: ReadonlySet<string>;
   readonly found: Map<string, string | null>;
-  readonly folders: string[];
+  readonly directories: string[];
   readonly depth: number;
 }
 
@@ -97,7 +97,7 @@ function readFile(path: string, reading: Reading): void {
     if (include !== null) {
       const [, token, place = ""] = include;
       const directory = place.replace(/\/+$/, "");
-      if (token === "includedir") reading.folders.push(directory);
+      if (token === "includedir") reading.directories.push(directory);
       const paths = token === "include" ? [place] : filesIn(directory, files);
       for (const one of paths) readFile(one, { ...reading, depth: depth + 1 });
       continue;

@@ -3,11 +3,12 @@ import { type OptionFiles, readServerOptions } from "./option_files.ts";
 
 /** A disk with these files. */
 function disk(files: Readonly<Record<string, string>>): OptionFiles {
-  const below = (folder: string) =>
-    Object.keys(files).filter((path) => path.startsWith(`${folder}/`));
+  const below = (directory: string) =>
+    Object.keys(files).filter((path) => path.startsWith(`${directory}/`));
   return {
     text: (path) => files[path] ?? null,
-    names: (folder) => below(folder).map((path) => path.slice(folder.length + 1)).reverse(),
+    names: (directory) =>
+      below(directory).map((path) => path.slice(directory.length + 1)).reverse(),
   };
 }
 

@@ -45,20 +45,20 @@ export function runningServers(): readonly RunningServer[] {
  * there is none.
  */
 export async function findUnit(
-  server: { readonly pid: number | null; readonly dataFolder: string },
+  server: { readonly pid: number | null; readonly dataDirectory: string },
 ): Promise<string | null> {
-  const { pid, dataFolder } = server;
+  const { pid, dataDirectory } = server;
   for (const service of new Set([...pid === null ? [] : unitsAbove(pid), ...usualUnits])) {
     const unit = await readUnit({ service }).catch(() => null);
     if (unit === null) continue;
-    if (pid === null ? startsIn(unit, dataFolder) : isBelow(pid, unit.pid)) return service;
+    if (pid === null ? startsIn(unit, dataDirectory) : isBelow(pid, unit.pid)) return service;
   }
   return null;
 }
 
-function startsIn({ enabled, command }: UnitState, dataFolder: string): boolean {
+function startsIn({ enabled, command }: UnitState, dataDirectory: string): boolean {
   const words = serverArguments(command);
-  return enabled && words !== null && findStart(words).paths.dataFolder === dataFolder;
+  return enabled && words !== null && findStart(words).paths.dataDirectory === dataDirectory;
 }
 
 /** The unit whose control group the process is in. */

@@ -98,12 +98,14 @@ export class MysqlServer {
   }
 
   /** Its data, log, redo and undo directories, as the option files name them. */
-  async folders(): Promise<readonly string[]> {
+  async directories(): Promise<readonly string[]> {
     const { options } = readWritten((await startOf(this.#settings)).words);
     const values = [...options].map(([name, value]) =>
       [name.replaceAll("-", "_"), value ?? ""] as const
     );
-    return writtenDirectories(new Map([...values, ["datadir", (await this.paths()).dataFolder]]));
+    return writtenDirectories(
+      new Map([...values, ["datadir", (await this.paths()).dataDirectory]]),
+    );
   }
 
   /** Whether the agent performs every start, and so always passes the read-only options. */

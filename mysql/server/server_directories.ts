@@ -8,10 +8,10 @@ import type { ServerPaths } from "./server_paths.ts";
  * root.
  */
 export function makeDirectories(paths: ServerPaths & { readonly errorLog: string }): void {
-  const { dataFolder, pidFile, socket, errorLog } = paths;
-  const owner = ownerOf(dataFolder) ?? ownerOf(parentOf(errorLog));
+  const { dataDirectory, pidFile, socket, errorLog } = paths;
+  const owner = ownerOf(dataDirectory) ?? ownerOf(parentOf(errorLog));
   for (const path of [pidFile, socket, errorLog]) {
-    if (path !== null && parentOf(path) !== dataFolder) makeDirectory(parentOf(path), owner);
+    if (path !== null && parentOf(path) !== dataDirectory) makeDirectory(parentOf(path), owner);
   }
   makeLog(errorLog, owner);
 }

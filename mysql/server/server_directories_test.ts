@@ -4,11 +4,11 @@ import { makeDirectories } from "./server_directories.ts";
 Deno.test("directories missing after a boot are created for the data directory's owner", () => {
   const host = Deno.makeTempDirSync();
   const owner = Deno.uid() === 0 ? 12_345 : Deno.uid();
-  const dataFolder = `${host}/data`;
-  Deno.mkdirSync(dataFolder);
-  if (Deno.uid() === 0) Deno.chownSync(dataFolder, owner, owner);
+  const dataDirectory = `${host}/data`;
+  Deno.mkdirSync(dataDirectory);
+  if (Deno.uid() === 0) Deno.chownSync(dataDirectory, owner, owner);
   const paths = {
-    dataFolder,
+    dataDirectory,
     pidFile: `${host}/run/mysqld/mysqld.pid`,
     socket: `${host}/run/mysqld/mysqld.sock`,
     errorLog: `${host}/log/error.log`,

@@ -67,29 +67,29 @@ export class ServerFinder {
     this.#stranger = this.#remoteServer();
     if (this.#stranger !== null) return null;
     const written = await this.#settings.written();
-    const folders = new Map(
+    const directories = new Map(
       [this.#reported, written, this.#seen].flatMap((paths) =>
-        paths === null ? [] : [[paths.dataFolder, paths]]
+        paths === null ? [] : [[paths.dataDirectory, paths]]
       ),
     );
-    for (const paths of folders.values()) {
+    for (const paths of directories.values()) {
       const holder = await findServer(paths);
       if (holder === null) continue;
       if (!("stranger" in holder)) {
         this.#seen = paths;
         return holder;
       }
-      this.#stranger = `${holder.stranger}, ${JSON.stringify(paths.dataFolder)}`;
+      this.#stranger = `${holder.stranger}, ${JSON.stringify(paths.dataDirectory)}`;
     }
     return null;
   }
 
   /** Rejects with the reason if starting a server now would be unsafe. */
   async checkStart(): Promise<void> {
-    const { dataFolder } = await this.#settings.written();
-    if (this.#reported !== null && this.#mismatch === dataFolder) {
+    const { dataDirectory } = await this.#settings.written();
+    if (this.#reported !== null && this.#mismatch === dataDirectory) {
       throw new Error(
-        `Cannot start mysqld: ${mismatchMessage(this.#reported.dataFolder, dataFolder)}`,
+        `Cannot start mysqld: ${mismatchMessage(this.#reported.dataDirectory, dataDirectory)}`,
       );
     }
     await this.#query();
@@ -118,10 +118,10 @@ export class ServerFinder {
 
   async #accept(server: ReportedIdentity): Promise<void> {
     this.#reported = server;
-    const { dataFolder } = await this.#settings.written();
-    const mismatch = dataFolder === server.dataFolder ? null : dataFolder;
+    const { dataDirectory } = await this.#settings.written();
+    const mismatch = dataDirectory === server.dataDirectory ? null : dataDirectory;
     if (mismatch !== null && mismatch !== this.#mismatch) {
-      this.#settings.warn(mismatchMessage(server.dataFolder, mismatch));
+      this.#settings.warn(mismatchMessage(server.dataDirectory, mismatch));
     }
     this.#mismatch = mismatch;
   }
@@ -132,9 +132,9 @@ export class ServerFinder {
    */
   #remoteServer(): string | null {
     if (this.#answer.kind !== "server" || isOfThisHost(this.#answer.is)) return null;
-    const { hostname, dataFolder, address } = this.#answer.is;
+    const { hostname, dataDirectory, address } = this.#answer.is;
     return `the server at ${address} is not a process on this host: it reports the host name ` +
-      `${JSON.stringify(hostname)} and the data directory ${JSON.stringify(dataFolder)}; ` +
+      `${JSON.stringify(hostname)} and the data directory ${JSON.stringify(dataDirectory)}; ` +
       "check mysql.host, mysql.port and mysql.socket";
   }
 }
@@ -160,9 +160,9 @@ function mismatchMessage(runs: string, written: string): string {
 /**
  * Compares the UUID with auto.cnf in the data directory or, if that is unreadable, the host name.
  */
-function isOfThisHost({ uuid, hostname, dataFolder }: ReportedIdentity): boolean {
+function isOfThisHost({ uuid, hostname, dataDirectory }: ReportedIdentity): boolean {
   try {
-    return Deno.readTextFileSync(`${dataFolder}/auto.cnf`).includes(uuid);
+    return Deno.readTextFileSync(`${dataDirectory}/auto.cnf`).includes(uuid);
   } catch (error) {
     return !(error instanceof Deno.errors.NotFound) && hostname === Deno.hostname();
   }

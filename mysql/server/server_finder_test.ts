@@ -3,7 +3,7 @@ import type { IdentityResult } from "./server_identity.ts";
 import { ServerFinder } from "./server_finder.ts";
 
 const paths = {
-  dataFolder: "/nowhere",
+  dataDirectory: "/nowhere",
   pidFile: "/nowhere/pid",
   errorLog: "/nowhere/log",
   socket: null,

@@ -24,7 +24,7 @@ export type IdentityResult =
 
 const askMs = 1_000;
 const sql =
-  "SELECT @@datadir AS folder, @@pid_file AS pid, @@log_error AS log, @@socket AS socket," +
+  "SELECT @@datadir AS directory, @@pid_file AS pid, @@log_error AS log, @@socket AS socket," +
   " @@hostname AS host, @@server_uuid AS uuid";
 
 export interface IdentityQueryParts {
@@ -53,12 +53,12 @@ export async function askServer({ ask, endpoint }: IdentityQueryParts): Promise<
 }
 
 function identityOf(value: (name: string) => string, address: string): ReportedIdentity {
-  const dataFolder = below("/", value("folder"));
+  const dataDirectory = below("/", value("directory"));
   return {
-    dataFolder,
-    pidFile: below(dataFolder, value("pid")),
-    errorLog: errorLogBelow(dataFolder, value("log")),
-    socket: value("socket") === "" ? null : below(dataFolder, value("socket")),
+    dataDirectory,
+    pidFile: below(dataDirectory, value("pid")),
+    errorLog: errorLogBelow(dataDirectory, value("log")),
+    socket: value("socket") === "" ? null : below(dataDirectory, value("socket")),
     hostname: value("host"),
     uuid: value("uuid"),
     address,

@@ -24,8 +24,8 @@ const variablesMs = 30_000;
 const publicWrite = 0o002;
 
 /** The compiled-in defaults of distribution packages. */
-const packaged = { dataFolder: "/var/lib/mysql", basedir: "/usr", series: null, socket: null };
-type BuiltIn = Pick<ServerHost, "dataFolder" | "basedir"> & {
+const packaged = { dataDirectory: "/var/lib/mysql", basedir: "/usr", series: null, socket: null };
+type BuiltIn = Pick<ServerHost, "dataDirectory" | "basedir"> & {
   readonly series: string | null;
   readonly socket: string | null;
 };
@@ -100,9 +100,9 @@ export function findStart(words: readonly string[]): ServerStart {
   return { paths: pathsBy(words, packaged), port: Number(port ?? usualPort) };
 }
 
-function pathsBy(words: readonly string[], { series, ...folders }: BuiltIn): ServerPaths {
+function pathsBy(words: readonly string[], { series, ...directories }: BuiltIn): ServerPaths {
   const options = readServerOptions({ words, series }, files);
-  return pathsOf(options, { hostname: Deno.hostname(), ...folders });
+  return pathsOf(options, { hostname: Deno.hostname(), ...directories });
 }
 
 function builtInDefaults(mysqld: string): Promise<BuiltIn> {
@@ -115,12 +115,12 @@ async function readBuiltIn(mysqld: string): Promise<BuiltIn> {
   const command = [mysqld, "--no-defaults", "--verbose", "--help"];
   const result = await run(command, { deadlineMs: helpMs });
   const values = readHelpVariables(result.stdoutTail);
-  const dataFolder = values.get("datadir");
+  const dataDirectory = values.get("datadir");
   // A failure is cached too, because the server search calls this often.
-  if (!succeeded(result) || dataFolder === undefined) return packaged;
+  if (!succeeded(result) || dataDirectory === undefined) return packaged;
   const series = /\bVer (\d+\.\d+)/.exec(result.stdoutTail)?.[1] ?? null;
   const socket = values.get("socket") ?? null;
-  return { dataFolder, basedir: values.get("basedir") ?? packaged.basedir, series, socket };
+  return { dataDirectory, basedir: values.get("basedir") ?? packaged.basedir, series, socket };
 }
 
 /** mysqld ignores world-writable option files. */
@@ -134,9 +134,9 @@ const files: OptionFiles = {
       return null;
     }
   },
-  names(folder) {
+  names(directory) {
     try {
-      return Array.from(Deno.readDirSync(folder), ({ name }) => name);
+      return Array.from(Deno.readDirSync(directory), ({ name }) => name);
     } catch {
       return [];
     }

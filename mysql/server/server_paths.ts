@@ -6,7 +6,7 @@ import type { ServerOptions } from "./option_files.ts";
 
 /** Absolute paths. */
 export interface ServerPaths {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly pidFile: string;
   /** Null if the server writes to standard error (the journal, for a service). */
   readonly errorLog: string | null;
@@ -17,26 +17,29 @@ export interface ServerPaths {
 export interface ServerHost {
   readonly hostname: string;
   /** Compiled-in defaults. */
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly basedir: string;
 }
 
 /** The paths of a server that starts with these options on this host. */
 export function pathsOf(options: ServerOptions, host: ServerHost): ServerPaths {
   const basedir = options.get("basedir") || host.basedir;
-  const dataFolder = below(basedir, options.get("datadir") || host.dataFolder);
+  const dataDirectory = below(basedir, options.get("datadir") || host.dataDirectory);
   const socket = options.get("socket") || null;
   return {
-    dataFolder,
-    pidFile: below(dataFolder, options.get("pid-file") || `${withoutLastLabel(host.hostname)}.pid`),
-    errorLog: errorLogOf(options, { dataFolder, hostname: host.hostname }),
-    socket: socket === null ? null : below(dataFolder, socket),
+    dataDirectory,
+    pidFile: below(
+      dataDirectory,
+      options.get("pid-file") || `${withoutLastLabel(host.hostname)}.pid`,
+    ),
+    errorLog: errorLogOf(options, { dataDirectory, hostname: host.hostname }),
+    socket: socket === null ? null : below(dataDirectory, socket),
   };
 }
 
 /** Resolves `@@log_error`, which is "stderr" or a possibly relative path. */
-export function errorLogBelow(dataFolder: string, written: string): string | null {
-  return written === "" || written === "stderr" ? null : below(dataFolder, written);
+export function errorLogBelow(dataDirectory: string, written: string): string | null {
+  return written === "" || written === "stderr" ? null : below(dataDirectory, written);
 }
 
 /** Resolves a path against a directory. */
@@ -47,12 +50,14 @@ export function below(directory: string, path: string): string {
 
 function errorLogOf(
   options: ServerOptions,
-  { dataFolder, hostname }: { readonly dataFolder: string; readonly hostname: string },
+  { dataDirectory, hostname }: { readonly dataDirectory: string; readonly hostname: string },
 ): string | null {
   const written = options.get("log-error");
   if (written === undefined) return null;
-  if (written === null || written === "") return below(dataFolder, `${hostname.split(".")[0]}.err`);
-  const path = below(dataFolder, written);
+  if (written === null || written === "") {
+    return below(dataDirectory, `${hostname.split(".")[0]}.err`);
+  }
+  const path = below(dataDirectory, written);
   return /\.[^/]*$/.test(path) ? path : `${path}.err`;
 }
 

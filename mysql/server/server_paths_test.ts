@@ -3,7 +3,7 @@ import { readServerOptions } from "./option_files.ts";
 import { errorLogBelow, pathsOf } from "./server_paths.ts";
 import { serverArguments } from "./choose_process.ts";
 
-const host = { hostname: "db1.example.com", dataFolder: "/var/lib/mysql/", basedir: "/usr/" };
+const host = { hostname: "db1.example.com", dataDirectory: "/var/lib/mysql/", basedir: "/usr/" };
 
 /** The option files of packages and images as they are installed, without their comments. */
 const installed: readonly {
@@ -122,13 +122,13 @@ Deno.test("pathsOf() finds the files of a server as it was installed", () => {
     notEqual(words, null, name);
     const options = readServerOptions({ words: words ?? [], series: null }, {
       text: (path) => files[path] ?? null,
-      names: (folder) =>
+      names: (directory) =>
         Object.keys(files).flatMap((path) =>
-          path.startsWith(`${folder}/`) ? [path.slice(folder.length + 1)] : []
+          path.startsWith(`${directory}/`) ? [path.slice(directory.length + 1)] : []
         ),
     });
-    const { dataFolder, pidFile, errorLog, socket } = pathsOf(options, host);
-    deepEqual([dataFolder, pidFile, errorLog, socket], paths, name);
+    const { dataDirectory, pidFile, errorLog, socket } = pathsOf(options, host);
+    deepEqual([dataDirectory, pidFile, errorLog, socket], paths, name);
   }
 });
 
@@ -142,7 +142,7 @@ Deno.test("pathsOf() resolves relative and incomplete paths as mysqld does", () 
   equal(of({ "log-error": "/a.b/x" }).errorLog, "/a.b/x.err");
   equal(of({ "log-error": "./foo.log" }).errorLog, "/var/lib/mysql/foo.log");
   equal(of({ "pid-file": "bar", datadir: "/d//" }).pidFile, "/d/bar");
-  equal(of({ datadir: "data", basedir: "/opt/mysql" }).dataFolder, "/opt/mysql/data");
+  equal(of({ datadir: "data", basedir: "/opt/mysql" }).dataDirectory, "/opt/mysql/data");
   equal(of({ socket: "s.sock" }).socket, "/var/lib/mysql/s.sock");
 });
 

@@ -20,7 +20,7 @@ export interface ServerProcess {
 
 /** The paths that distinguish a server from others on the host. */
 export interface ServerFiles {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly pidFile: string;
 }
 
@@ -136,17 +136,17 @@ function readCandidates(
       continue;
     }
     const home = homeOf(pid);
-    const folder = classifyCwd(pid, files.dataFolder, home);
+    const directory = classifyCwd(pid, files.dataDirectory, home);
     candidates.push({
       pid,
       startedAt: Number(stat.startTime),
       words,
       home,
-      folder,
+      directory,
       named: pid === named,
       // Read its option files only if the working directory is inconclusive.
-      bound: (folder === "none" || folder === "hidden") &&
-        findStart(words).paths.dataFolder === files.dataFolder,
+      bound: (directory === "none" || directory === "hidden") &&
+        findStart(words).paths.dataDirectory === files.dataDirectory,
     });
   }
   return { candidates, undecided };
@@ -155,13 +155,13 @@ function readCandidates(
 /** Compares inodes, because a container or a symbolic link can give the directory another path. */
 function classifyCwd(
   pid: number,
-  dataFolder: string,
+  dataDirectory: string,
   home: Candidate["home"],
-): Candidate["folder"] {
+): Candidate["directory"] {
   const link = `/proc/${pid}/cwd`;
   try {
-    const removed = Deno.readLinkSync(link) === `${dataFolder} (deleted)`;
-    if (removed && home === "here" || isSame(link, dataFolder)) return "ours";
+    const removed = Deno.readLinkSync(link) === `${dataDirectory} (deleted)`;
+    if (removed && home === "here" || isSame(link, dataDirectory)) return "ours";
     return removed || holdsFiles(link) ? "another" : "none";
   } catch (error) {
     // NotFound: the process has exited.
@@ -219,6 +219,6 @@ function statOrNull(path: string): Deno.FileInfo | null {
 }
 
 /** True for a directory that a server uses as its data directory. */
-function holdsFiles(folder: string): boolean {
-  return ["mysql.ibd", "ibdata1", "auto.cnf"].some((name) => statOrNull(`${folder}/${name}`));
+function holdsFiles(directory: string): boolean {
+  return ["mysql.ibd", "ibdata1", "auto.cnf"].some((name) => statOrNull(`${directory}/${name}`));
 }

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { MysqlServer } from "./server.ts";
 
 Deno.test("a failed start is explained only by log lines written since that start", async () => {
-  const folder = await Deno.makeTempDir();
-  const errorLog = `${folder}/error.log`;
-  await Deno.writeTextFile(`${folder}/my.cnf`, `[mysqld]\ndatadir=${folder}/data\n`);
+  const directory = await Deno.makeTempDir();
+  const errorLog = `${directory}/error.log`;
+  await Deno.writeTextFile(`${directory}/my.cnf`, `[mysqld]\ndatadir=${directory}/data\n`);
   await Deno.writeTextFile(errorLog, "1 [ERROR] the disk was full last week\n");
   const server = new MysqlServer({
     kind: "direct",
-    mysqld: `${folder}/no-such-mysqld`,
-    defaultsFile: `${folder}/my.cnf`,
-    pidFile: `${folder}/mysqld.pid`,
+    mysqld: `${directory}/no-such-mysqld`,
+    defaultsFile: `${directory}/my.cnf`,
+    pidFile: `${directory}/mysqld.pid`,
     errorLog,
   });
   assert.match(server.whyItDied(), /last week/);
@@ -20,5 +20,5 @@ Deno.test("a failed start is explained only by log lines written since that star
   assert.match(server.whyItDied(), /are:\n2 \[ERROR\] unknown variable$/);
   await Deno.writeTextFile(errorLog, "3 [ERROR] anew\n");
   assert.match(server.whyItDied(), /are:\n3 \[ERROR\] anew$/, "a log that was begun anew");
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 });

@@ -85,9 +85,9 @@ function logLocation(
 
 /** Every directory in which a full disk stops commits, the data directory first. */
 export function writtenDirectories(values: ServerVariables): readonly string[] {
-  const folders = directoriesOf(values);
-  if (folders === null) return [];
-  const { data, redo, undo, system, binaryLog, relayLog } = folders;
+  const directories = directoriesOf(values);
+  if (directories === null) return [];
+  const { data, redo, undo, system, binaryLog, relayLog } = directories;
   return [
     ...new Set([data, redo, undo, system, binaryLog?.folder ?? data, relayLog?.folder ?? data]),
   ];

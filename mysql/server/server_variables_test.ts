@@ -40,7 +40,7 @@ Deno.test("directoriesOf() finds all directories in the output of mysqld --help"
 });
 
 Deno.test("directoriesOf() accepts the variables of a running server", () => {
-  const folders = directoriesOf(
+  const directories = directoriesOf(
     new Map([
       ["datadir", "/var/lib/mysql/"],
       ["log_bin", "ON"],
@@ -50,8 +50,8 @@ Deno.test("directoriesOf() accepts the variables of a running server", () => {
       ["innodb_data_home_dir", ""],
     ]),
   );
-  assert.equal(folders?.binaryLog?.base, "binlog");
-  assert.equal(folders?.redo, "/var/lib/mysql");
-  assert.equal(folders?.relayLog, null);
+  assert.equal(directories?.binaryLog?.base, "binlog");
+  assert.equal(directories?.redo, "/var/lib/mysql");
+  assert.equal(directories?.relayLog, null);
   assert.equal(directoriesOf(new Map()), null);
 });

@@ -15,7 +15,7 @@ const commandMsMax = 60_000;
 
 export interface Agents {
   readonly members: readonly string[];
-  readonly folder: string;
+  readonly directory: string;
   /** Path of the first agent's config. */
   readonly config: string;
   /** Stops an agent. Its port then accepts connections and never responds. */
@@ -27,22 +27,22 @@ export async function withAgents(
   test: (agents: Agents) => Promise<void>,
   { secrets = [secretText, secretText, secretText] }: { readonly secrets?: readonly string[] } = {},
 ): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-cli-" });
+  const directory = await Deno.makeTempDir({ prefix: "xenon-cli-" });
   const members: string[] = [];
   const servers: Listener[] = [];
   const frozen: Deno.Listener[] = [];
   try {
     for (const secret of secrets) servers.push(await serveAgent(members, secret));
-    const config = `${folder}/xenon.toml`;
-    await writeSecret(`${folder}/secret`, secretText);
+    const config = `${directory}/xenon.toml`;
+    await writeSecret(`${directory}/secret`, secretText);
     const text =
-      `[server]\nendpoint = "${members[0]}"\n\n[rpc]\nsecret-file = "${folder}/secret"\n` +
-      `\n[raft]\nmeta-datadir = "${folder}"\n`;
+      `[server]\nendpoint = "${members[0]}"\n\n[rpc]\nsecret-file = "${directory}/secret"\n` +
+      `\n[raft]\nmeta-datadir = "${directory}"\n`;
     await Deno.writeTextFile(config, text);
-    await Deno.writeTextFile(`${folder}/state.json`, stateOf(members));
+    await Deno.writeTextFile(`${directory}/state.json`, stateOf(members));
     await test({
       members,
-      folder,
+      directory,
       config,
       async freeze(member) {
         const { port } = new URL(`http://${member}`);
@@ -53,7 +53,7 @@ export async function withAgents(
   } finally {
     for (const listener of frozen) listener.close();
     for (const server of servers) await server.close(0);
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -107,10 +107,10 @@ export async function writeSecret(path: string, text: string): Promise<void> {
 }
 
 /** Runs the program and returns all its output. */
-export async function xenon(words: readonly string[], folder = "/") {
+export async function xenon(words: readonly string[], directory = "/") {
   const output = await new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--quiet", main, ...words],
-    cwd: folder,
+    cwd: directory,
     env: { NO_COLOR: "1", XENON_CONFIG: "" },
     signal: AbortSignal.timeout(commandMsMax),
   }).output();

@@ -19,8 +19,8 @@ const root: Owner = { uid: 0, gid: 0 };
 export function memoryDirectories(files: Readonly<Record<string, string>>): MemoryDirectories {
   const known = new Map(Object.entries(files));
   const made = new Set<string>();
-  const below = (folder: string) =>
-    [...known.keys(), ...made].filter((path) => path.startsWith(`${folder}/`));
+  const below = (directory: string) =>
+    [...known.keys(), ...made].filter((path) => path.startsWith(`${directory}/`));
   const exists = (path: string) => known.has(path) || made.has(path) || below(path).length > 0;
   const deviceOf = (path: string) =>
     1 + [...disk.mounts].findIndex((one) => `${path}/`.startsWith(`${one}/`));
@@ -32,9 +32,11 @@ export function memoryDirectories(files: Readonly<Record<string, string>>): Memo
     failMove: null,
     unsynced: new Set(),
     mounts: new Set(),
-    list: (folder) => {
-      if (!made.has(folder) && below(folder).length === 0) return Promise.resolve(null);
-      const names = below(folder).map((path) => path.slice(folder.length + 1).split("/")[0] ?? "");
+    list: (directory) => {
+      if (!made.has(directory) && below(directory).length === 0) return Promise.resolve(null);
+      const names = below(directory).map((path) =>
+        path.slice(directory.length + 1).split("/")[0] ?? ""
+      );
       return Promise.resolve([...new Set(names)].sort());
     },
     realPath: (path) => Promise.resolve(exists(path) ? path : null),
@@ -58,11 +60,11 @@ export function memoryDirectories(files: Readonly<Record<string, string>>): Memo
       Promise.resolve(
         copyEntries(disk, made, { source: `${from}/${name}`, target: `${to}/${name}` }),
       ),
-    sync: (folder) => Promise.resolve(void disk.unsynced.delete(folder)),
-    make: (folder) => Promise.resolve(void made.add(folder)),
-    makeNew: (folder) => {
-      const isNew = !exists(folder);
-      made.add(folder);
+    sync: (directory) => Promise.resolve(void disk.unsynced.delete(directory)),
+    make: (directory) => Promise.resolve(void made.add(directory)),
+    makeNew: (directory) => {
+      const isNew = !exists(directory);
+      made.add(directory);
       return Promise.resolve(isNew);
     },
     owner: (path) => Promise.resolve(exists(path) ? root : null),

@@ -104,7 +104,7 @@ export const followerFacts: ServerFacts = {
   },
   performanceSchema: true,
   connectAttributesBytes: 512,
-  dataFolder: "/var/lib/mysql",
+  dataDirectory: "/var/lib/mysql",
   lowerCaseTableNames: 0,
   initConnect: "",
   logErrorVerbosity: 2,

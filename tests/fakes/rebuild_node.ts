@@ -70,7 +70,7 @@ export class FakeNode {
       whyItDied: () => "its log is full of sorrow",
       forcedShutdown: () => Promise.resolve(null),
       saveTransactions: (what) =>
-        call("saveTransactions", () => ({ folder: "/state/saved", what, complete: true })),
+        call("saveTransactions", () => ({ directory: "/state/saved", what, complete: true })),
     };
   }
 
@@ -147,12 +147,12 @@ export function methodOf(
 export function optionsOf(node: FakeNode, method = methodOf(node)): RebuildOptions {
   return {
     host: node.host(),
-    folders: node.disk,
+    directories: node.disk,
     ticker: { now: () => 0, wait: (_ms, signal) => Promise.resolve(signal.throwIfAborted()) },
     methods: [method],
     limits: { parallel: 1, iopsMax: 1, useMemory: "1GB" },
     localTransactionsMax: 0,
-    configuredFolder: null,
+    configuredDirectory: null,
     keepOld: false,
     date: () => 0,
   };
@@ -169,7 +169,7 @@ export function taskOf(abort = new AbortController(), memo: Checkpoint = null, r
     resumed,
     signal: abort.signal,
     agentEnds: () => abort.signal.aborted && abort.signal.reason === "agentEnds",
-    say: (line) => void lines.push(line),
+    report: (line) => void lines.push(line),
     progress: () => {},
     remember: ({ step, memo, apart = null, word = "NONE" }) => {
       words.push(word);

@@ -56,14 +56,14 @@ export class Place implements Disposable {
     Deno.writeTextFileSync(path, change(Deno.readTextFileSync(path)));
   }
 
-  names(folder = this.data): readonly string[] {
-    return [...Deno.readDirSync(folder)].map((entry) => entry.name).sort();
+  names(directory = this.data): readonly string[] {
+    return [...Deno.readDirSync(directory)].map((entry) => entry.name).sort();
   }
 
   get options(): RestoreOptions {
     return {
       host: this.#host,
-      folders: realDirectories,
+      directories: realDirectories,
       ticker: { now: () => 0, wait: () => Promise.resolve() },
       serverVersion: () => Promise.resolve("8.0.36"),
       date: () => 0,
@@ -132,7 +132,7 @@ export function task(place: Place, change: Partial<RestoreTask> = {}) {
     resumed: false,
     signal: new AbortController().signal,
     agentEnds: () => false,
-    say: () => {},
+    report: () => {},
     progress: () => {},
     remember: (step) => {
       memos.push(step.memo);

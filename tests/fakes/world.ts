@@ -16,7 +16,7 @@ export function createFakeWorld(changes: Partial<World> = {}): World {
       return Promise.resolve();
     },
     date: () => Date.UTC(2026, 6, 31, 15, 58) + nowMs,
-    say: () => {},
+    report: () => {},
     readSecret: (source) => Promise.resolve(source.kind === "given" ? source.text : source.kind),
     env: () => undefined,
     readText: () => Promise.resolve(undefined),

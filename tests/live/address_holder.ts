@@ -26,7 +26,7 @@ async function hold(words: readonly string[]): Promise<void> {
     vip,
     will: mute === "mute" ? noWill : new VipWatchdog(vip),
     clock,
-    log: { write: (_level, sentence) => say(sentence) },
+    log: { write: (_level, sentence) => report(sentence) },
     leadershipMs,
     confirmedAt: () => confirmedAt,
     paused: () => false,
@@ -38,7 +38,7 @@ async function hold(words: readonly string[]): Promise<void> {
     }
     clearInterval(timer);
     await virtual.drop();
-    say("given up");
+    report("given up");
   }, askEveryMs);
   const { signal } = new AbortController();
   const opened = Promise.resolve();
@@ -49,9 +49,9 @@ async function hold(words: readonly string[]): Promise<void> {
     opened,
     signal,
   });
-  say("taken");
+  report("taken");
 }
 
-function say(sentence: string): void {
+function report(sentence: string): void {
   Deno.stdout.writeSync(new TextEncoder().encode(`${sentence}\n`));
 }

@@ -298,10 +298,10 @@ await testWithHosts("an IPv6 address is not the source of the host's own connect
 for (const mute of [[], ["mute"]]) {
   const how = mute.length === 0 ? "and its clients are reset" : "by the kernel alone";
   await testWithHosts(`a frozen or killed holder loses the address, ${how}`, async () => {
-    using folder = new TemporaryDirectory();
+    using directory = new TemporaryDirectory();
     await using network = await HostNetwork.open(1);
     const [host, address] = [network.host(1), network.virtual.four];
-    const outputFile = `${folder.path}/holder`;
+    const outputFile = `${directory.path}/holder`;
     const program = new URL("address_holder.ts", import.meta.url).pathname;
     const settings = [address, "24", hostInterface, String(leaseMs), String(leadershipMs), ...mute];
     const start = () => {
@@ -334,14 +334,16 @@ for (const mute of [[], ["mute"]]) {
 await testWithHosts(
   "an agent that renews late serves clients again immediately",
   async () => {
-    using folder = new TemporaryDirectory();
+    using directory = new TemporaryDirectory();
     await using network = await HostNetwork.open(1);
     const [host, address] = [network.host(1), network.virtual.four];
     const program = new URL("address_holder.ts", import.meta.url).pathname;
     // Its leadership outlives the address, as with a long election timeout.
     const settings = [address, "24", hostInterface, "1000", "60000"];
     const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings];
-    const pid = await startDetached(host.command(command), { outputFile: `${folder.path}/holder` });
+    const pid = await startDetached(host.command(command), {
+      outputFile: `${directory.path}/holder`,
+    });
     const isGone = async () => !await host.has(address);
     await until("it is taken", () => host.has(address));
     await pause(1_000);

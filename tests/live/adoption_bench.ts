@@ -16,7 +16,7 @@ const cases: Readonly<Record<string, TopologyOptions>> = {
   "two empty hosts": { empty: [1, 3] },
 };
 
-const say = (stdout: string) => print({ stdout, stderr: "" });
+const report = (stdout: string) => print({ stdout, stderr: "" });
 const shown = ({ longestStallMs, commits, errors }: WriterReport) =>
   `longest commit ${longestStallMs.toFixed(0)} ms, ${errors.length} errors in ${commits} commits`;
 
@@ -25,7 +25,7 @@ for (const [name, options] of Object.entries(cases)) {
     await using topology = await ExistingTopology.open(options);
     await topology.startAgents();
     if (run === 1) {
-      say(`$ xenon cluster add --dry-run\n${outputOf(await add(topology, "--dry-run"))}`);
+      report(`$ xenon cluster add --dry-run\n${outputOf(await add(topology, "--dry-run"))}`);
     }
     await using before = await topology.startWriter();
     await pause(settleMs);
@@ -33,7 +33,7 @@ for (const [name, options] of Object.entries(cases)) {
     await using during = await topology.startWriter();
     const printed = outputOf(await add(topology, "--wait"));
     await pause(settleMs);
-    if (run === 1) say(`$ xenon cluster add --wait\n${printed}`);
-    say(`${name}: before: ${shown(usual)}; adoption: ${shown(await during.stop())}\n`);
+    if (run === 1) report(`$ xenon cluster add --wait\n${printed}`);
+    report(`${name}: before: ${shown(usual)}; adoption: ${shown(await during.stop())}\n`);
   }
 }

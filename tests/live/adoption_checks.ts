@@ -32,7 +32,7 @@ export async function until(what: string, holds: () => Promise<boolean>): Promis
 /** Everything that an agent could have set, persisted or installed. */
 export async function settingsOf(node: LabNode): Promise<unknown> {
   const { channels, gtidExecuted: _, ...state } = await replicationOf(node);
-  const persisted = `${node.sandbox.dataFolder}/mysqld-auto.cnf`;
+  const persisted = `${node.sandbox.dataDirectory}/mysqld-auto.cnf`;
   return {
     readOnly: [state.readOnly, state.superReadOnly],
     channels: channels.map(({ user, receiver, applier }) => [user, receiver, applier]),

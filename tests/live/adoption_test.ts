@@ -110,7 +110,7 @@ Deno.test("errant rows stay on their replica, and a replica joins under writes",
 
   await t.step("a server that was found running is not restarted outside a cluster", async () => {
     await topology.stopAgents([db4], "SIGKILL");
-    await Deno.remove(`${topology.lab.folder}/meta4/state.json`);
+    await Deno.remove(`${topology.lab.directory}/meta4/state.json`);
     await topology.stopAgents([primary, db1, db3], "SIGKILL");
     await topology.startAgents([db4]);
     await db4.signalServer("SIGKILL");

@@ -12,7 +12,7 @@ export async function callAgent(
   node: LabNode,
   call: { readonly method: string; readonly params: unknown },
 ): Promise<unknown> {
-  const secret = await readSecretFile(`${lab.folder}/secret`, "rpc.secret-file");
+  const secret = await readSecretFile(`${lab.directory}/secret`, "rpc.secret-file");
   const peers = createPeers({ self: null, secret });
   try {
     const answer = await peers.call(node.id, call, { deadlineMs: callMs });

@@ -14,8 +14,8 @@ export async function openAgents(
   > = {},
 ): Promise<Lab> {
   const { mysqld = await findMysqld(), ...rest } = options;
-  const say = () => {};
-  const lab = new Lab({ mysqld, cacheDirectory, program, timing: "default", say, ...rest });
+  const report = () => {};
+  const lab = new Lab({ mysqld, cacheDirectory, program, timing: "default", report, ...rest });
   try {
     await lab.open();
     if (await lab.waitHealthy(patienceMs)) return lab;

@@ -198,7 +198,7 @@ async function hostileRow({ lab, viewer: token }: Scene): Promise<void> {
   for (const { id } of lab.nodes) {
     for (const path of ["/status", "/metrics", "/replica", "/primary", "/leader"]) {
       const { text } = await send(id, path);
-      assert.ok(!text.includes("ann@") && !text.includes(lab.folder), `${path}: ${text}`);
+      assert.ok(!text.includes("ann@") && !text.includes(lab.directory), `${path}: ${text}`);
     }
   }
   for (
@@ -277,9 +277,9 @@ async function backup({ lab, contract, operator: token }: Scene): Promise<void> 
     contract.expect(200, { agent: replica.id, path }, { token, body });
   assert.match((await ask("/backup", { dryRun: true })).messages[0], /No backup repository/);
   await contract.expect(409, { agent: replica.id, path: "/backup" }, { token, body: {} });
-  Deno.mkdirSync(`${lab.folder}/repository`, { mode: 0o700 });
+  Deno.mkdirSync(`${lab.directory}/repository`, { mode: 0o700 });
   const section =
-    `\n[repository]\nurl = "${lab.folder}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
+    `\n[repository]\nurl = "${lab.directory}/repository"\nschedule = ""\ndrill-schedule = ""\n`;
   for (const node of lab.nodes) {
     Deno.writeTextFileSync(node.configPath, section, { append: true });
     await xenon(lab, node, ["config", "reload"]);
@@ -323,7 +323,7 @@ async function audit({ lab, contract, viewer, operator }: Scene): Promise<void> 
       /Audit: token alice from 127\.0\.0\.1/.test(Deno.readTextFileSync(logPath))
     ),
   );
-  const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", lab.folder], {
+  const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", lab.directory], {
     ...limit,
     stdin: `${viewer}\n${operator}\n`,
   });

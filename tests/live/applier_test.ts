@@ -31,7 +31,7 @@ async function check(test: Deno.TestContext, mysqld: string): Promise<void> {
       config.replace("[mysql]\n", `$&${disabled}`).replace("[raft]\n", "$&downtime-budget = 500\n"),
     editServer: withDefaultApplier,
     serverLines: ["max_allowed_packet=64M"],
-    say: () => {},
+    report: () => {},
   });
   await lab.open();
   await checkSizing(test, lab);

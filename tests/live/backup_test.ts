@@ -75,10 +75,10 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   },
   "a backup refuses the data directory and a directory with other files": async ({ lab }) => {
     const node = await lab.leader(patienceMs);
-    const foreign = `${lab.folder}/foreign`;
+    const foreign = `${lab.directory}/foreign`;
     Deno.mkdirSync(foreign);
     Deno.writeTextFileSync(`${foreign}/letter`, "dear");
-    for (const to of [foreign, `${node.dataFolder}/backups`]) {
+    for (const to of [foreign, `${node.dataDirectory}/backups`]) {
       const result = await node.xenon(["mysql", "backup", "--to", to], jobMs);
       assert.match(result.stderrTail, /nothing was changed/);
     }
@@ -128,7 +128,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       await quiet(lab);
       await node.becomeNew();
       assert.ok(await poll(patienceMs, async () => await node.healthy() ? true : null));
-      const damaged = `${lab.folder}/damaged`;
+      const damaged = `${lab.directory}/damaged`;
       const copied = await run(["cp", "-a", newestOf(lab), damaged], { deadlineMs: jobMs });
       assert.ok(succeeded(copied), describeResult(copied));
       Deno.writeTextFileSync(`${damaged}/data/ibdata1`, "x", { append: true });
@@ -208,8 +208,8 @@ async function quiet(lab: HostsLab): Promise<void> {
   assert.ok(gone, left.join("\n"));
 }
 
-function namesIn(folder: string): readonly string[] {
-  return [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
+function namesIn(directory: string): readonly string[] {
+  return [...Deno.readDirSync(directory)].map(({ name }) => name).sort();
 }
 
 function newestOf(lab: HostsLab): string {
@@ -217,7 +217,7 @@ function newestOf(lab: HostsLab): string {
 }
 
 function backupsOf(lab: HostsLab): string {
-  return `${lab.folder}/backups`;
+  return `${lab.directory}/backups`;
 }
 
 async function backup(lab: HostsLab, words: readonly string[]): Promise<Manifest> {

@@ -33,15 +33,15 @@ export interface NodeOptions {
   readonly witness?: boolean;
   /** Lines of my.cnf that override earlier ones. */
   readonly myCnf?: readonly string[];
-  /** Edits the config; `folder` is the directory with the secrets. */
-  readonly edit?: (config: string, folder: string) => string;
+  /** Edits the config; `directory` is the directory with the secrets. */
+  readonly edit?: (config: string, directory: string) => string;
   /** Statements to run on the writable server before its agent starts. */
   readonly sql?: readonly string[];
 }
 
 /** The nodes of one test, in one directory. Disposing of it removes everything. */
 export class Ward implements AsyncDisposable {
-  readonly folder = Deno.makeTempDirSync({ prefix: "xenon-ward-" });
+  readonly directory = Deno.makeTempDirSync({ prefix: "xenon-ward-" });
   readonly #nodes: WardNode[] = [];
   /** Chosen together, so that they are distinct. */
   readonly #ports = [...findFreePorts(2 * nodesMax)];
@@ -53,7 +53,7 @@ export class Ward implements AsyncDisposable {
 
   /** Writes a file of one line that only its owner can read. */
   writeSecret(name: string, text: string): string {
-    const path = `${this.folder}/${name}`;
+    const path = `${this.directory}/${name}`;
     Deno.writeTextFileSync(path, `${text}\n`, { mode: 0o600 });
     return path;
   }
@@ -64,7 +64,7 @@ export class Ward implements AsyncDisposable {
     // No await until the node is in the list, because nodes are created concurrently.
     const [agentPort = 0, mysqlPort = 0] = this.#ports.splice(0, 2);
     const number = this.#nodes.length + 1;
-    const place = { folder: this.folder, number, agentPort, mysqlPort, mysqld };
+    const place = { directory: this.directory, number, agentPort, mysqlPort, mysqld };
     const node = new WardNode(place, options);
     this.#nodes.push(node);
     await node.startServer();
@@ -80,12 +80,12 @@ export class Ward implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.allSettled(this.#nodes.map((node) => node.end()));
-    Deno.removeSync(this.folder, { recursive: true });
+    Deno.removeSync(this.directory, { recursive: true });
   }
 }
 
 interface NodePlace {
-  readonly folder: string;
+  readonly directory: string;
   readonly number: number;
   readonly agentPort: number;
   readonly mysqlPort: number;
@@ -103,15 +103,15 @@ export class WardNode extends AgentClient {
   #agent: AgentProcess | null = null;
 
   constructor(place: NodePlace, options: NodeOptions) {
-    const { folder, number, agentPort } = place;
+    const { directory, number, agentPort } = place;
     super(`127.0.0.1:${agentPort}`);
     this.#place = place;
     this.#options = options;
 
-    this.configPath = `${folder}/node${number}.toml`;
-    this.stateDirectory = `${folder}/meta${number}`;
+    this.configPath = `${directory}/node${number}.toml`;
+    this.stateDirectory = `${directory}/meta${number}`;
     this.statePath = `${this.stateDirectory}/state.json`;
-    this.logPath = `${folder}/node${number}.log`;
+    this.logPath = `${directory}/node${number}.log`;
     Deno.writeTextFileSync(this.configPath, this.#configText(), { mode: 0o600 });
   }
 
@@ -123,10 +123,10 @@ export class WardNode extends AgentClient {
 
   async startServer(): Promise<void> {
     if (this.#options.witness === true) return;
-    const { folder, number, mysqlPort, mysqld } = this.#place;
+    const { directory, number, mysqlPort, mysqld } = this.#place;
     this.#sandbox = await createSandbox({
       mysqld,
-      folder: `${folder}/mysql${number}`,
+      directory: `${directory}/mysql${number}`,
       cacheDirectory,
       serverId: number,
       port: mysqlPort,
@@ -139,7 +139,7 @@ export class WardNode extends AgentClient {
   /** Starts the agent and waits until it responds and has polled its server. */
   async startAgent(): Promise<void> {
     const command = [...program, "agent", "--config", this.configPath];
-    const outputFile = `${this.#place.folder}/node${this.#place.number}.out`;
+    const outputFile = `${this.#place.directory}/node${this.#place.number}.out`;
     this.#agent = await AgentProcess.start(command, { outputFile });
     await this.until((status) => status !== null);
   }
@@ -176,7 +176,7 @@ export class WardNode extends AgentClient {
   }
 
   protected override secretFile(): string {
-    return `${this.#place.folder}/secret`;
+    return `${this.#place.directory}/secret`;
   }
 
   /** Waits for a matching status. A timeout error shows the last status. */
@@ -211,24 +211,24 @@ export class WardNode extends AgentClient {
   }
 
   #configText(): string {
-    const { folder, number, mysqlPort, mysqld } = this.#place;
+    const { directory, number, mysqlPort, mysqld } = this.#place;
     const { witness = false, edit = (config: string) => config } = this.#options;
     const text = nodeConfigText({
       id: this.id,
       stateDirectory: this.stateDirectory,
       mysqlPort,
       mysqld,
-      defaultsFile: `${folder}/mysql${number}/my.cnf`,
-      mysqlPasswordFile: `${folder}/root.password`,
-      replicationPasswordFile: `${folder}/replication.password`,
-      secretFile: `${folder}/secret`,
+      defaultsFile: `${directory}/mysql${number}/my.cnf`,
+      mysqlPasswordFile: `${directory}/root.password`,
+      replicationPasswordFile: `${directory}/replication.password`,
+      secretFile: `${directory}/secret`,
       logFile: this.logPath,
       timing: "default",
     })
       // The throwaway servers' root has no password, and no file can hold an empty one.
       .replace(/passwd-file = .*root\.password"/, 'passwd = ""')
       .replace("[raft]", witness ? "[raft]\nwitness = true" : "[raft]");
-    return edit(text, folder);
+    return edit(text, directory);
   }
 }
 

@@ -230,7 +230,7 @@ Deno.test("a damaged state file stops the agent and is left unchanged", async ()
 Deno.test("two agents cannot share a directory or a port", async () => {
   await using ward = new Ward();
   const first = await ward.start({ witness: true });
-  const sameFolder = await ward.create({
+  const sameDirectory = await ward.create({
     witness: true,
     edit: (config) =>
       config.replace(/meta-datadir = .*/, `meta-datadir = "${first.stateDirectory}"`),
@@ -240,9 +240,9 @@ Deno.test("two agents cannot share a directory or a port", async () => {
     edit: (config) => config.replace(/endpoint = .*/, `endpoint = "${first.id}"`),
   });
   const before = first.state();
-  const folder = await sameFolder.runAgent();
-  assert.deepEqual(folder.ended, { how: "exit", code: 1 });
-  assert.match(folder.stderrTail, /An agent is already running here \(pid \d+\)/);
+  const directory = await sameDirectory.runAgent();
+  assert.deepEqual(directory.ended, { how: "exit", code: 1 });
+  assert.match(directory.stderrTail, /An agent is already running here \(pid \d+\)/);
   const port = await samePort.runAgent();
   assert.deepEqual(port.ended, { how: "exit", code: 1 });
   assert.match(port.stderrTail, new RegExp(`Cannot listen on .*${first.id}`));
@@ -254,11 +254,11 @@ Deno.test("secrets that others can read are refused, and every such file is name
   await using ward = new Ward();
   const node = await ward.create({ witness: true });
   const names = ["secret", "replication.password"];
-  for (const name of names) Deno.chmodSync(`${ward.folder}/${name}`, 0o644);
+  for (const name of names) Deno.chmodSync(`${ward.directory}/${name}`, 0o644);
   const result = await node.runAgent();
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
   for (const name of names) {
-    const path = `${ward.folder}/${name}`;
+    const path = `${ward.directory}/${name}`;
     assert.ok(result.stderrTail.includes(`"${path}": others can read it (mode 0644)`));
     assert.ok(result.stderrTail.includes(`chmod 600 ${path}`), result.stderrTail);
   }

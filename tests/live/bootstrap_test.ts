@@ -12,7 +12,7 @@ Deno.test("a bootstrap that one node refuses leaves no node reserved", async () 
   const [founder, fresh] = await Promise.all([ward.start(), ward.start({ witness: true })]);
   await founder.until((status) => status !== null && !status.sentence.includes("; MySQL is "));
   const before = [founder.state(), fresh.state()].map(foundingOf);
-  const unwilling = await startUnwilling(ward.folder);
+  const unwilling = await startUnwilling(ward.directory);
   const id = `127.0.0.1:${unwilling.endpoint.port}`;
   try {
     const result = await founder.xenon("cluster", "add", `${fresh.id},${id}`);
@@ -51,7 +51,7 @@ function foundingOf(state: string): unknown {
 }
 
 /** An agent that presents itself as a witness and then refuses every protocol step. */
-async function startUnwilling(folder: string): Promise<Listener> {
+async function startUnwilling(directory: string): Promise<Listener> {
   let self = "127.0.0.1:1";
   const onFault = (error: unknown): never => {
     throw error;
@@ -61,7 +61,7 @@ async function startUnwilling(folder: string): Promise<Listener> {
       return self;
     },
     bootId: crypto.randomUUID(),
-    secret: await readSecretFile(`${folder}/secret`, "rpc.secret-file"),
+    secret: await readSecretFile(`${directory}/secret`, "rpc.secret-file"),
     nowMs: () => performance.now(),
     after(afterMs, then) {
       const timer = setTimeout(then, afterMs);

@@ -20,25 +20,25 @@ openssl ca -batch -notext -config ca.cnf -md sha256 -cert ca.pem -keyfile ca.key
   -enddate "$(date -u -d "$1" +%y%m%d%H%M%SZ)" -in server.csr -out server.pem`;
 
 Deno.test("certificates are watched, and renewed without a restart", async (test) => {
-  using folder = new TemporaryDirectory();
+  using directory = new TemporaryDirectory();
   const issue = async (validFor: string) => {
     const result = await run(["sh", "-c", issueScript, "sh", validFor], {
       deadlineMs: patienceMs,
-      folder: folder.path,
+      directory: directory.path,
     });
     assert.ok(succeeded(result), describeResult(result));
   };
   await issue("20 days");
   await using lab = await openAgents(patienceMs, {
     serverLines: [
-      `ssl_ca=${folder.path}/ca.pem`,
-      `ssl_cert=${folder.path}/server.pem`,
-      `ssl_key=${folder.path}/server.key`,
+      `ssl_ca=${directory.path}/ca.pem`,
+      `ssl_cert=${directory.path}/server.pem`,
+      `ssl_key=${directory.path}/server.key`,
     ],
     edit: (config) =>
       config.replace(
         "[mysql]",
-        `[mysql]\nssl-mode = "VERIFY_CA"\nssl-ca = "${folder.path}/ca.pem"`,
+        `[mysql]\nssl-mode = "VERIFY_CA"\nssl-ca = "${directory.path}/ca.pem"`,
       ),
   });
   const [node] = lab.nodes as [LabNode];

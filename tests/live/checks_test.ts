@@ -7,7 +7,7 @@ Deno.test("a veto keeps the leader or lets another node lead, and is always repo
   await using ward = new Ward();
   /** A command that fails while a file of this name exists, and prints the file. */
   const asks = (name: string) =>
-    `! cat '${ward.folder}/${name}'"$XENON_NODE" 2>/dev/null || exit 1`;
+    `! cat '${ward.directory}/${name}'"$XENON_NODE" 2>/dev/null || exit 1`;
   const edit = (config: string) =>
     config.replace(
       "[raft]",
@@ -21,14 +21,14 @@ Deno.test("a veto keeps the leader or lets another node lead, and is always repo
   await couldHandOver(first, nodes);
   const term = first.state().match(/"term":(\d+)/)?.[1];
   const [second, third] = nodes.filter((node) => node !== first) as [WardNode, WardNode];
-  const say = (name: string, node: WardNode, text: string | null) => {
-    const path = `${ward.folder}/${name} ${node.id}`;
+  const report = (name: string, node: WardNode, text: string | null) => {
+    const path = `${ward.directory}/${name} ${node.id}`;
     if (text === null) Deno.removeSync(path);
     else Deno.writeTextFileSync(path, `${text}\n`);
   };
 
   await t.step("the leader's command vetoes a switchover", async () => {
-    say("keep", first, "month end runs");
+    report("keep", first, "month end runs");
     const words = ["cluster", "switchover", "--yes", "--to", second.id];
     await refused(third.xenon(...words), /check-command rejected the switchover: month end/);
     await refused(first.xenon("raft", "disable"), /: month end runs \(exit code 1\)/);
@@ -38,18 +38,18 @@ Deno.test("a veto keeps the leader or lets another node lead, and is always repo
       const { stdoutTail } = await third.xenon("why");
       return /scheduled for .* did not happen: .*month end runs/.test(stdoutTail);
     });
-    say("keep", first, null);
+    report("keep", first, null);
   });
 
   await t.step("the successor's command runs before writes stop", async () => {
-    say("never", second, "no backup space");
+    report("never", second, "no backup space");
     await refused(second.xenon("raft", "trytoleader"), /rejected the node: no backup/);
-    say("never", third, "no backup space");
+    report("never", third, "no backup space");
     await refused(
       first.xenon("raft", "disable"),
       /cannot take over: leader-check-command rejected the node/,
     );
-    say("never", third, null);
+    report("never", third, null);
     assert.equal(first.state().match(/"term":(\d+)/)?.[1], term);
     assert.equal((await first.status())?.mysql.option, "READWRITE");
   });
@@ -60,14 +60,14 @@ Deno.test("a veto keeps the leader or lets another node lead, and is always repo
   });
 
   await t.step("if all nodes veto, the status shows it, and one approval is enough", async () => {
-    for (const node of [first, third]) say("never", node, "no backup space");
+    for (const node of [first, third]) report("never", node, "no backup space");
     await first.startAgent();
     await first.until((status) => status?.leader === third.id && status.mysql.receiverRunning);
     await kill(third);
     const vetoed = /leader-check-command rejected the node: no backup space/;
     await until(async () => vetoed.test((await second.xenon("cluster", "status")).stdoutTail));
-    say("never", second, null);
-    say("never", first, null);
+    report("never", second, null);
+    report("never", first, null);
     await leading([first, second]);
   });
 

@@ -54,7 +54,7 @@ interface Row {
 }
 
 const rows: Row[] = [];
-say(
+printLine(
   "version  way      client    event       errors: median total  ambiguous  stall: median longest",
 );
 for (const version of values.versions.split(",")) await measureVersion(version);
@@ -108,7 +108,7 @@ async function measure(lab: HostsLab, start: () => Load, event: Event) {
   const ambiguous = await ambiguousCommits(await lab.leader(patienceMs), results);
   if (values.verbose) {
     const kinds = Map.groupBy(results.failed, ({ error }) => error.replace(/\d{2,}/g, "N"));
-    for (const [error, { length }] of kinds) say(`  ${length} times: ${error}`);
+    for (const [error, { length }] of kinds) printLine(`  ${length} times: ${error}`);
   }
   return { errors, stallsMs, ambiguous: ambiguous.length };
 }
@@ -124,13 +124,13 @@ async function cause(lab: HostsLab, event: Event): Promise<boolean> {
   return true;
 }
 
-async function checkOut(commit: string, folder: string): Promise<string> {
-  const archive = `${folder}/sources.tar`;
+async function checkOut(commit: string, directory: string): Promise<string> {
+  const archive = `${directory}/sources.tar`;
   const limit = { deadlineMs: patienceMs };
   outputOf(await run(["git", "-C", root, "archive", `--output=${archive}`, commit], limit));
-  outputOf(await run(["tar", "-xf", archive, "-C", folder], limit));
-  Deno.symlinkSync(Deno.realPathSync(`${root}node_modules`), `${folder}/node_modules`);
-  return `${folder}/main.ts`;
+  outputOf(await run(["tar", "-xf", archive, "-C", directory], limit));
+  Deno.symlinkSync(Deno.realPathSync(`${root}node_modules`), `${directory}/node_modules`);
+  return `${directory}/main.ts`;
 }
 
 /** The example in that version's manual, below the timeouts of Debian's haproxy.cfg. */
@@ -148,7 +148,7 @@ function report(row: Row): void {
   const counts = `${median(errors)}`.padStart(15) + `${sum(errors)}`.padStart(6);
   const stalls = seconds(median(stallsMs)).padStart(15) +
     seconds(Math.max(...stallsMs)).padStart(8);
-  say(`${names}${counts}${`${ambiguous}`.padStart(11)}${stalls}   ${errors.join(" ")}`);
+  printLine(`${names}${counts}${`${ambiguous}`.padStart(11)}${stalls}   ${errors.join(" ")}`);
 }
 
 /** The error and stall targets apply to pools; sysbench loses one request on each connection. */
@@ -156,7 +156,7 @@ function judge(row: Row): void {
   const { way, client, event, errors, stallsMs } = row;
   const alike = rows.filter((other) => other.client === client && other.event === event);
   const verdict = (met: boolean, target: string) =>
-    say(`${met ? "met   " : "MISSED"}  ${way}, ${client}, ${event}: ${target}`);
+    printLine(`${met ? "met   " : "MISSED"}  ${way}, ${client}, ${event}: ${target}`);
   if (event === "crash") {
     const vip = alike.find((other) => other.version === "now" && other.way === "vip");
     if (way !== "haproxy" || vip === undefined) return;
@@ -184,6 +184,6 @@ function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(2)} s`;
 }
 
-function say(line: string): void {
+function printLine(line: string): void {
   print({ stdout: `${line}\n`, stderr: "" });
 }

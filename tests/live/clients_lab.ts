@@ -21,8 +21,8 @@ function haproxyUserFlags(): readonly string[] {
 }
 
 function startHaproxy(config: string, host: Host): AsyncDisposable {
-  const folder = new TemporaryDirectory();
-  const path = `${folder.path}/haproxy.cfg`;
+  const directory = new TemporaryDirectory();
+  const path = `${directory.path}/haproxy.cfg`;
   Deno.writeTextFileSync(path, config);
   // With -db it stays in the foreground.
   const [program = "", ...args] = host.command(["haproxy", "-db", "-f", path]);
@@ -35,7 +35,7 @@ function startHaproxy(config: string, host: Host): AsyncDisposable {
     async [Symbol.asyncDispose]() {
       child.kill("SIGKILL");
       await child.status;
-      folder[Symbol.dispose]();
+      directory[Symbol.dispose]();
     },
   };
 }

@@ -26,7 +26,7 @@ async function withCluster(test: (lab: Lab, leader: LabNode) => Promise<void>): 
     cacheDirectory,
     program: [program],
     timing: "default",
-    say: () => {},
+    report: () => {},
   });
   await lab.open();
   assert.ok(await lab.waitHealthy(waitMs), "the cluster is healthy");

@@ -10,12 +10,12 @@ const script = new URL("../../packaging/compile.sh", import.meta.url).pathname;
 
 /** Expects a failure that names both remedies and leaves no output file. Returns stderr. */
 async function failedCompile(baseBinary: string): Promise<string> {
-  using folder = new TemporaryDirectory();
-  const command = ["env", `DENORT_BIN=${baseBinary}`, script, `${folder.path}/xenon`];
+  using directory = new TemporaryDirectory();
+  const command = ["env", `DENORT_BIN=${baseBinary}`, script, `${directory.path}/xenon`];
   const { stderrTail, ended } = await run(command, { deadlineMs: 180_000 });
   assert.deepEqual(ended, { how: "exit", code: 1 }, stderrTail);
   assert.match(stderrTail, /DENORT_BIN=\S+ make compile[^]*"make build"/);
-  assert.deepEqual([...Deno.readDirSync(folder.path)], []);
+  assert.deepEqual([...Deno.readDirSync(directory.path)], []);
   return stderrTail;
 }
 

@@ -71,7 +71,7 @@ export async function emptyHost(
   const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
   const node = new LabNode({
     number: ++hosts,
-    folder: lab.folder,
+    directory: lab.directory,
     agentPort,
     mysqlPort,
     mysqld: lab.nodes[0]?.sandbox.mysqld ?? "",
@@ -87,7 +87,7 @@ export async function emptyHost(
   });
   await node.createServer();
   Object.assign(node.sandbox, {
-    rootPassword: Deno.readTextFileSync(`${lab.folder}/root.password`).trim(),
+    rootPassword: Deno.readTextFileSync(`${lab.directory}/root.password`).trim(),
   });
   await node.startAgent();
   assert.ok(await poll(patienceMs, async () => await node.healthy() || null), "the agent responds");

@@ -29,7 +29,7 @@ Deno.test("a clone loses no data silently", async (test) => {
       const primary = await lab.waitForLeader(patienceMs);
       const [replica, ...others] = lab.nodes.filter((node) => node !== primary);
       assert.ok(primary !== null && replica !== undefined);
-      await step({ lab, primary, replica, backups: `${lab.folder}/backups` });
+      await step({ lab, primary, replica, backups: `${lab.directory}/backups` });
       await assertSameData([primary, replica, ...others]);
     });
   }
@@ -85,7 +85,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     const before = await uuidOf(replica);
     for (
       const [words, directory] of [
-        [rebuild, replica.sandbox.dataFolder],
+        [rebuild, replica.sandbox.dataDirectory],
         [["mysql", "backup", "--to", backups], backups],
       ] as const
     ) {
@@ -106,7 +106,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   },
 
   "TLS files and other files of the host survive a rebuild": async ({ lab, replica }) => {
-    const data = replica.sandbox.dataFolder;
+    const data = replica.sandbox.dataDirectory;
     const own = ["certs/client.key", ".ssh/authorized_keys", "notes.txt"];
     for (const path of own) {
       Deno.mkdirSync(`${data}/${path}`.replace(/\/[^/]*$/, ""), { recursive: true });
@@ -158,7 +158,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     const restore = ["mysql", "restore", "--from", backups];
     const said = refusal(await lab.xenon(fresh.node, restore, jobLimit));
     assert.match(said, /is incomplete: it has no rows of shop\.old \(MyISAM\)\. Use --force/);
-    assert.deepEqual(namesIn(fresh.node.sandbox.dataFolder).filter((n) => n.includes("ib")), []);
+    assert.deepEqual(namesIn(fresh.node.sandbox.dataDirectory).filter((n) => n.includes("ib")), []);
     const forced = ok(await lab.xenon(fresh.node, [...restore, "--force"], jobLimit));
     assert.match(forced, /warning: incomplete backup: .*shop\.old/);
   },
@@ -168,16 +168,16 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
 async function addEmptyTable(backup: string, mysqld: string): Promise<void> {
   const workDirectory = Deno.makeTempDirSync();
   const statements = `${workDirectory}/create.sql`;
-  const dataFolder = `${backup}/data`;
+  const dataDirectory = `${backup}/data`;
   const answers = [0, 1, 2, 3, 4].map((n) => `${workDirectory}/answer-${n}`);
   for (const answer of answers) Deno.writeTextFileSync(answer, "");
   Deno.writeTextFileSync(statements, "CREATE TABLE shop.old (n INT) ENGINE=MyISAM;\nSHUTDOWN;\n");
   const options = [`--init-file=${statements}`, "--super-read-only=OFF"];
   const uid = Deno.uid() ?? 0;
-  await startOnce({ mysqld, options, dataFolder, workDirectory, uid, memoryBytes: 2 ** 26 });
+  await startOnce({ mysqld, options, dataDirectory, workDirectory, uid, memoryBytes: 2 ** 26 });
   Deno.removeSync(workDirectory, { recursive: true });
   const manifest = decodeManifest(Deno.readTextFileSync(`${backup}/manifest.json`));
   const control = { signal: new AbortController().signal, progress: () => {} };
-  const contents = await contentsOf(dataFolder, control);
+  const contents = await contentsOf(dataDirectory, control);
   Deno.writeTextFileSync(`${backup}/manifest.json`, encodeManifest({ ...manifest, ...contents }));
 }

@@ -17,14 +17,14 @@ export interface Filling {
 
 /** A new host's disk fills up after the preflight checks. */
 export async function fillNewHost(node: HostNode, filling: Filling): Promise<void> {
-  await node.becomeNew((folder) => mountMemory(folder));
-  const { dataFolder } = node;
+  await node.becomeNew((directory) => mountMemory(directory));
+  const { dataDirectory } = node;
   try {
     assert.ok(await poll(patienceMs, async () => await node.healthy() ? true : null));
     await fillDuringRebuild(node, filling);
-    assert.deepEqual(namesIn(dataFolder), [".xenon-filler"]);
+    assert.deepEqual(namesIn(dataDirectory), [".xenon-filler"]);
   } finally {
-    await unmount(dataFolder);
+    await unmount(dataDirectory);
   }
 }
 
@@ -33,29 +33,29 @@ export async function fillUnderData(
   node: HostNode,
   filling: Filling & { readonly whole: () => Promise<void> },
 ): Promise<void> {
-  const { dataFolder } = node;
-  const away = `${dataFolder}.away`;
+  const { dataDirectory } = node;
+  const away = `${dataDirectory}.away`;
   await ended(node);
-  Deno.renameSync(dataFolder, away);
-  Deno.mkdirSync(dataFolder, { mode: 0o700 });
-  await mountMemory(dataFolder, 2_000);
+  Deno.renameSync(dataDirectory, away);
+  Deno.mkdirSync(dataDirectory, { mode: 0o700 });
+  await mountMemory(dataDirectory, 2_000);
   try {
-    await must(["cp", "-a", `${away}/.`, dataFolder]);
+    await must(["cp", "-a", `${away}/.`, dataDirectory]);
     await node.startAgent();
     await filling.whole();
     const before = (await node.status())?.mysql.serverUuid;
     await fillDuringRebuild(node, filling);
-    Deno.removeSync(`${dataFolder}/.xenon-filler`);
+    Deno.removeSync(`${dataDirectory}/.xenon-filler`);
     await filling.whole();
     assert.equal((await node.status())?.mysql.serverUuid, before);
-    assert.deepEqual(namesIn(dataFolder).filter((name) => name.startsWith(".xenon-")), []);
+    assert.deepEqual(namesIn(dataDirectory).filter((name) => name.startsWith(".xenon-")), []);
   } finally {
     await ended(node);
     Deno.removeSync(away, { recursive: true });
-    await must(["cp", "-a", dataFolder, away]);
-    await unmount(dataFolder);
-    Deno.removeSync(dataFolder);
-    Deno.renameSync(away, dataFolder);
+    await must(["cp", "-a", dataDirectory, away]);
+    await unmount(dataDirectory);
+    Deno.removeSync(dataDirectory);
+    Deno.renameSync(away, dataDirectory);
     await node.startAgent();
   }
 }
@@ -67,7 +67,7 @@ async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): P
     sending(node),
     rebuild.then((result) => assert.fail(`it ended before: ${describeResult(result)}`)),
   ]);
-  const filler = `${node.dataFolder}/.xenon-filler`;
+  const filler = `${node.dataDirectory}/.xenon-filler`;
   await run(["dd", "if=/dev/zero", `of=${filler}`, "bs=1M", "status=none"], { deadlineMs: fillMs });
   assert.match(
     (await rebuild).stderrTail,
@@ -76,9 +76,9 @@ async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): P
 }
 
 /** Just enough space for the preflight checks: old data, new data and the reserve. */
-async function mountMemory(folder: string, megabytes = 1_000): Promise<void> {
+async function mountMemory(directory: string, megabytes = 1_000): Promise<void> {
   const size = `size=${megabytes}m,mode=0700`;
-  await must(["mount", "-t", "tmpfs", "-o", size, "xenon", folder]);
+  await must(["mount", "-t", "tmpfs", "-o", size, "xenon", directory]);
 }
 
 async function ended(node: HostNode): Promise<void> {
@@ -88,6 +88,6 @@ async function ended(node: HostNode): Promise<void> {
   await node.serverGone();
 }
 
-function namesIn(folder: string): readonly string[] {
-  return [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
+function namesIn(directory: string): readonly string[] {
+  return [...Deno.readDirSync(directory)].map(({ name }) => name).sort();
 }

@@ -29,8 +29,8 @@ Deno.test("temporary servers leave the keyring of the real server alone", async 
   const primary = await lab.waitForLeader(patienceMs);
   const [replica, other] = lab.nodes.filter((node) => node !== primary);
   assert.ok(primary !== null && replica !== undefined && other !== undefined);
-  const keys = () => Deno.readTextFileSync(`${replica.sandbox.folder}/keyring`);
-  const backups = `${lab.folder}/backups`;
+  const keys = () => Deno.readTextFileSync(`${replica.sandbox.directory}/keyring`);
+  const backups = `${lab.directory}/backups`;
   const backup = ["mysql", "backup", "--to", backups];
 
   await test.step("a table that is encrypted during a backup fails it", async () => {

@@ -54,25 +54,28 @@ await testWithHosts("copies are right in every directory layout", async (test) =
   const [replica, other] = lab.nodes.filter((node) => node !== primary);
   assert.ok(primary !== null && replica !== undefined && other !== undefined);
   await sql(primary, "INSERT INTO xenon_demo.probes VALUES (1), (2), (3)");
-  const backups = `${lab.folder}/backups`;
+  const backups = `${lab.directory}/backups`;
 
   await test.step("a rebuild keeps the links and fills every directory", async () => {
     ok(await lab.xenon(replica, rebuild, jobLimit));
-    const { folder } = replica.sandbox;
-    assert.equal(Deno.readLinkSync(`${folder}/data/logs`), `${folder}/logs`);
-    assert.deepEqual(namesIn(`${folder}/undo`), ["undo_001", "undo_002"]);
+    const { directory } = replica.sandbox;
+    assert.equal(Deno.readLinkSync(`${directory}/data/logs`), `${directory}/logs`);
+    assert.deepEqual(namesIn(`${directory}/undo`), ["undo_001", "undo_002"]);
     await assertSameData([primary, replica]);
   });
 
   await test.step("a backup leaves the server's files alone, and is restored to two file systems", async () => {
     const temporary = () =>
-      namesIn(`${replica.sandbox.folder}/temp`).map((name) =>
-        Deno.statSync(`${replica.sandbox.folder}/temp/${name}`).ino
+      namesIn(`${replica.sandbox.directory}/temp`).map((name) =>
+        Deno.statSync(`${replica.sandbox.directory}/temp/${name}`).ino
       );
     const before = temporary();
     ok(await lab.xenon(replica, ["mysql", "backup", "--to", backups], jobLimit));
     assert.deepEqual(temporary(), before);
-    const disk = Deno.makeTempDirSync({ dir: otherFileSystem(lab.folder), prefix: "xenon-lab-" });
+    const disk = Deno.makeTempDirSync({
+      dir: otherFileSystem(lab.directory),
+      prefix: "xenon-lab-",
+    });
     using _disk = { [Symbol.dispose]: () => Deno.removeSync(disk, { recursive: true }) };
     await using fresh = await emptyHost(lab, { prepare: (one) => spreadOut(one, disk) });
     ok(await lab.xenon(fresh.node, ["mysql", "restore", "--from", backups], jobLimit));
@@ -94,7 +97,7 @@ async function externalTablespaces(
     readonly shared: string;
   },
 ): Promise<void> {
-  const backups = `${lab.folder}/backups`;
+  const backups = `${lab.directory}/backups`;
   // Only one server of this machine can have that path, so the table is not replicated.
   const unlogged = (...statements: string[]) => sql(primary, "SET sql_log_bin = 0", ...statements);
   const create = (name: string) =>
@@ -145,7 +148,7 @@ async function failAfterCopy(
   begin: () => Promise<Parameters<typeof refusal>[0]>,
 ): Promise<void> {
   const running = begin();
-  const resume = await holdCopyBelow(node.sandbox.dataFolder, patienceMs);
+  const resume = await holdCopyBelow(node.sandbox.dataDirectory, patienceMs);
   await sql(donor, "CREATE TABLE xenon_demo.late (n INT) ENGINE=MyISAM").finally(resume);
   assert.match(refusal(await running), /incomplete: .*rolled back to the old data/);
   await sql(donor, "DROP TABLE xenon_demo.late");

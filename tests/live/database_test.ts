@@ -80,7 +80,7 @@ async function prepareAndLead(test: Deno.TestContext, { a, b, c }: Trio): Promis
       assert.equal((await node.facts()).executed, "");
     }
     if (!has(a.lab.sandbox.version, "SET PERSIST")) return;
-    const closed = `${a.lab.sandbox.dataFolder}/mysqld-auto.cnf`;
+    const closed = `${a.lab.sandbox.dataDirectory}/mysqld-auto.cnf`;
     assert.match(Deno.readTextFileSync(closed), /skip_replica_start[^]*super_read_only/);
   });
 

@@ -11,25 +11,25 @@ export const whyNoDns = whyMissing("knotd", "knot") ?? whyMissing("nsupdate", "b
 const deadlineMs = 30_000;
 
 export class DnsServer implements AsyncDisposable {
-  readonly folder = Deno.makeTempDirSync({ prefix: "xenon-dns-" });
+  readonly directory = Deno.makeTempDirSync({ prefix: "xenon-dns-" });
   readonly port = findFreePorts(1)[0] ?? 0;
-  readonly keyFile = `${this.folder}/update.key`;
+  readonly keyFile = `${this.directory}/update.key`;
   #process: Deno.ChildProcess | null = null;
 
   /** `records` are extra lines of the zone file. */
   constructor(records: readonly string[] = []) {
     const secret = writeKey(this.keyFile);
     const write = (name: string, lines: readonly string[]) =>
-      Deno.writeTextFileSync(`${this.folder}/${name}`, `${lines.join("\n")}\n`);
+      Deno.writeTextFileSync(`${this.directory}/${name}`, `${lines.join("\n")}\n`);
     const apex = ["@ SOA ns admin 1 3600 600 86400 5", "@ NS ns", "ns A 127.0.0.1"];
     write("zone", [`$ORIGIN ${zone}.`, "$TTL 60", ...apex, ...records]);
     write("knot.conf", [
-      ...["server:", `  rundir: ${this.folder}`, `  listen: 127.0.0.1@${this.port}`],
+      ...["server:", `  rundir: ${this.directory}`, `  listen: 127.0.0.1@${this.port}`],
       ...["  udp-workers: 1", "  tcp-workers: 1"],
-      ...["database:", `  storage: ${this.folder}`],
+      ...["database:", `  storage: ${this.directory}`],
       ...["key:", "  - id: xenon", "    algorithm: hmac-sha256", `    secret: ${secret}`],
       ...["acl:", "  - id: update", "    key: xenon", "    action: update"],
-      ...["zone:", `  - domain: ${zone}`, `    file: ${this.folder}/zone`, "    acl: update"],
+      ...["zone:", `  - domain: ${zone}`, `    file: ${this.directory}/zone`, "    acl: update"],
     ]);
   }
 
@@ -41,7 +41,7 @@ export class DnsServer implements AsyncDisposable {
   }
 
   async start(): Promise<void> {
-    const args = ["--config", `${this.folder}/knot.conf`];
+    const args = ["--config", `${this.directory}/knot.conf`];
     this.#process = new Deno.Command("knotd", { args, stdout: "null", stderr: "null" }).spawn();
     const up = await poll(deadlineMs, async () => await this.lookup("ns") === "127.0.0.1" || null);
     if (!up) throw new Error("Knot DNS did not start");
@@ -63,7 +63,7 @@ export class DnsServer implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
-    Deno.removeSync(this.folder, { recursive: true });
+    Deno.removeSync(this.directory, { recursive: true });
   }
 }
 

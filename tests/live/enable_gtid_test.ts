@@ -60,9 +60,9 @@ async function enableAndAdopt(mysqld?: string): Promise<void> {
     assert.match(result.stdoutTail, /change line \d+ of \S+my.cnf to "gtid_mode = ON"/);
     assert.equal((await primary.status())?.cluster, null);
     // With an included directory the agent writes its own option file.
-    for (const { sandbox: { folder, myCnfPath } } of nodes) {
-      Deno.mkdirSync(`${folder}/conf.d`);
-      Deno.writeTextFileSync(myCnfPath, `!includedir ${folder}/conf.d\n`, { append: true });
+    for (const { sandbox: { directory, myCnfPath } } of nodes) {
+      Deno.mkdirSync(`${directory}/conf.d`);
+      Deno.writeTextFileSync(myCnfPath, `!includedir ${directory}/conf.d\n`, { append: true });
     }
     result = await add();
   }

@@ -101,7 +101,7 @@ export class ExistingTopology implements AsyncDisposable {
       timing: "default",
       voters: options.servers ?? 3,
       ...options.edit === undefined ? {} : { edit: options.edit },
-      say: () => {},
+      report: () => {},
     });
     const topology = new ExistingTopology(lab, options);
     try {

@@ -77,7 +77,7 @@ async function purges(primary: LabNode): Promise<void> {
   const before = await names();
   for (const [index, days] of [3.1, 2.9].entries()) {
     const time = new Date(Date.now() - days * 86_400_000);
-    Deno.utimeSync(`${primary.sandbox.dataFolder}/${before[index]}`, time, time);
+    Deno.utimeSync(`${primary.sandbox.dataDirectory}/${before[index]}`, time, time);
   }
   assert.ok(
     await poll(

@@ -115,7 +115,7 @@ async function whileServing(lab: Lab, leader: LabNode, flood: Promise<void>): Pr
 
 /** Replaces the body of a real call, because JSON.stringify cannot produce such nesting. */
 async function sendNestedCall(lab: Lab, leader: LabNode): Promise<string> {
-  const secret = await readSecretFile(`${lab.folder}/secret`, "rpc.secret-file");
+  const secret = await readSecretFile(`${lab.directory}/secret`, "rpc.secret-file");
   const body = new TextEncoder().encode("[".repeat(2_000_000) + "]".repeat(2_000_000));
   const http = createHttpTransport();
   const peers = createPeers({

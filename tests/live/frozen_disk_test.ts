@@ -30,8 +30,8 @@ await testWithHosts(
 
     await test.step("during a pause the commit waits for the disk, and the term is unchanged", async () => {
       const leader = await settled();
-      await say(leader, ["cluster", "pause", "--for", "5m", "--reason", "backup"]);
-      await leadsThrough(leader, frozenMs, () => say(leader, ["cluster", "resume"]));
+      await report(leader, ["cluster", "pause", "--for", "5m", "--reason", "backup"]);
+      await leadsThrough(leader, frozenMs, () => report(leader, ["cluster", "resume"]));
     });
 
     await test.step("without a pause the cluster fails over, twice", async () => {
@@ -46,7 +46,7 @@ await testWithHosts(
       assert.ok(await poll(patienceMs, async () => (await leader.status())?.cooldown ?? null));
       await leadsThrough(leader, stalledMs);
       for (const words of [["why"], ["cluster", "status"]]) {
-        assert.match(await say(leader, words), /cooldown\s+for\s+another\s+\d+\s+min/i);
+        assert.match(await report(leader, words), /cooldown\s+for\s+another\s+\d+\s+min/i);
       }
     });
 
@@ -54,7 +54,7 @@ await testWithHosts(
       const leader = await settled();
       await leader.signalServer("SIGKILL");
       const next = await lab.leader(patienceMs, leader);
-      assert.match(await say(next, ["cluster", "resume"]), /^The cooldown has ended/);
+      assert.match(await report(next, ["cluster", "resume"]), /^The cooldown has ended/);
       assert.equal((await next.status())?.cooldown, null);
     });
   },
@@ -91,7 +91,7 @@ async function writeFrozen(leader: HostNode, meanwhile: () => Promise<unknown>):
   return await written;
 }
 
-async function say(node: HostNode, words: readonly string[]): Promise<string> {
+async function report(node: HostNode, words: readonly string[]): Promise<string> {
   const result = await node.xenon(words, patienceMs);
   assert.ok(succeeded(result), describeResult(result));
   return result.stdoutTail;

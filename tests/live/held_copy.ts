@@ -7,14 +7,14 @@ import { argumentsOf } from "../../mysql/server/server_process.ts";
  * way to resume it. Rejects if none starts within `patienceMs`.
  */
 export function holdCopy(
-  { dataFolder, job, patienceMs }: {
-    readonly dataFolder: string;
+  { dataDirectory, job, patienceMs }: {
+    readonly dataDirectory: string;
     /** Number of the job. */
     readonly job: number;
     readonly patienceMs: number;
   },
 ): Promise<() => void> {
-  return holdCopyBelow(`${dataFolder}/.xenon-job-${job}`, patienceMs);
+  return holdCopyBelow(`${dataDirectory}/.xenon-job-${job}`, patienceMs);
 }
 
 /** The same for a receiving server anywhere below a directory, such as that of backups. */

@@ -168,7 +168,7 @@ async function restarted(
 
 /** A change is reported shortly after it happens, and stored shortly after that. */
 async function writtenDown(lab: Lab, node: LabNode, wanted: readonly number[]): Promise<void> {
-  const path = `${lab.folder}/meta${lab.nodes.indexOf(node) + 1}/history.json`;
+  const path = `${lab.directory}/meta${lab.nodes.indexOf(node) + 1}/history.json`;
   const kept = await poll(toldMs, () => {
     const { parts } = JSON.parse(Deno.readTextFileSync(path)) as {
       readonly parts: readonly { readonly term: number }[];

@@ -9,7 +9,7 @@ import { type ProcessResult, run } from "../../lib/process.ts";
 import { HostDisk } from "./hosts_disk.ts";
 import { type Fault, rulesOf } from "./hosts_faults.ts";
 import {
-  disksFolder,
+  disksDirectory,
   killAllIn,
   must,
   newRunName,
@@ -151,14 +151,14 @@ export class Host {
   }
 
   /**
-   * Writes a wrapper to `folder` that starts mysqld in this host. The server should listen on
+   * Writes a wrapper to `directory` that starts mysqld in this host. The server should listen on
    * 0.0.0.0, because clients also use the virtual IP.
    */
-  server(sandbox: Sandbox, folder: string): Sandbox {
-    Deno.mkdirSync(folder, { recursive: true });
+  server(sandbox: Sandbox, directory: string): Sandbox {
+    Deno.mkdirSync(directory, { recursive: true });
     // A server is recognised by its program name. The library that fakes the agent's clock would
     // hang it.
-    const mysqld = `${folder}/mysqld`;
+    const mysqld = `${directory}/mysqld`;
     const command = this.command([sandbox.mysqld]).map(quoted).join(" ");
     Deno.writeTextFileSync(mysqld, `#!/bin/sh\nunset LD_PRELOAD\nexec ${command} "$@"\n`, {
       mode: 0o755,
@@ -261,17 +261,17 @@ export class HostNetwork implements AsyncDisposable {
 
   /** Creates a disk of limited size, and returns its mount point. */
   async smallDisk(name: string, megabytes: number): Promise<string> {
-    const folder = `${disksFolder}/${this.#run}-${name}`;
-    Deno.mkdirSync(folder, { mode: 0o700 });
-    await must(["mount", "-t", "tmpfs", "-o", `size=${megabytes}m`, "xenon", folder]);
-    this.#disks.push(folder);
-    return folder;
+    const directory = `${disksDirectory}/${this.#run}-${name}`;
+    Deno.mkdirSync(directory, { mode: 0o700 });
+    await must(["mount", "-t", "tmpfs", "-o", `size=${megabytes}m`, "xenon", directory]);
+    this.#disks.push(directory);
+    return directory;
   }
 
   /** Creates a disk for a host (see hosts_disk.ts), which is removed with the network. */
   async disk(host: Host): Promise<HostDisk> {
     const disk = await HostDisk.open(`${host.namespace}disk`);
-    this.#disks.push(disk.folder);
+    this.#disks.push(disk.directory);
     return disk;
   }
 
@@ -280,7 +280,7 @@ export class HostNetwork implements AsyncDisposable {
     // The kernel would remove it with the switch, but only later.
     if (this.#leg !== null) await must(["ip", "link", "del", this.#leg]);
     for (const namespace of this.#made.toReversed()) await removeNamespace(namespace);
-    for (const folder of this.#disks) await removeDisk(folder);
+    for (const directory of this.#disks) await removeDisk(directory);
   }
 
   async #build(): Promise<void> {

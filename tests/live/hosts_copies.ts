@@ -22,7 +22,9 @@ export class CopyLab implements AsyncDisposable {
   private constructor(lab: HostsLab, keys: SshKeys) {
     this.lab = lab;
     this.keys = keys;
-    this.sshds = lab.network.hosts.map((host) => new Sshd(host, `${lab.folder}/sshd-${host.name}`));
+    this.sshds = lab.network.hosts.map((host) =>
+      new Sshd(host, `${lab.directory}/sshd-${host.name}`)
+    );
   }
 
   static async open(): Promise<CopyLab> {
@@ -33,8 +35,8 @@ export class CopyLab implements AsyncDisposable {
       serverLines: ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"],
     });
     try {
-      installStandin(toolFolderOf(lab.folder), await findMysqld());
-      const copies = new CopyLab(lab, await SshKeys.make(`${lab.folder}/keys`));
+      installStandin(toolDirectoryOf(lab.directory), await findMysqld());
+      const copies = new CopyLab(lab, await SshKeys.make(`${lab.directory}/keys`));
       await copies.#start();
       return copies;
     } catch (error) {
@@ -45,7 +47,7 @@ export class CopyLab implements AsyncDisposable {
 
   /** Where xtrabackup and xbstream are, on all hosts. */
   get toolFolder(): string {
-    return toolFolderOf(this.lab.folder);
+    return toolDirectoryOf(this.lab.directory);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -62,19 +64,19 @@ export class CopyLab implements AsyncDisposable {
   }
 }
 
-function toolFolderOf(folder: string): string {
-  return `${folder}/bin`;
+function toolDirectoryOf(directory: string): string {
+  return `${directory}/bin`;
 }
 
 /** Everything that an agent needs for copies over ssh. */
-export function backupSection({ address }: Host, folder: string): string {
+export function backupSection({ address }: Host, directory: string): string {
   return [
     "[backup]",
     `ssh-host = "${address}"`,
     'ssh-user = "root"',
-    `ssh-key = "${folder}/keys/id"`,
-    `ssh-known-hosts = "${folder}/keys/known_hosts"`,
-    `xtrabackup-bindir = "${toolFolderOf(folder)}"`,
+    `ssh-key = "${directory}/keys/id"`,
+    `ssh-known-hosts = "${directory}/keys/known_hosts"`,
+    `xtrabackup-bindir = "${toolDirectoryOf(directory)}"`,
     'backup-use-memory = "64MB"',
     "keep-count = 2",
     "",

@@ -6,7 +6,14 @@
 import { freeBytes } from "../../mysql/server/data_directory.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { disksFolder, imagesOf, memoryFolder, must, removeDisk, unmount } from "./hosts_sweep.ts";
+import {
+  disksDirectory,
+  imagesOf,
+  memoryDirectory,
+  must,
+  removeDisk,
+  unmount,
+} from "./hosts_sweep.ts";
 import { whyNotRealRoot } from "../programs.ts";
 
 const megabytes = 2_048;
@@ -19,40 +26,40 @@ const pollEveryMs = 20;
 
 export class HostDisk {
   /** The mount point. */
-  readonly folder: string;
+  readonly directory: string;
   readonly kind: "ext4" | "memory";
   readonly #image: string;
 
-  private constructor(folder: string, image: string, kind: "ext4" | "memory") {
-    this.folder = folder;
+  private constructor(directory: string, image: string, kind: "ext4" | "memory") {
+    this.directory = directory;
     this.#image = image;
     this.kind = kind;
   }
 
   /** Creates and mounts a disk; `name` identifies its host. */
   static async open(name: string): Promise<HostDisk> {
-    const folder = `${disksFolder}/${name}`;
-    Deno.mkdirSync(folder, { mode: 0o700 });
-    const image = await imageFor(folder);
+    const directory = `${disksDirectory}/${name}`;
+    Deno.mkdirSync(directory, { mode: 0o700 });
+    const image = await imageFor(directory);
     try {
       using file = Deno.openSync(image, { create: true, write: true, mode: 0o600 });
       file.truncateSync(megabytes * 1_048_576);
       await must(["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard", image]);
-      const disk = new HostDisk(folder, image, "ext4");
+      const disk = new HostDisk(directory, image, "ext4");
       if (succeeded(await run(disk.#mounting(), { deadlineMs: commandMs }))) return disk;
       Deno.removeSync(image);
       const size = `size=${megabytes / 2}m`;
-      await must(["mount", "-t", "tmpfs", "-o", size, "xenon", folder]);
-      return new HostDisk(folder, image, "memory");
+      await must(["mount", "-t", "tmpfs", "-o", size, "xenon", directory]);
+      return new HostDisk(directory, image, "memory");
     } catch (error) {
-      await removeDisk(folder).catch(() => {});
+      await removeDisk(directory).catch(() => {});
       throw error;
     }
   }
 
   /** Makes everything written so far durable. */
   async sync(): Promise<void> {
-    await must(["sync", "-f", this.folder]);
+    await must(["sync", "-f", this.directory]);
   }
 
   /** Discards unsynced data and fails all further reads and writes. */
@@ -61,33 +68,33 @@ export class HostDisk {
     // EXT4_IOC_SHUTDOWN without a last flush of the journal, see the kernel's fs/ext4/ioctl.c.
     const program = 'open my $f, "<", $ARGV[0] or die $!;' +
       'my $how = pack("L", 2); ioctl($f, 0x8004587D, $how) or die $!';
-    await must(["perl", "-e", program, this.folder]);
+    await must(["perl", "-e", program, this.directory]);
   }
 
   /** Remounts the disk, as a boot does. No process may be using it. */
   async mountAgain(): Promise<void> {
     if (this.kind !== "ext4") return;
-    await unmount(this.folder);
+    await unmount(this.directory);
     await this.#released();
     // Exit code 1 means that errors were corrected, such as the one recorded by `turnReadOnly`.
     const checked = await run(["e2fsck", "-p", this.#image], { deadlineMs: commandMs });
     if (checked.ended.how !== "exit" || checked.ended.code > 1) {
-      throw new Error(`Cannot repair the disk ${this.folder}: ${checked.stdoutTail}`);
+      throw new Error(`Cannot repair the disk ${this.directory}: ${checked.stdoutTail}`);
     }
     await must(this.#mounting());
   }
 
   /** Simulates a device error, after which the kernel makes the file system read-only. */
   async turnReadOnly(): Promise<void> {
-    const device = (await must(["findmnt", "-n", "-o", "SOURCE", this.folder])).trim();
+    const device = (await must(["findmnt", "-n", "-o", "SOURCE", this.directory])).trim();
     const name = device.replace(/^.*\//, "");
     Deno.writeTextFileSync(`/sys/fs/ext4/${name}/trigger_fs_error`, "1");
   }
 
   /** Blocks writes until the result is disposed of, as a snapshot backup does. */
   async freeze(): Promise<AsyncDisposable> {
-    await must(["fsfreeze", "-f", this.folder]);
-    const thaw = () => must(["fsfreeze", "-u", this.folder]).then(() => {});
+    await must(["fsfreeze", "-f", this.directory]);
+    const thaw = () => must(["fsfreeze", "-u", this.directory]).then(() => {});
     return { [Symbol.asyncDispose]: thaw };
   }
 
@@ -98,7 +105,7 @@ export class HostDisk {
     for (let part = 0; performance.now() < endsAt; part++) {
       const free = await this.#freeBytes();
       if (free === 0) return;
-      const ballast = `${this.folder}/ballast${part}`;
+      const ballast = `${this.directory}/ballast${part}`;
       await run(["fallocate", "-l", String(free), ballast], { deadlineMs: commandMs });
       const rest = ["dd", "if=/dev/zero", `of=${ballast}-rest`, "bs=4096", "status=none"];
       await run(rest, { deadlineMs: commandMs });
@@ -107,8 +114,8 @@ export class HostDisk {
 
   /** Frees the space that `fill` took. */
   empty(): void {
-    for (const { name } of [...Deno.readDirSync(this.folder)]) {
-      if (name.startsWith("ballast")) Deno.removeSync(`${this.folder}/${name}`);
+    for (const { name } of [...Deno.readDirSync(this.directory)]) {
+      if (name.startsWith("ballast")) Deno.removeSync(`${this.directory}/${name}`);
     }
   }
 
@@ -116,25 +123,25 @@ export class HostDisk {
   async #released(): Promise<void> {
     const endsAt = performance.now() + releasedMs;
     while (await must(["losetup", "-j", this.#image]) !== "") {
-      if (performance.now() > endsAt) throw new Error(`${this.folder} is still in use`);
+      if (performance.now() > endsAt) throw new Error(`${this.directory} is still in use`);
       await pause(pollEveryMs);
     }
   }
 
   async #freeBytes(): Promise<number> {
-    return Number((await must(["df", "--output=avail", "-B1", this.folder])).split("\n")[1]);
+    return Number((await must(["df", "--output=avail", "-B1", this.directory])).split("\n")[1]);
   }
 
   #mounting(): readonly string[] {
-    return ["mount", "-o", "loop,errors=remount-ro", this.#image, this.folder];
+    return ["mount", "-o", "loop,errors=remount-ro", this.#image, this.directory];
   }
 }
 
 /** Prefers memory, because syncs on one shared disk would dominate all timings. */
-async function imageFor(folder: string): Promise<string> {
-  const { inMemory, beside } = imagesOf(folder);
+async function imageFor(directory: string): Promise<string> {
+  const { inMemory, beside } = imagesOf(directory);
   // Not every machine has this directory.
-  const free = await freeBytes(memoryFolder).catch(() => 0);
+  const free = await freeBytes(memoryDirectory).catch(() => 0);
   return Math.min(free, Deno.systemMemoryInfo().available) >= plentyBytes ? inMemory : beside;
 }
 

@@ -12,8 +12,8 @@ import { setupError } from "./setup_timeout.ts";
 const countDefault = 3;
 
 export interface HostsLabOptions {
-  /** Extra config sections for a host's agent; `folder` is the lab's directory. */
-  readonly moreConfig?: (host: Host, folder: string) => string;
+  /** Extra config sections for a host's agent; `directory` is the lab's directory. */
+  readonly moreConfig?: (host: Host, directory: string) => string;
   /** More lines for the group [mysqld] of every server. */
   readonly serverLines?: readonly string[];
   /** False: everything is on the machine's disk, which has more room. */
@@ -28,27 +28,27 @@ export interface HostsLabOptions {
 
 export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
   readonly nodes: readonly HostNode[];
-  readonly #folder: TemporaryDirectory;
+  readonly #directory: TemporaryDirectory;
 
   private constructor(
     network: HostNetwork,
     parts: HostsLabOptions & {
-      readonly folder: TemporaryDirectory;
+      readonly directory: TemporaryDirectory;
       readonly mysqld: string;
       readonly disks: readonly HostDisk[];
     },
   ) {
-    const { folder, mysqld, disks, moreConfig, serverLines = [] } = parts;
+    const { directory, mysqld, disks, moreConfig, serverLines = [] } = parts;
     super(network);
-    this.#folder = folder;
+    this.#directory = directory;
     const secrets = { root: newSecret(), replication: newSecret(), rpc: newSecret() };
     for (const [name, secret] of Object.entries(secrets)) {
-      Deno.writeTextFileSync(`${folder.path}/${name}.secret`, `${secret}\n`, { mode: 0o600 });
+      Deno.writeTextFileSync(`${directory.path}/${name}.secret`, `${secret}\n`, { mode: 0o600 });
     }
     this.nodes = network.hosts.map((host, index) => {
-      const shared = { folder: folder.path, mysqld, serverLines, rootPassword: secrets.root };
+      const shared = { directory: directory.path, mysqld, serverLines, rootPassword: secrets.root };
       const own = { host, number: index + 1, disk: disks[index] ?? null };
-      const more = moreConfig?.(host, folder.path) ?? "";
+      const more = moreConfig?.(host, directory.path) ?? "";
       const address = parts.vip === false ? "" : this.address;
       return new HostNode({ ...shared, ...own, address, moreConfig: more });
     });
@@ -69,8 +69,8 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       await network[Symbol.asyncDispose]();
       throw error;
     }
-    const folder = new TemporaryDirectory();
-    const lab = new HostsLab(network, { ...options, folder, mysqld, disks });
+    const directory = new TemporaryDirectory();
+    const lab = new HostsLab(network, { ...options, directory, mysqld, disks });
     for (const node of lab.nodes) node.agentModule = options.agentModule ?? node.agentModule;
     try {
       await network.join();
@@ -87,16 +87,16 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
   }
 
   /** The lab's root directory. */
-  get folder(): string {
-    return this.#folder.path;
+  get directory(): string {
+    return this.#directory.path;
   }
 
   override async [Symbol.asyncDispose](): Promise<void> {
     for (const node of this.nodes) node.signalAgent("SIGKILL");
     await this.network[Symbol.asyncDispose]();
     for (const node of this.nodes) await node.agentGone();
-    for (const node of this.nodes) node.removeSocketFolder();
-    this.#folder[Symbol.dispose]();
+    for (const node of this.nodes) node.removeSocketDirectory();
+    this.#directory[Symbol.dispose]();
   }
 
   async #startServers(): Promise<void> {

@@ -16,7 +16,7 @@ export interface HostNodeOptions {
   readonly host: Host;
   readonly number: number;
   /** The lab's root directory. */
-  readonly folder: string;
+  readonly directory: string;
   readonly mysqld: string;
   readonly rootPassword: string;
   /** The virtual IP; empty for none. */
@@ -68,14 +68,14 @@ export class HostNode extends Member {
     super(options.host);
     this.#options = options;
     this.disk = options.disk;
-    this.#base = `${options.folder}/node${options.number}`;
-    this.#stored = `${options.disk?.folder ?? options.folder}/node${options.number}`;
+    this.#base = `${options.directory}/node${options.number}`;
+    this.#stored = `${options.disk?.directory ?? options.directory}/node${options.number}`;
     this.#boot();
     this.logPath = `${this.#base}.log`;
   }
 
   protected override secretFile(): string {
-    return `${this.#options.folder}/rpc.secret`;
+    return `${this.#options.directory}/rpc.secret`;
   }
 
   /** Creates an empty server's files and the agent's config. */
@@ -84,7 +84,7 @@ export class HostNode extends Member {
     const copy = this.#copies++;
     const made = await createSandbox({
       mysqld,
-      folder: `${this.#stored}-mysql${copy}`,
+      directory: `${this.#stored}-mysql${copy}`,
       cacheDirectory,
       // A server skips events with its own server_id, but a replacement needs its predecessor's
       // writes.
@@ -119,7 +119,7 @@ export class HostNode extends Member {
     const built = isBuilt && this.agentModule === mainModule;
     const agent = built ? program : [...deno, v8Flags, this.agentModule];
     const words = [...agent, "agent", "--config", `${this.#base}.toml`];
-    const own = [this.#bootFile(), this.disk?.folder ?? ""];
+    const own = [this.#bootFile(), this.disk?.directory ?? ""];
     const boot = ["unshare", "--mount", "sh", "-c", bootScript, "sh", ...own];
     const command = this.host.command([...boot, "env", ...this.#variables(), ...words]);
     this.#agent = await AgentProcess.start(command, { outputFile: `${this.#base}.out` });
@@ -221,14 +221,16 @@ export class HostNode extends Member {
    * Erases the host's data and agent state, and restarts the agent. Before that, `furnish` may
    * mount a disk for the data.
    */
-  async becomeNew(furnish: (dataFolder: string) => Promise<void> = async () => {}): Promise<void> {
+  async becomeNew(
+    furnish: (dataDirectory: string) => Promise<void> = async () => {},
+  ): Promise<void> {
     this.signalAgent("SIGKILL");
     await this.agentGone();
-    const { server, dataFolder } = this.#server();
+    const { server, dataDirectory: dataFolder } = this.#server();
     await server.shutdown({ termMs: 0 });
-    for (const folder of [dataFolder, `${this.#stored}-meta`]) {
-      Deno.removeSync(folder, { recursive: true });
-      Deno.mkdirSync(folder, { mode: 0o700 });
+    for (const directory of [dataFolder, `${this.#stored}-meta`]) {
+      Deno.removeSync(directory, { recursive: true });
+      Deno.mkdirSync(directory, { mode: 0o700 });
     }
     await furnish(dataFolder);
     await this.startAgent();
@@ -248,8 +250,8 @@ export class HostNode extends Member {
   }
 
   /** The server's data directory. */
-  get dataFolder(): string {
-    return this.#server().dataFolder;
+  get dataDirectory(): string {
+    return this.#server().dataDirectory;
   }
 
   xenon(words: readonly string[], deadlineMs: number): Promise<ProcessResult> {
@@ -287,9 +289,9 @@ export class HostNode extends Member {
   }
 
   /** A socket whose path would be too long is in a separate directory. */
-  removeSocketFolder(): void {
-    const { folder, socketFolder } = this.#sandbox ?? { folder: "", socketFolder: "" };
-    if (folder !== socketFolder) Deno.removeSync(socketFolder, { recursive: true });
+  removeSocketDirectory(): void {
+    const { directory, socketDirectory } = this.#sandbox ?? { directory: "", socketDirectory: "" };
+    if (directory !== socketDirectory) Deno.removeSync(socketDirectory, { recursive: true });
   }
 
   #variables(): readonly string[] {
@@ -311,7 +313,7 @@ export class HostNode extends Member {
   }
 
   #writeConfig(made: Sandbox): void {
-    const { folder, address, moreConfig = "" } = this.#options;
+    const { directory, address, moreConfig = "" } = this.#options;
     const stateDirectory = `${this.#stored}-meta`;
     Deno.mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
     const text = nodeConfigText({
@@ -320,9 +322,9 @@ export class HostNode extends Member {
       mysqlPort,
       mysqld: `${this.#base}-bin/mysqld`,
       defaultsFile: made.myCnfPath,
-      mysqlPasswordFile: `${folder}/root.secret`,
-      replicationPasswordFile: `${folder}/replication.secret`,
-      secretFile: `${folder}/rpc.secret`,
+      mysqlPasswordFile: `${directory}/root.secret`,
+      replicationPasswordFile: `${directory}/replication.secret`,
+      secretFile: `${directory}/rpc.secret`,
       logFile: this.logPath,
       timing: "default",
     });

@@ -12,7 +12,7 @@ const goneMs = 60_000;
 /**
  * sshd's privilege separation directory, which the package creates only when the service starts.
  */
-const privilegeFolder = "/run/sshd";
+const privilegeDirectory = "/run/sshd";
 
 /** Why sshd cannot run here, or null. */
 export function whyNoSshd(): string | null {
@@ -26,19 +26,19 @@ export function whyNoSshd(): string | null {
 
 /** The client keys of one lab. */
 export class SshKeys {
-  readonly folder: string;
+  readonly directory: string;
   readonly key: string;
   readonly knownHosts: string;
 
-  private constructor(folder: string) {
-    this.folder = folder;
-    this.key = `${folder}/id`;
-    this.knownHosts = `${folder}/known_hosts`;
+  private constructor(directory: string) {
+    this.directory = directory;
+    this.key = `${directory}/id`;
+    this.knownHosts = `${directory}/known_hosts`;
   }
 
-  static async make(folder: string): Promise<SshKeys> {
-    Deno.mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const keys = new SshKeys(folder);
+  static async make(directory: string): Promise<SshKeys> {
+    Deno.mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const keys = new SshKeys(directory);
     await makeKey(keys.key);
     Deno.writeTextFileSync(keys.knownHosts, "", { mode: 0o600 });
     return keys;
@@ -69,25 +69,25 @@ export class Sshd {
   readonly place: SshTarget;
   readonly hostKey: string;
   readonly #host: Host;
-  readonly #folder: string;
+  readonly #directory: string;
   #pid = 0;
 
-  constructor(host: Host, folder: string) {
+  constructor(host: Host, directory: string) {
     this.#host = host;
-    this.#folder = folder;
-    this.hostKey = `${folder}/host_key`;
+    this.#directory = directory;
+    this.hostKey = `${directory}/host_key`;
     this.place = { user: "root", host: host.address, port };
   }
 
   /** Starts sshd, which accepts the client key. */
   async start(keys: SshKeys): Promise<void> {
-    Deno.mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-    Deno.mkdirSync(privilegeFolder, { recursive: true, mode: 0o755 });
+    Deno.mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    Deno.mkdirSync(privilegeDirectory, { recursive: true, mode: 0o755 });
     if (!exists(this.hostKey)) await this.makeHostKey();
-    Deno.copyFileSync(`${keys.key}.pub`, `${this.#folder}/authorized_keys`);
-    const config = `${this.#folder}/sshd_config`;
+    Deno.copyFileSync(`${keys.key}.pub`, `${this.#directory}/authorized_keys`);
+    const config = `${this.#directory}/sshd_config`;
     Deno.writeTextFileSync(config, this.#configText());
-    const outputFile = `${this.#folder}/sshd.log`;
+    const outputFile = `${this.#directory}/sshd.log`;
     const command = this.#host.command([program, "-D", "-e", "-f", config]);
     this.#pid = await startDetached(command, { outputFile });
     const up = await poll(upMs, () => {
@@ -99,7 +99,7 @@ export class Sshd {
 
   /** Generates a new host key. Call it before the start. */
   async makeHostKey(): Promise<void> {
-    Deno.mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    Deno.mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     await makeKey(this.hostKey);
   }
 
@@ -108,7 +108,7 @@ export class Sshd {
     signalOne(this.#pid, "SIGKILL");
     const gone = await poll(goneMs, () => Promise.resolve(!exists(`/proc/${this.#pid}`) || null));
     if (gone === undefined) throw new Error(`sshd ${this.#pid} does not end`);
-    Deno.removeSync(`${this.#folder}/sshd.log`);
+    Deno.removeSync(`${this.#directory}/sshd.log`);
   }
 
   #configText(): string {
@@ -116,8 +116,8 @@ export class Sshd {
       `Port ${port}`,
       `ListenAddress ${this.#host.address}`,
       `HostKey ${this.hostKey}`,
-      `AuthorizedKeysFile ${this.#folder}/authorized_keys`,
-      `PidFile ${this.#folder}/sshd.pid`,
+      `AuthorizedKeysFile ${this.#directory}/authorized_keys`,
+      `PidFile ${this.#directory}/sshd.pid`,
       "UsePAM no",
       "StrictModes no",
       "PasswordAuthentication no",

@@ -17,15 +17,17 @@ const goneEveryMs = 20;
 const nameShape = /^xenon-(\d+)-(\d+)-\d+-[a-z0-9]+$/;
 
 /** Where small disks are mounted. */
-export const disksFolder = "/tmp";
+export const disksDirectory = "/tmp";
 
 /** The directory for disk images that are kept in memory. */
-export const memoryFolder = "/dev/shm";
+export const memoryDirectory = "/dev/shm";
 
-/** The possible image paths of the disk that is mounted on `folder`. */
-export function imagesOf(folder: string): { readonly inMemory: string; readonly beside: string } {
-  const name = folder.slice(disksFolder.length + 1);
-  return { inMemory: `${memoryFolder}/${name}.img`, beside: `${folder}.img` };
+/** The possible image paths of the disk that is mounted on `directory`. */
+export function imagesOf(
+  directory: string,
+): { readonly inMemory: string; readonly beside: string } {
+  const name = directory.slice(disksDirectory.length + 1);
+  return { inMemory: `${memoryDirectory}/${name}.img`, beside: `${directory}.img` };
 }
 
 let networks = 0;
@@ -54,10 +56,10 @@ export async function listNamespaces(): Promise<readonly string[]> {
 /** Mount points of small disks of this machine. */
 export function listDisks(): readonly string[] {
   const lines = Deno.readTextFileSync("/proc/mounts").split("\n");
-  const folders = lines.map((line) => line.split(" ")[1] ?? "");
-  return folders.filter((folder) => {
-    return folder.startsWith(`${disksFolder}/`) &&
-      nameShape.test(folder.slice(disksFolder.length + 1));
+  const directories = lines.map((line) => line.split(" ")[1] ?? "");
+  return directories.filter((directory) => {
+    return directory.startsWith(`${disksDirectory}/`) &&
+      nameShape.test(directory.slice(disksDirectory.length + 1));
   });
 }
 
@@ -69,13 +71,13 @@ export async function sweepDeadRuns(): Promise<void> {
   for (const name of await listNamespaces()) {
     if (isDead(name)) await removeNamespace(name);
   }
-  for (const folder of listDisks()) {
-    if (isDead(folder.slice(disksFolder.length + 1))) await removeDisk(folder);
+  for (const directory of listDisks()) {
+    if (isDead(directory.slice(disksDirectory.length + 1))) await removeDisk(directory);
   }
   // Left by a run that died before mounting a disk, or while its host had no power.
-  for (const { name } of [memoryFolder, disksFolder].flatMap(listFolder)) {
+  for (const { name } of [memoryDirectory, disksDirectory].flatMap(listDirectory)) {
     const disk = name.replace(/\.img$/, "");
-    if (isDead(disk)) await removeDisk(`${disksFolder}/${disk}`);
+    if (isDead(disk)) await removeDisk(`${disksDirectory}/${disk}`);
   }
 }
 
@@ -86,9 +88,9 @@ export async function removeNamespace(name: string): Promise<void> {
 }
 
 /** Removes a disk, mounted or not. */
-export async function removeDisk(folder: string): Promise<void> {
-  if (listDisks().includes(folder)) await unmount(folder);
-  for (const path of [folder, ...Object.values(imagesOf(folder))]) {
+export async function removeDisk(directory: string): Promise<void> {
+  if (listDisks().includes(directory)) await unmount(directory);
+  for (const path of [directory, ...Object.values(imagesOf(directory))]) {
     try {
       Deno.removeSync(path);
     } catch (error) {
@@ -99,13 +101,13 @@ export async function removeDisk(folder: string): Promise<void> {
 }
 
 /** Unmounts a disk; files of a killed server stay open for a moment after its end. */
-export async function unmount(folder: string): Promise<void> {
+export async function unmount(directory: string): Promise<void> {
   const endsAt = performance.now() + goneMs;
   while (performance.now() < endsAt) {
-    if (succeeded(await run(["umount", folder], { deadlineMs: commandMs }))) return;
+    if (succeeded(await run(["umount", directory], { deadlineMs: commandMs }))) return;
     await pause(goneEveryMs);
   }
-  await must(["umount", folder]);
+  await must(["umount", directory]);
 }
 
 /** Kills all processes of a namespace, and waits until they have exited. */
@@ -147,7 +149,7 @@ export function signalOne(pid: number, signal: Deno.Signal): void {
 }
 
 /** The directory's entries; none if it does not exist. */
-function listFolder(path: string): readonly { readonly name: string }[] {
+function listDirectory(path: string): readonly { readonly name: string }[] {
   try {
     return [...Deno.readDirSync(path)];
   } catch (error) {

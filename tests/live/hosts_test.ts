@@ -193,24 +193,27 @@ await testWithHosts("a host freezes, thaws, and loses its power", async () => {
 
 await testWithHosts("a small disk fills up", async () => {
   await using network = await HostNetwork.open(1);
-  const folder = await network.smallDisk("data", 2);
-  Deno.writeFileSync(`${folder}/fits`, new Uint8Array(1_000_000));
-  assert.throws(() => Deno.writeFileSync(`${folder}/not`, new Uint8Array(2_000_000)), /No space/);
+  const directory = await network.smallDisk("data", 2);
+  Deno.writeFileSync(`${directory}/fits`, new Uint8Array(1_000_000));
+  assert.throws(
+    () => Deno.writeFileSync(`${directory}/not`, new Uint8Array(2_000_000)),
+    /No space/,
+  );
 });
 
 await testWithHosts("a MySQL server runs in a host and clients reach it there", async () => {
-  using folder = new TemporaryDirectory();
+  using directory = new TemporaryDirectory();
   await using network = await HostNetwork.open(1);
   const host = network.host(1);
   const made = await createSandbox({
     mysqld: await findMysqld(),
-    folder: `${folder.path}/server`,
+    directory: `${directory.path}/server`,
     cacheDirectory,
     serverId: 1,
     port: 3306,
     bindAddress: "0.0.0.0",
   });
-  const sandbox = host.server(made, `${folder.path}/bin`);
+  const sandbox = host.server(made, `${directory.path}/bin`);
   const server = await startSandbox(sandbox, { deadlineMs: startMs });
   assert.deepEqual(await host.pids(), [server.pid]);
   await using connection = await connectAsRoot(sandbox, reachMs);

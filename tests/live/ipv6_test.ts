@@ -37,7 +37,14 @@ class Ipv6Cluster extends Cluster<HostNode> {
       await sshd.start(keys);
       keys.know(sshd);
       const node = new HostNode({
-        ...{ host, folder, mysqld, number: index + 1, disk: null, rootPassword: secrets.root },
+        ...{
+          host,
+          directory: folder,
+          mysqld,
+          number: index + 1,
+          disk: null,
+          rootPassword: secrets.root,
+        },
         address: network.virtual.six,
         serverLines: ["bind_address=*", "plugin_load_add=mysql_clone.so"],
         moreConfig: backupSection(host, folder),

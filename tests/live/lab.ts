@@ -56,10 +56,10 @@ export class LabServer implements AsyncDisposable {
     extraLines: readonly string[] = [],
     program?: string,
   ): Promise<LabServer> {
-    const folder = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
+    const directory = Deno.makeTempDirSync({ prefix: "xenon-lab-" });
     const [port = 0] = findFreePorts(1);
     const mysqld = program ?? await findMysqld();
-    const wish = { mysqld, folder, cacheDirectory, serverId, port, extraLines };
+    const wish = { mysqld, directory, cacheDirectory, serverId, port, extraLines };
     const sandbox = await createSandbox(wish);
     const server = new LabServer(sandbox);
     try {

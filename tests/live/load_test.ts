@@ -95,7 +95,7 @@ async function everywhere(
 }
 
 async function backUp({ leader }: Scene): Promise<void> {
-  using folder = new TemporaryDirectory();
-  const result = await leader.xenon(["mysql", "backup", "--to", folder.path], patienceMs);
+  using directory = new TemporaryDirectory();
+  const result = await leader.xenon(["mysql", "backup", "--to", directory.path], patienceMs);
   assert.ok(succeeded(result), describeResult(result));
 }

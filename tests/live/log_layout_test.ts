@@ -12,32 +12,32 @@ const quick = { deadlineMs: 30_000 } as const;
 Deno.test("binary log, relay log and temporary tablespace are found in every layout", async (test) => {
   await using lab = await LabServer.start();
   const { sandbox } = lab;
-  const { folder, myCnfPath, server, mysqld, dataFolder, version } = sandbox;
+  const { directory, myCnfPath, server, mysqld, dataDirectory, version } = sandbox;
   const original = Deno.readTextFileSync(myCnfPath);
-  for (const name of ["my logs", "real", "moved"]) Deno.mkdirSync(`${folder}/${name}`);
-  Deno.symlinkSync(`${folder}/real`, `${folder}/link`);
+  for (const name of ["my logs", "real", "moved"]) Deno.mkdirSync(`${directory}/${name}`);
+  Deno.symlinkSync(`${directory}/real`, `${directory}/link`);
   const layouts: Readonly<Record<string, readonly string[]>> = {
-    "moved, with relative entries in the index": [`log_bin=${folder}/moved/binlog`],
+    "moved, with relative entries in the index": [`log_bin=${directory}/moved/binlog`],
     "outside, with default indexes": [
-      `log_bin="${folder}/my logs/mysql-bin.log"`,
-      `relay_log="${folder}/my logs/relay"`,
+      `log_bin="${directory}/my logs/mysql-bin.log"`,
+      `relay_log="${directory}/my logs/relay"`,
     ],
     "behind a symbolic link, with indexes in the data directory": [
-      `log_bin=${folder}/link/a`,
+      `log_bin=${directory}/link/a`,
       "log_bin_index=a.index",
-      `relay_log=${folder}/link/b`,
+      `relay_log=${directory}/link/b`,
       "relay_log_index=other",
     ],
     "relative, with another index extension": [
       "log_bin=../real/c",
-      `log_bin_index=${folder}/real/c.idx`,
+      `log_bin_index=${directory}/real/c.idx`,
       "innodb_temp_data_file_path=../real/temporary:12M:autoextend",
     ],
   };
   await server.shutdown({ termMs: startMs });
-  for (const { name } of [...Deno.readDirSync(dataFolder)]) {
+  for (const { name } of [...Deno.readDirSync(dataDirectory)]) {
     if (name.startsWith("binlog.")) {
-      Deno.renameSync(`${dataFolder}/${name}`, `${folder}/moved/${name}`);
+      Deno.renameSync(`${dataDirectory}/${name}`, `${directory}/moved/${name}`);
     }
   }
   const source = has(version, "variables with replica and source")
@@ -47,24 +47,24 @@ Deno.test("binary log, relay log and temporary tablespace are found in every lay
     await test.step(name, async () => {
       Deno.writeTextFileSync(myCnfPath, `${original}${lines.join("\n")}\n`);
       const variables = await server.variables(mysqld);
-      const folders = directoriesOf(variables);
-      assert.ok(folders !== null);
-      if (name.startsWith("moved")) await checkLogAccess(folders);
+      const directories = directoriesOf(variables);
+      assert.ok(directories !== null);
+      if (name.startsWith("moved")) await checkLogAccess(directories);
       await startSandbox(sandbox, { deadlineMs: startMs });
       try {
         await using root = await connectAsRoot(sandbox, quick.deadlineMs);
         const newest = (await root.query("SHOW BINARY LOGS", quick)).at(-1)?.["Log_name"];
-        const path = await checkLogAccess(folders);
+        const path = await checkLogAccess(directories);
         assert.ok(path.endsWith(`/${newest}`), path);
-        assert.equal(await laterStart(path, temporaryTablespace(variables, folders)), null);
+        assert.equal(await laterStart(path, temporaryTablespace(variables, directories)), null);
         assert.ok(
-          (await server.folders()).includes(path.replace(/\/[^/]*$/, "")),
+          (await server.directories()).includes(path.replace(/\/[^/]*$/, "")),
           "its disk is watched",
         );
         await root.query(source[0] ?? "", quick);
         // MySQL 5.7 does not print the default name of the relay log.
-        if (folders.relayLog !== null) {
-          assert.match(Deno.readTextFileSync(folders.relayLog.index), /\.000001$/m);
+        if (directories.relayLog !== null) {
+          assert.match(Deno.readTextFileSync(directories.relayLog.index), /\.000001$/m);
         }
         await root.query(source[1] ?? "", quick);
       } finally {

@@ -60,7 +60,7 @@ Deno.test("a cluster fails over although its logins were changed", async (test) 
   });
 
   await test.step("the password file is corrected without restarting an agent", async () => {
-    await Deno.writeTextFile(`${lab.folder}/root.password`, `${password}\n`);
+    await Deno.writeTextFile(`${lab.directory}/root.password`, `${password}\n`);
     assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
     await failOver(lab);
   });

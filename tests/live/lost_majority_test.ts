@@ -40,7 +40,7 @@ async function lose({ lab, led, burned, last }: Cast): Promise<void> {
   await execute(last, "STOP REPLICA IO_THREAD");
   await execute(led, `INSERT INTO ${tableName} VALUES (${lostNumber})`);
   await Promise.all([led, burned].map((node) => node.end()));
-  Deno.removeSync(burned.sandbox.dataFolder, { recursive: true });
+  Deno.removeSync(burned.sandbox.dataDirectory, { recursive: true });
   last.signalAgent("SIGCONT");
   await lab.xenon(last, ["mysql", "release"]);
 

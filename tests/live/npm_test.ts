@@ -18,33 +18,33 @@ Deno.test({
     succeeded(commit) ? null : "this is not a git checkout; run: git clone, and test there",
   ),
   fn: async () => {
-    using folder = new TemporaryDirectory();
+    using directory = new TemporaryDirectory();
     const address = `git+file://${root.replace(/\/$/, "")}#${commit.stdoutTail.trim()}`;
-    const xenon = await install(folder.path, address);
+    const xenon = await install(directory.path, address);
     const demo = await xenon(["demo", "--mysqld", await findMysqld(), "--writers", "2"], demoMs);
     assertSafe(/\b0 lost\b/.test(demo), demo);
   },
 });
 
 Deno.test("npm installs xenon from its own tarball", async () => {
-  using folder = new TemporaryDirectory();
-  await must(["npm", "pack", "--silent", "--pack-destination", folder.path], root);
-  const [tarball] = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
-  const xenon = await install(folder.path, `${folder.path}/${tarball}`);
+  using directory = new TemporaryDirectory();
+  await must(["npm", "pack", "--silent", "--pack-destination", directory.path], root);
+  const [tarball] = [...Deno.readDirSync(directory.path)].map(({ name }) => name);
+  const xenon = await install(directory.path, `${directory.path}/${tarball}`);
   assert.match(await xenon(["help", "cluster", "add"], installMs), /^Usage: xenon cluster add /);
 });
 
 Deno.test("deno installs xenon from its unpacked tarball", async () => {
-  using folder = new TemporaryDirectory();
-  await must(["npm", "pack", "--silent", "--pack-destination", folder.path], root);
-  const [tarball] = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
-  await must(["tar", "-xzf", `${tarball}`], folder.path);
+  using directory = new TemporaryDirectory();
+  await must(["npm", "pack", "--silent", "--pack-destination", directory.path], root);
+  const [tarball] = [...Deno.readDirSync(directory.path)].map(({ name }) => name);
+  await must(["tar", "-xzf", `${tarball}`], directory.path);
   const deno = Deno.execPath();
-  const place = ["--global", "--allow-all", "--name", "xenon", "--root", `${folder.path}/deno`];
-  await must([deno, "install", "--quiet", ...place, `${folder.path}/package/main.ts`], "/");
+  const place = ["--global", "--allow-all", "--name", "xenon", "--root", `${directory.path}/deno`];
+  await must([deno, "install", "--quiet", ...place, `${directory.path}/package/main.ts`], "/");
   // The installed script looks for Deno in the PATH.
   const path = `PATH=${deno.replace(/\/[^/]+$/, "")}:/usr/bin:/bin`;
-  const xenon = ["env", path, `${folder.path}/deno/bin/xenon`];
+  const xenon = ["env", path, `${directory.path}/deno/bin/xenon`];
   assert.match(await must([...xenon, "version"], "/"), /^xenon \d/);
   const help = await must([...xenon, "help", "cluster", "add"], "/");
   assert.match(help, /^Usage: xenon cluster add /);
@@ -55,12 +55,18 @@ type Xenon = (words: readonly string[], deadlineMs: number) => Promise<string>;
 /**
  * Installs xenon in a test directory, and returns a function that runs it with only its own cache.
  */
-async function install(folder: string, source: string): Promise<Xenon> {
-  const where = ["--global", "--prefix", `${folder}/prefix`, "--prefer-offline"];
-  await must(["npm", "install", ...where, source], folder);
-  const env = ["env", "-i", "PATH=/usr/bin:/bin", `HOME=${folder}`, `XENON_HOME=${folder}/cache`];
+async function install(directory: string, source: string): Promise<Xenon> {
+  const where = ["--global", "--prefix", `${directory}/prefix`, "--prefer-offline"];
+  await must(["npm", "install", ...where, source], directory);
+  const env = [
+    "env",
+    "-i",
+    "PATH=/usr/bin:/bin",
+    `HOME=${directory}`,
+    `XENON_HOME=${directory}/cache`,
+  ];
   const xenon: Xenon = async (words, deadlineMs) => {
-    const command = [...env, `${folder}/prefix/bin/xenon`, ...words];
+    const command = [...env, `${directory}/prefix/bin/xenon`, ...words];
     return await must(command, "/", deadlineMs);
   };
   assert.match(await xenon(["version"], installMs), /^xenon \d/);
@@ -69,10 +75,10 @@ async function install(folder: string, source: string): Promise<Xenon> {
 
 async function must(
   command: readonly string[],
-  folder: string,
+  directory: string,
   deadlineMs = installMs,
 ): Promise<string> {
-  const result = await run(command, { deadlineMs, folder });
+  const result = await run(command, { deadlineMs, directory });
   assert.ok(succeeded(result), `${describeResult(result)}\n${result.stderrTail}`);
   return result.stdoutTail;
 }

@@ -37,7 +37,7 @@ async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {
   const [one, two, three, four] = passwords;
 
   await test.step("a follower forwards account changes to the leader", async () => {
-    const file = `${lab.folder}/app.password`;
+    const file = `${lab.directory}/app.password`;
     Deno.writeTextFileSync(file, `${one}\n`, { mode: 0o600 });
     const words = ["mysql", "createuser", "app'`\\", "127.0.0.1", "no", "--password-file", file];
     const made = await succeed(first, words);

@@ -60,16 +60,16 @@ export class OrdinaryHost {
   /** Installs the system and the MySQL package, without data. */
   async install(): Promise<void> {
     const { others, name, host } = this.#options;
-    const { folder } = this.disk;
+    const { directory } = this.disk;
     for (
       const path of ["etc", "var/lib/mysql", "var/log/mysql", "var/cache", "usr/bin", "usr/lib"]
     ) {
-      Deno.mkdirSync(`${folder}/${path}`, { recursive: true });
+      Deno.mkdirSync(`${directory}/${path}`, { recursive: true });
     }
-    await must(["cp", "-a", "/etc/.", `${folder}/etc/`]);
-    await must(["rm", "-rf", `${folder}/etc/mysql`, `${folder}/etc/my.cnf`]);
-    await must(["rm", "-f", `${folder}/etc/resolv.conf`, `${folder}/etc/hosts`]);
-    Deno.symlinkSync("/run", `${folder}/var/run`);
+    await must(["cp", "-a", "/etc/.", `${directory}/etc/`]);
+    await must(["rm", "-rf", `${directory}/etc/mysql`, `${directory}/etc/my.cnf`]);
+    await must(["rm", "-f", `${directory}/etc/resolv.conf`, `${directory}/etc/hosts`]);
+    Deno.symlinkSync("/run", `${directory}/var/run`);
     this.write("/etc/hostname", `${name}\n`);
     this.write("/etc/hosts", hostsFile({ name, address: host.address }, others));
     // A DNS server address at which lookups fail immediately.
@@ -89,7 +89,7 @@ export class OrdinaryHost {
 
   /** The path of a file on the host's disk, as seen from outside the host. */
   path(path: string): string {
-    return `${this.disk.folder}${path}`;
+    return `${this.disk.directory}${path}`;
   }
 
   write(path: string, text: string, mode = 0o644): void {
@@ -100,13 +100,13 @@ export class OrdinaryHost {
 
   /** Boots the host without starting any service. */
   async boot(): Promise<void> {
-    const { folder } = this.disk;
+    const { directory } = this.disk;
     const { unpacked, name } = this.#options;
-    Deno.writeTextFileSync(`${folder}/boot_id`, `${crypto.randomUUID()}\n`);
-    const layers = [`${folder}/usr`, ...(unpacked === null ? [] : [`${unpacked}/usr`]), "/usr"];
+    Deno.writeTextFileSync(`${directory}/boot_id`, `${crypto.randomUUID()}\n`);
+    const layers = [`${directory}/usr`, ...(unpacked === null ? [] : [`${unpacked}/usr`]), "/usr"];
     const own = ["--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc"];
-    const first = ["sh", "-c", bootScript, "sh", folder, name, layers.join(":")];
-    const outputFile = `${folder}/console`;
+    const first = ["sh", "-c", bootScript, "sh", directory, name, layers.join(":")];
+    const outputFile = `${directory}/console`;
     this.#boot = await AgentProcess.start(this.host.command(["unshare", ...own, ...first]), {
       outputFile,
     });

@@ -102,7 +102,7 @@ export class OrdinaryLab extends Cluster<OrdinaryNode> implements AsyncDisposabl
 /** Where packaging/fetch_mysql.sh unpacked a server; null for one that is installed. */
 export function unpackedBeside(mysqld: string): string | null {
   if (mysqld === "/usr/sbin/mysqld") return null;
-  const folder = mysqld.replace(/\/bin\/mysqld$/, "/prefix");
-  if (Deno.statSync(`${folder}/usr/sbin/mysqld`).isFile) return folder;
+  const directory = mysqld.replace(/\/bin\/mysqld$/, "/prefix");
+  if (Deno.statSync(`${directory}/usr/sbin/mysqld`).isFile) return directory;
   throw new Error(`Cannot install "${mysqld}" on a host`);
 }

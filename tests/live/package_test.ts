@@ -217,12 +217,12 @@ async function installMysql(host: SystemdHost): Promise<void> {
 
 /** The same package under the next version. */
 async function repack(output: string): Promise<void> {
-  using folder = new TemporaryDirectory();
+  using directory = new TemporaryDirectory();
   const script = `set -e
     dpkg-deb --raw-extract "$1" "$2/tree"
     sed -i 's/^Version: .*/&+next/' "$2/tree/DEBIAN/control"
     dpkg-deb --root-owner-group -Znone --build "$2/tree" "$3"`;
-  const words = ["sh", "-c", script, "sh", built, folder.path, output];
+  const words = ["sh", "-c", script, "sh", built, directory.path, output];
   const result = await run(words, { deadlineMs: repackMs });
   assert.ok(succeeded(result), `${describeResult(result)}\n${result.stderrTail}`);
 }

@@ -16,7 +16,7 @@ Deno.test("a new replication password survives every leader change", async (test
   const others = lab.nodes.filter((node) => node !== former);
 
   await test.step("the agents are restarted one after the other, the leader's last", async () => {
-    await Deno.writeTextFile(`${lab.folder}/replication.password`, "an entirely new one\n");
+    await Deno.writeTextFile(`${lab.directory}/replication.password`, "an entirely new one\n");
     for (const node of others) {
       await restartAgent(node);
       await whole(lab);

@@ -23,8 +23,8 @@ await testWithHosts(
   "a bootstrap changes nothing until every node reaches every other one",
   async (test) => {
     const network = await HostNetwork.open(3);
-    using folder = new TemporaryDirectory();
-    await using lab = new Hosts(network, { folder: folder.path, mysqld: await findMysqld() });
+    using directory = new TemporaryDirectory();
+    await using lab = new Hosts(network, { directory: directory.path, mysqld: await findMysqld() });
     const [first, packaged, copy] = lab.nodes;
     assert.ok(first !== undefined && packaged !== undefined && copy !== undefined);
     await lab.start({ packaged, copies: [first, copy] });
@@ -34,7 +34,7 @@ await testWithHosts(
     await test.step("one auto.cnf and one server_id on two hosts", async () => {
       const said = refusal(await add(ids));
       assert.match(said, new RegExp(`${first.id} and ${copy.id} both have server_uuid ${uuid}`));
-      const file = `${copy.dataFolder}/auto.cnf`;
+      const file = `${copy.dataDirectory}/auto.cnf`;
       assert.ok(
         said.includes(`stop MySQL on ${copy.id}, delete ${file} and start MySQL again`),
         said,
@@ -109,7 +109,7 @@ async function trialAccounts(node: HostNode): Promise<readonly unknown[]> {
 }
 
 interface Place {
-  readonly folder: string;
+  readonly directory: string;
   readonly mysqld: string;
 }
 
@@ -118,15 +118,15 @@ class Hosts implements AsyncDisposable {
   readonly nodes: readonly HostNode[];
   readonly #network: HostNetwork;
 
-  constructor(network: HostNetwork, { folder, mysqld }: Place) {
+  constructor(network: HostNetwork, { directory, mysqld }: Place) {
     this.#network = network;
     for (const [name, secret] of Object.entries(secrets)) {
-      Deno.writeTextFileSync(`${folder}/${name}.secret`, `${secret}\n`, { mode: 0o600 });
+      Deno.writeTextFileSync(`${directory}/${name}.secret`, `${secret}\n`, { mode: 0o600 });
     }
     this.nodes = network.hosts.map((host, index) => {
       const address = network.virtual.four;
       const own = { host, number: index + 1, disk: null, address };
-      return new HostNode({ ...own, folder, mysqld, rootPassword: secrets.root });
+      return new HostNode({ ...own, directory, mysqld, rootPassword: secrets.root });
     });
   }
 
@@ -138,7 +138,7 @@ class Hosts implements AsyncDisposable {
     packaged.configureServer("bind_address=127.0.0.1");
     for (const node of copies) {
       node.configureServer("server_id=1");
-      Deno.writeTextFileSync(`${node.dataFolder}/auto.cnf`, `[auto]\nserver-uuid=${uuid}\n`);
+      Deno.writeTextFileSync(`${node.dataDirectory}/auto.cnf`, `[auto]\nserver-uuid=${uuid}\n`);
     }
     await Promise.all(this.nodes.map((node) => node.startServer()));
     await Promise.all(this.nodes.map((node) => node.startAgent()));
@@ -150,7 +150,7 @@ class Hosts implements AsyncDisposable {
     await this.#network[Symbol.asyncDispose]();
     for (const node of this.nodes) {
       await node.agentGone();
-      node.removeSocketFolder();
+      node.removeSocketDirectory();
     }
   }
 }

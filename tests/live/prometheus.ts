@@ -18,19 +18,19 @@ export interface Found {
 }
 
 export class Prometheus implements AsyncDisposable {
-  readonly #folder: TemporaryDirectory;
+  readonly #directory: TemporaryDirectory;
   readonly #process: Deno.ChildProcess;
   readonly #address: string;
 
-  private constructor(folder: TemporaryDirectory, process: Deno.ChildProcess, address: string) {
-    this.#folder = folder;
+  private constructor(directory: TemporaryDirectory, process: Deno.ChildProcess, address: string) {
+    this.#directory = directory;
     this.#process = process;
     this.#address = address;
   }
 
   /** Scrapes these agents four times a second, because a failover takes less than a second. */
   static start(agents: readonly string[]): Prometheus {
-    const folder = new TemporaryDirectory();
+    const directory = new TemporaryDirectory();
     const [port = 0] = findFreePorts(1);
     const address = `127.0.0.1:${port}`;
     const settings = {
@@ -41,12 +41,12 @@ export class Prometheus implements AsyncDisposable {
         static_configs: [{ targets: agents, labels: { cluster: "lab" } }],
       }],
     };
-    const config = `${folder.path}/prometheus.yml`;
+    const config = `${directory.path}/prometheus.yml`;
     Deno.writeTextFileSync(config, JSON.stringify(settings));
     const process = new Deno.Command("prometheus", {
       args: [
         `--config.file=${config}`,
-        `--storage.tsdb.path=${folder.path}/data`,
+        `--storage.tsdb.path=${directory.path}/data`,
         `--web.listen-address=${address}`,
         "--log.level=error",
       ],
@@ -54,7 +54,7 @@ export class Prometheus implements AsyncDisposable {
       stdout: "null",
       stderr: "inherit",
     }).spawn();
-    return new Prometheus(folder, process, address);
+    return new Prometheus(directory, process, address);
   }
 
   /** Queries until the expression returns a result. */
@@ -70,7 +70,7 @@ export class Prometheus implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#process.kill("SIGKILL");
     await this.#process.status;
-    this.#folder[Symbol.dispose]();
+    this.#directory[Symbol.dispose]();
   }
 
   async #query(expression: string): Promise<readonly Found[]> {

@@ -84,7 +84,7 @@ async function createLab(dns: DnsServer): Promise<Lab> {
       `[publish]\ncommand = "${dns.recipe("db").join(" ")}"\n`;
   };
   const mysqld = await findMysqld();
-  return new Lab({ mysqld, cacheDirectory, program, timing: "guide", edit, say: () => {} });
+  return new Lab({ mysqld, cacheDirectory, program, timing: "guide", edit, report: () => {} });
 }
 
 async function switchOverWithoutDns(lab: Lab, dns: DnsServer): Promise<void> {

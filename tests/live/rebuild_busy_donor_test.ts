@@ -19,7 +19,7 @@ Deno.test("a rebuild waits until its donor has finished another clone", async ()
   const slowly =
     "clone_max_data_bandwidth = 1, clone_max_concurrency = 1, clone_buffer_size = 1048576";
   await admin.query(`SET GLOBAL ${slowly}`, limit);
-  const sql = `CLONE LOCAL DATA DIRECTORY = '${donor.sandbox.dataFolder}.clone'`;
+  const sql = `CLONE LOCAL DATA DIRECTORY = '${donor.sandbox.dataDirectory}.clone'`;
   const otherClone = Promise.allSettled([other.query(sql, limit)]);
 
   const rebuild = lab.xenon(replica, ["mysql", "rebuildme", "--from", donor.id], limit);

@@ -106,7 +106,7 @@ export async function cancelOnce(ward: RebuildLab, cancel: Cancel): Promise<void
     assert.match(sentence, /not rolled back, because the new server .*; the old data is kept in /);
     assert.notEqual(await uuidOf(joiner), before);
     assert.deepEqual(leftovers(joiner), [`.xenon-old-${job}`]);
-    Deno.removeSync(`${joiner.sandbox.dataFolder}/.xenon-old-${job}`, { recursive: true });
+    Deno.removeSync(`${joiner.sandbox.dataDirectory}/.xenon-old-${job}`, { recursive: true });
   }
 }
 

@@ -126,14 +126,14 @@ async function asBefore(ward: RebuildLab, node: LabNode, uuid: string): Promise<
  * point.
  */
 async function smallDisk(node: LabNode) {
-  const { dataFolder } = node.sandbox;
-  const filler = `${dataFolder}/.xenon-filler`;
+  const { dataDirectory } = node.sandbox;
+  const filler = `${dataDirectory}/.xenon-filler`;
   await node.end();
-  Deno.renameSync(dataFolder, `${dataFolder}.away`);
-  Deno.mkdirSync(dataFolder);
-  await command("mount", "-t", "tmpfs", "-o", "size=1200m,mode=0750", "tmpfs", dataFolder);
-  await command("cp", "-a", `${dataFolder}.away/.`, dataFolder);
-  Deno.removeSync(`${dataFolder}.away`, { recursive: true });
+  Deno.renameSync(dataDirectory, `${dataDirectory}.away`);
+  Deno.mkdirSync(dataDirectory);
+  await command("mount", "-t", "tmpfs", "-o", "size=1200m,mode=0750", "tmpfs", dataDirectory);
+  await command("cp", "-a", `${dataDirectory}.away/.`, dataDirectory);
+  Deno.removeSync(`${dataDirectory}.away`, { recursive: true });
   await node.startAgent();
   return {
     fill: () => {
@@ -147,11 +147,11 @@ async function smallDisk(node: LabNode) {
     empty: () => Deno.removeSync(filler),
     [Symbol.asyncDispose]: async () => {
       await node.end();
-      await command("cp", "-a", dataFolder, `${dataFolder}.away`);
+      await command("cp", "-a", dataDirectory, `${dataDirectory}.away`);
       // A process that was just killed may still be exiting.
-      await command("umount", "--lazy", dataFolder);
-      Deno.removeSync(dataFolder);
-      Deno.renameSync(`${dataFolder}.away`, dataFolder);
+      await command("umount", "--lazy", dataDirectory);
+      Deno.removeSync(dataDirectory);
+      Deno.renameSync(`${dataDirectory}.away`, dataDirectory);
       await node.startAgent();
     },
   };

@@ -100,8 +100,8 @@ export class RebuildLab implements AsyncDisposable {
 
   /** See `held_copy.ts`. */
   async holdCopy(node: LabNode, number: number): Promise<() => void> {
-    const { dataFolder } = node.sandbox;
-    return await holdCopy({ dataFolder, job: number, patienceMs });
+    const { dataDirectory } = node.sandbox;
+    return await holdCopy({ dataDirectory, job: number, patienceMs });
   }
 
   /** Waits until the job has printed a matching line. */
@@ -163,7 +163,7 @@ export class RebuildLab implements AsyncDisposable {
 
 /** Job directories left in a node's data directory. */
 export function leftovers(node: LabNode): readonly string[] {
-  return [...Deno.readDirSync(node.sandbox.dataFolder)].map(({ name }) => name)
+  return [...Deno.readDirSync(node.sandbox.dataDirectory)].map(({ name }) => name)
     .filter((name) => name.startsWith(".xenon-"));
 }
 

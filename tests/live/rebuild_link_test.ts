@@ -53,7 +53,7 @@ async function breakLink(
   const words = ["mysql", "rebuildme", "--method=clone", `--from=${donor.id}`];
   const running = joiner.xenon(words, commandMs);
   // Holds this node's first job; otherwise the copy might finish before the link is cut.
-  const goOn = await holdCopy({ dataFolder: joiner.dataFolder, job: 1, patienceMs });
+  const goOn = await holdCopy({ dataDirectory: joiner.dataDirectory, job: 1, patienceMs });
   const copying = await poll(patienceMs, async () => {
     return (await joiner.status())?.sentence.includes("(copying data)") ? true : null;
   });

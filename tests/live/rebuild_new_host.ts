@@ -14,16 +14,16 @@ export class NewHost implements AsyncDisposable {
   readonly node: LabNode;
   readonly manager: ServiceManager;
   /** The redo, undo, binary and relay log directories, outside the data directory. */
-  readonly logFolders: readonly string[];
+  readonly logDirectories: readonly string[];
 
   private constructor(node: LabNode) {
     const { sandbox } = node;
     this.node = node;
     this.manager = installServiceManager(sandbox);
-    this.logFolders = ["redo", "undo", "binary", "relay"].map((name) =>
-      `${sandbox.folder}/${name}`
+    this.logDirectories = ["redo", "undo", "binary", "relay"].map((name) =>
+      `${sandbox.directory}/${name}`
     );
-    const [redo, undo, binary, relay] = this.logFolders;
+    const [redo, undo, binary, relay] = this.logDirectories;
     const lines = [
       ...onlyTls,
       `innodb_log_group_home_dir="${redo}"`,
@@ -36,23 +36,23 @@ export class NewHost implements AsyncDisposable {
       "plugin_load_add=semisync_replica.so",
     ];
     Deno.writeTextFileSync(sandbox.myCnfPath, `${lines.join("\n")}\n`, { append: true });
-    Deno.removeSync(sandbox.dataFolder, { recursive: true });
+    Deno.removeSync(sandbox.dataDirectory, { recursive: true });
   }
 
   static async open({ lab }: RebuildLab): Promise<NewHost> {
     const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
     const [other] = lab.nodes;
     assert.ok(other !== undefined);
-    const path = `PATH=${lab.folder}/mysql4:${Deno.env.get("PATH")}`;
+    const path = `PATH=${lab.directory}/mysql4:${Deno.env.get("PATH")}`;
     const node = new LabNode({
       number: 4,
-      folder: lab.folder,
+      directory: lab.directory,
       agentPort,
       mysqlPort,
       mysqld: other.sandbox.mysqld,
       cacheDirectory,
       timing: "guide",
-      rootPassword: Deno.readTextFileSync(`${lab.folder}/root.password`).trim(),
+      rootPassword: Deno.readTextFileSync(`${lab.directory}/root.password`).trim(),
       program: ["env", path, ...program],
       edit: (config) => config.replace("[mysql]\n", `[mysql]\nservice = "${serviceName}"\n`),
     });

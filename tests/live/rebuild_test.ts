@@ -46,7 +46,7 @@ async function rebuildEmptied(ward: RebuildLab): Promise<void> {
   const { lab } = ward;
   const { joiner } = await ward.cast();
   await joiner.signalServer("SIGKILL");
-  Deno.removeSync(joiner.sandbox.dataFolder, { recursive: true });
+  Deno.removeSync(joiner.sandbox.dataDirectory, { recursive: true });
   const refused = await lab.xenon(joiner, ["mysql", "rebuildme", "--dry-run"], long);
   assert.ok(succeeded(refused), describeResult(refused));
   assert.match(refused.stdoutTail, /^Would skip \(there is no old data\): move the old data.*$/m);
@@ -76,13 +76,13 @@ async function saveExtra(ward: RebuildLab): Promise<void> {
   );
   const result = await lab.xenon(joiner, ["mysql", "rebuildme", "--force"], long);
   assert.ok(succeeded(result), describeResult(result));
-  const [, folder = "", log] =
+  const [, directory = "", log] =
     /^Saved the transactions that the primary lacks to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
       .exec(result.stdoutTail) ?? [];
   if (log === undefined) {
-    assert.match(Deno.readTextFileSync(`${folder}/extra.sql`), new RegExp(`${uuid}:1'.*`, "i"));
-  } else assert.ok(Deno.statSync(`${folder}/${log}`).size > 0, "no mysqlbinlog here");
-  assert.match(Deno.readTextFileSync(`${folder}/README`), new RegExp(`${uuid}:1`));
+    assert.match(Deno.readTextFileSync(`${directory}/extra.sql`), new RegExp(`${uuid}:1'.*`, "i"));
+  } else assert.ok(Deno.statSync(`${directory}/${log}`).size > 0, "no mysqlbinlog here");
+  assert.match(Deno.readTextFileSync(`${directory}/README`), new RegExp(`${uuid}:1`));
   await ward.whole();
 }
 
@@ -109,14 +109,14 @@ async function addNewHost(ward: RebuildLab): Promise<void> {
   await votes(ward, node);
   const again = await lab.xenon(node, ["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(again), describeResult(again));
-  for (const folder of [node.sandbox.dataFolder, ...host.logFolders]) {
+  for (const directory of [node.sandbox.dataDirectory, ...host.logDirectories]) {
     assert.match(
       again.stdoutTail,
-      new RegExp(`^Moved the old data .*${folder}/\\.xenon-old-2\\b`, "m"),
+      new RegExp(`^Moved the old data .*${directory}/\\.xenon-old-2\\b`, "m"),
     );
-    const names = [...Deno.readDirSync(folder)].map(({ name }) => name);
-    assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], folder);
-    assert.notDeepEqual(names, [], folder);
+    const names = [...Deno.readDirSync(directory)].map(({ name }) => name);
+    assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], directory);
+    assert.notDeepEqual(names, [], directory);
   }
   assert.match(host.manager.calls(), /^--no-ask-password stop --no-block -- /m);
   await votes(ward, node);
@@ -194,11 +194,11 @@ async function leaveTail(ward: RebuildLab, former: LabNode): Promise<void> {
 
 /** A transaction in the binary log survives the crash. The writers' commits are waiting too. */
 async function isLogged(node: LabNode, statement: string): Promise<void> {
-  const { dataFolder } = node.sandbox;
+  const { dataDirectory } = node.sandbox;
   const logged = () => {
-    const names = [...Deno.readDirSync(dataFolder)].map(({ name }) => name);
+    const names = [...Deno.readDirSync(dataDirectory)].map(({ name }) => name);
     const [newest = ""] = names.filter((name) => /^binlog\.\d+$/.test(name)).toSorted().slice(-1);
-    const log = new TextDecoder("latin1").decode(Deno.readFileSync(`${dataFolder}/${newest}`));
+    const log = new TextDecoder("latin1").decode(Deno.readFileSync(`${dataDirectory}/${newest}`));
     return Promise.resolve(log.includes(statement) || null);
   };
   assert.ok(await poll(patienceMs, logged), "the statement never reached the binary log");

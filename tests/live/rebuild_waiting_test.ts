@@ -69,7 +69,7 @@ Deno.test("the only replica beside a witness loses its data while a client commi
   await sql(server, "CREATE DATABASE shop", "CREATE TABLE shop.t (n INT PRIMARY KEY)");
   await replica.endAgent();
   await replica.sandbox.server.shutdown({ termMs: 0 });
-  Deno.removeSync(replica.sandbox.dataFolder, { recursive: true });
+  Deno.removeSync(replica.sandbox.dataDirectory, { recursive: true });
   await replica.startAgent();
   const insert = sql(server, "INSERT INTO shop.t VALUES (1)").then(() => "committed", String);
   const waits = await poll(patienceMs, async () => {

@@ -206,7 +206,7 @@ async function dropAndRestore(scene: Scene): Promise<void> {
   const found = JSON.parse(
     await xenon(lab, primary, "backup", "find", "--text", "DROP TABLE", "-o", "json"),
   );
-  const directory = `${lab.folder}/restored`;
+  const directory = `${lab.directory}/restored`;
   try {
     const printed = await xenon(
       lab,
@@ -246,7 +246,7 @@ async function destroyAndRebuild(scene: Scene, workload: Workload): Promise<void
   );
   await workload.stop();
   for (const node of lab.nodes) {
-    await node.end().then(() => Deno.remove(node.sandbox.dataFolder, { recursive: true }));
+    await node.end().then(() => Deno.remove(node.sandbox.dataDirectory, { recursive: true }));
   }
   await using hosts = new AsyncDisposableStack();
   const nodes: LabNode[] = [];
@@ -287,7 +287,7 @@ async function destroyAndRebuild(scene: Scene, workload: Workload): Promise<void
 async function emptyHost({ lab, section }: Scene, number: number): Promise<LabNode> {
   const [agentPort = 0, mysqlPort = 0] = findFreePorts(2);
   const { mysqld, rootPassword } = lab.nodes[0]!.sandbox;
-  const place = { number, folder: lab.folder, agentPort, mysqlPort, mysqld, cacheDirectory };
+  const place = { number, directory: lab.directory, agentPort, mysqlPort, mysqld, cacheDirectory };
   const node = new LabNode({
     ...place,
     timing: "guide",
@@ -296,7 +296,7 @@ async function emptyHost({ lab, section }: Scene, number: number): Promise<LabNo
     edit: (text) => text + section,
   });
   await node.createServer();
-  await Deno.remove(node.sandbox.dataFolder, { recursive: true });
+  await Deno.remove(node.sandbox.dataDirectory, { recursive: true });
   return node;
 }
 
@@ -306,14 +306,14 @@ async function recover(
   first: LabNode,
   others: readonly LabNode[],
 ): Promise<void> {
-  const { dataFolder, mysqld } = first.sandbox;
+  const { dataDirectory, mysqld } = first.sandbox;
   const result = await run([
     ...[
       ...program,
       "restore",
       "--latest",
       "--datadir",
-      dataFolder,
+      dataDirectory,
       "--mysqld",
       mysqld,
       "--buffer-pool",

@@ -313,7 +313,10 @@ async function refuseEarlierLogs(lab: RecoveryLab, repository: Repository): Prom
   const [directory, logs] = [lab.restoreDirectory(), `${lab.directory}/mysql-bin`];
   await Deno.writeTextFile(`${logs}.index`, `${logs}.000001\n`);
   const host = await labRestoreHost(lab.mysqld);
-  const variables = new Map(host.variables).set("datadir", directory).set("log_bin", logs).set("log_bin_index", `${logs}.index`);
+  const variables = new Map(host.variables).set("datadir", directory).set("log_bin", logs).set(
+    "log_bin_index",
+    `${logs}.index`,
+  );
   const request = requestFor(latest);
   await assert.rejects(
     lab.run({ repository, request, result: "datadir", directory, host: { ...host, variables } }),
@@ -338,7 +341,7 @@ async function resumeReplay(
   ];
   const reporter = {
     planned: () => {},
-    say: (line: string) => void lines.push(line),
+    report: (line: string) => void lines.push(line),
     progress: () => {},
   };
   const progress = (step: string, done: number) => step === "replay" && done > 0 && abort.abort();

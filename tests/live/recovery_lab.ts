@@ -65,7 +65,7 @@ export class RecoveryLab implements AsyncDisposable {
       host: await labRestoreHost(this.mysqld),
       memoryBytes: 64 * 2 ** 20,
       signal: new AbortController().signal,
-      reporter: { planned: () => {}, say: () => {}, progress: () => {} },
+      reporter: { planned: () => {}, report: () => {}, progress: () => {} },
       ...options,
     });
   }

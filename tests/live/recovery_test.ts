@@ -21,7 +21,9 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   const replica = lab.nodes.find((node) => node !== primary)!;
   await using cleanup = new AsyncDisposableStack();
   for (const number of [1, 2, 3]) {
-    cleanup.defer(async () => void await removeRestore(`${lab.folder}/meta${number}-work/restore`));
+    cleanup.defer(async () =>
+      void await removeRestore(`${lab.directory}/meta${number}-work/restore`)
+    );
   }
   await using connection = await primary.root(patienceMs);
 

@@ -115,7 +115,7 @@ for (const series of ["8.4", "8.0", "5.7"] as const) {
 Deno.test("an interrupted release is finished by a second run, and keeps the operator's semi-sync", async () => {
   await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
   const { primary, nodes, lab } = existing;
-  Deno.writeTextFileSync(`${lab.folder}/replication.password`, replicationAccount.password);
+  Deno.writeTextFileSync(`${lab.directory}/replication.password`, replicationAccount.password);
   await adopt(existing);
   await using writer = await existing.startWriter();
 

@@ -61,7 +61,7 @@ export async function untilRepository(
 export async function copyBack(lab: Lab, primary: LabNode, printed: string): Promise<void> {
   const command = /^Copy a table: +(.*)$/m.exec(printed)?.[1] ?? "";
   const { socket, rootPassword, mysqld } = primary.sandbox;
-  const login = `${lab.folder}/primary.cnf`;
+  const login = `${lab.directory}/primary.cnf`;
   await Deno.writeTextFile(
     login,
     `[client]\nuser=root\npassword=${rootPassword}\nsocket=${socket}\n`,

@@ -85,7 +85,7 @@ async function watchSteps(lab: HostsLab, node: HostNode): Promise<void> {
 }
 
 function notesOf(lab: HostsLab, { host }: HostNode): string {
-  return `${lab.folder}/${host.name}-steps`;
+  return `${lab.directory}/${host.name}-steps`;
 }
 
 /**
@@ -127,15 +127,15 @@ async function followsWithout(lab: HostsLab, former: HostNode, gtid: string): Pr
   assert.ok(!contains(held, parse(gtid)), `${gtid} is rewound`);
   const kept = (await listRewound(former.stateDirectory)).find((one) => holds(one.gtids, gtid));
   assert.ok(kept, `${gtid} is kept`);
-  const folder = kept.file.replace(/\/[^/]*$/, "");
-  const index = `${lab.folder}/kept.index`;
+  const directory = kept.file.replace(/\/[^/]*$/, "");
+  const index = `${lab.directory}/kept.index`;
   Deno.writeTextFileSync(index, `${kept.file}\n`);
-  const folders = directoriesOf(
-    new Map([["datadir", folder], ["log_bin", "binlog"], ["log_bin_index", index]]),
+  const directories = directoriesOf(
+    new Map([["datadir", directory], ["log_bin", "binlog"], ["log_bin_index", index]]),
   );
-  assert.ok(folders !== null);
+  assert.ok(directories !== null);
   const refusal = () => Promise.resolve(null);
-  const log = await openOfflineBinlog({ folders, keepIn: folder, date: String, refusal });
+  const log = await openOfflineBinlog({ directories, keepIn: directory, date: String, refusal });
   assert.ok(contains(log.held, parse(gtid)), `${kept.file} has ${gtid}`);
 }
 

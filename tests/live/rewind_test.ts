@@ -64,7 +64,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
 
   await test.step("after a fence while commits were waiting", async () => {
     const former = await leaderOf(lab);
-    const folders = keptOf(lab, former).length;
+    const directories = keptOf(lab, former).length;
     await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (2, 'y')"]);
     void sessions;
     {
@@ -72,7 +72,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
       await root.query("SET GLOBAL offline_mode = ON", quick);
     }
     await followsAgain(lab, former);
-    assert.equal(keptOf(lab, former).length, folders + 1);
+    assert.equal(keptOf(lab, former).length, directories + 1);
     await sameEverywhere(lab);
   });
 
@@ -84,7 +84,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
       await using root = await former.root(statementMs);
       await root.query("CREATE TABLE shop.old (a INT) ENGINE = MyISAM", quick);
     }
-    const folders = keptOf(lab, former).length;
+    const directories = keptOf(lab, former).length;
     await using sessions = await waitingCommits(former, ["INSERT INTO shop.old VALUES (1)"]);
     void sessions;
     await former.signalServer("SIGKILL");
@@ -94,7 +94,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
     });
     assert.ok(invalid, await statusLines(lab));
     assert.match(Deno.readTextFileSync(former.logPath), /Starting without a rewind.*MyISAM/);
-    assert.equal(keptOf(lab, former).length, folders);
+    assert.equal(keptOf(lab, former).length, directories);
   });
 });
 
@@ -136,8 +136,8 @@ Deno.test("nothing is rewound once another start may have committed it", async (
 });
 
 /** Its errors go to another file, so the usual error log does not show this start. */
-function manualStart({ myCnfPath, folder }: Sandbox): string[] {
-  return [`--defaults-file=${myCnfPath}`, `--log-error=${folder}/manual.log`];
+function manualStart({ myCnfPath, directory }: Sandbox): string[] {
+  return [`--defaults-file=${myCnfPath}`, `--log-error=${directory}/manual.log`];
 }
 
 /** MySQL rejects an unknown option only after crash recovery. */
@@ -147,17 +147,17 @@ async function abortedStart(sandbox: Sandbox): Promise<void> {
 }
 
 async function startWithoutLog(sandbox: Sandbox): Promise<void> {
-  const script = `${sandbox.folder}/stop.sql`;
+  const script = `${sandbox.directory}/stop.sql`;
   Deno.writeTextFileSync(script, "SHUTDOWN;\n");
   const command = [sandbox.mysqld, ...manualStart(sandbox), "--skip-log-bin", "--skip-networking"];
   const result = await run([...command, `--init-file=${script}`], { deadlineMs: patienceMs });
-  assert.ok(succeeded(result), Deno.readTextFileSync(`${sandbox.folder}/manual.log`));
+  assert.ok(succeeded(result), Deno.readTextFileSync(`${sandbox.directory}/manual.log`));
 }
 
 async function killedStart(sandbox: Sandbox): Promise<void> {
   const child = new Deno.Command(sandbox.mysqld, { args: manualStart(sandbox) }).spawn();
   const recovers = await poll(patienceMs, async () => {
-    const text = await Deno.readTextFile(`${sandbox.folder}/manual.log`).catch(() => "");
+    const text = await Deno.readTextFile(`${sandbox.directory}/manual.log`).catch(() => "");
     return text.includes("InnoDB initialization has ended") || null;
   });
   child.kill("SIGKILL");
@@ -187,7 +187,7 @@ Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppr
 /** The second primary dies while the first one's server is starting. */
 async function twoInARow(lab: Lab): Promise<void> {
   const former = await leaderOf(lab);
-  const folders = lab.nodes.map((node) => keptOf(lab, node).length);
+  const directories = lab.nodes.map((node) => keptOf(lab, node).length);
   await using sessions = await waitingCommits(former, ["INSERT INTO shop.plain VALUES (3, 'a')"]);
   await former.signalServer("SIGKILL");
   const next = await lab.waitForLeader(patienceMs, [former]);
@@ -197,7 +197,7 @@ async function twoInARow(lab: Lab): Promise<void> {
   await followsAgain(lab, next);
   assert.equal(sessions.told() + more.told(), 0);
   assert.deepEqual(
-    lab.nodes.map((node, index) => keptOf(lab, node).length - (folders[index] ?? 0)),
+    lab.nodes.map((node, index) => keptOf(lab, node).length - (directories[index] ?? 0)),
     lab.nodes.map((node) => node === former || node === next ? 1 : 0),
   );
   await sameEverywhere(lab);
@@ -267,9 +267,11 @@ async function uuidOf(node: LabNode): Promise<string> {
 
 /** The binary logs with this node's rewound transactions. */
 function keptOf(lab: Lab, node: LabNode): readonly string[] {
-  const meta = `${lab.folder}/meta${lab.nodes.indexOf(node) + 1}`;
-  const folders = [...Deno.readDirSync(meta)].filter(({ name }) => name.startsWith("taken-back"));
-  return folders.flatMap(({ name }) =>
+  const meta = `${lab.directory}/meta${lab.nodes.indexOf(node) + 1}`;
+  const directories = [...Deno.readDirSync(meta)].filter(({ name }) =>
+    name.startsWith("taken-back")
+  );
+  return directories.flatMap(({ name }) =>
     [...Deno.readDirSync(`${meta}/${name}`)].filter((file) => file.name.startsWith("binlog"))
       .map((file) => `${meta}/${name}/${file.name}`)
   );
@@ -335,10 +337,10 @@ Deno.test("the end of a binary log is parsed as its server reports it", async ()
     "DROP DATABASE office",
   ]);
   const { data, executed } = await settingsOf(root);
-  const folders = directoriesOf(new Map([["datadir", data], ["log_bin", "binlog"]]));
-  assert.ok(folders !== null);
+  const directories = directoriesOf(new Map([["datadir", data], ["log_bin", "binlog"]]));
+  assert.ok(directories !== null);
   const refusal = () => Promise.resolve(null);
-  const log = await openOfflineBinlog({ folders, keepIn: data, date: String, refusal });
+  const log = await openOfflineBinlog({ directories, keepIn: data, date: String, refusal });
   assert.equal(formatLine(log.held), formatLine(parse(executed)));
   const { last } = await log.end(100);
   const [{ name = "" } = {}] = (await root.query("SHOW BINARY LOGS", quick)).slice(-1)

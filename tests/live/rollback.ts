@@ -67,7 +67,7 @@ async function runBuild(commands: string, directory: string, version: string): P
     ${commands}`;
   const result = await run(["sh", "-c", script, "sh", root], {
     deadlineMs: buildMs,
-    folder: directory,
+    directory,
   });
   assert.ok(succeeded(result), `${describeResult(result)}\n${result.stderrTail}`);
 }

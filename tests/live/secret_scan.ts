@@ -22,9 +22,9 @@ export async function assertNothingTold(lab: HostsLab, seen: readonly string[]):
 }
 
 /** The root, replication, copy and writer passwords, and the cluster secret. */
-function secretsOf({ folder, account }: HostsLab): readonly string[] {
+function secretsOf({ directory, account }: HostsLab): readonly string[] {
   const [root = "", replication = "", rpc = ""] = ["root", "replication", "rpc"]
-    .map((name) => Deno.readTextFileSync(`${folder}/${name}.secret`).trim());
+    .map((name) => Deno.readTextFileSync(`${directory}/${name}.secret`).trim());
   const copies = cloneAccount(new Secret(rpc)).password;
   const secrets = [root, replication, rpc, copies, account.password];
   if (secrets.includes("")) throw new Error("A secret of the lab is empty");

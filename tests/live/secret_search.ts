@@ -31,7 +31,7 @@ export class SecretSearch implements Disposable {
     };
     search("a command line or an environment", lines.join("\n"));
     search("an answer", [...this.texts].join("\n"));
-    for (const path of filesBelow(this.#lab.folder)) {
+    for (const path of filesBelow(this.#lab.directory)) {
       if (homes.test(path)) assert.equal((Deno.statSync(path).mode ?? 0) & 0o077, 0, path);
       else search(path, readOrEmpty(path));
     }

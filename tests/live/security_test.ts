@@ -60,7 +60,7 @@ Deno.test("TLS and the secret change online, and secrets stay secret", async (te
 
 async function enableTls(fixture: Fixture): Promise<void> {
   const { lab, leader, replica } = fixture;
-  await xenon(fixture, leader, `tls init --dir ${lab.folder}/ca`);
+  await xenon(fixture, leader, `tls init --dir ${lab.directory}/ca`);
   for (const node of lab.nodes) configureTls(node, "off");
   assert.match(await xenon(fixture, replica, "! tls enable"), /ca\.pem": it does not exist/);
   for (const node of lab.nodes) await issue(fixture, node, "ca");
@@ -95,7 +95,7 @@ async function useToken({ lab, replica }: Fixture): Promise<void> {
 async function renewCertificate(fixture: Fixture): Promise<void> {
   const { lab, leader, replica } = fixture;
   const ca = Deno.readTextFileSync(`${tlsDirectory(leader)}/ca.pem`);
-  await xenon(fixture, leader, `tls init --dir ${lab.folder}/other`);
+  await xenon(fixture, leader, `tls init --dir ${lab.directory}/other`);
   await issue(fixture, leader, "other");
   await logged(leader, /requires a valid client certificate.*previous certificate stays/);
   Deno.writeTextFileSync(`${tlsDirectory(leader)}/ca.pem`, ca);
@@ -109,7 +109,7 @@ async function renewCertificate(fixture: Fixture): Promise<void> {
 async function rotateSecret(fixture: Fixture): Promise<void> {
   const { lab, leader, replica } = fixture;
   const old = secretOf(leader);
-  await xenon(fixture, replica, `mysql backup --to ${lab.folder}/backups`);
+  await xenon(fixture, replica, `mysql backup --to ${lab.directory}/backups`);
   await xenon(fixture, replica, "secret rotate");
   const [current = "", ...others] = new Set(lab.nodes.map(secretOf));
   assert.ok(current !== old && others.length === 0);
@@ -120,7 +120,7 @@ async function rotateSecret(fixture: Fixture): Promise<void> {
   const [host = "", port] = leader.mysql.split(":");
   const login = { ...cloneAccount(new Secret(old)), host, port: Number(port), connectMs: 10_000 };
   await assert.rejects(Connection.connect(login), /Access denied/);
-  await xenon(fixture, replica, `mysql backup --to ${lab.folder}/backups`);
+  await xenon(fixture, replica, `mysql backup --to ${lab.directory}/backups`);
 }
 
 async function failOverAndRebuild(fixture: Fixture): Promise<void> {
@@ -142,8 +142,8 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
     const status = await getPage(`http://${id}/status`, AbortSignal.timeout(timeoutMs));
     search.texts.add(JSON.stringify(status));
   }
-  for (const { name } of Deno.readDirSync(`${lab.folder}/backups`)) {
-    assert.equal((Deno.statSync(`${lab.folder}/backups/${name}`).mode ?? 0) & 0o007, 0, name);
+  for (const { name } of Deno.readDirSync(`${lab.directory}/backups`)) {
+    assert.equal((Deno.statSync(`${lab.directory}/backups/${name}`).mode ?? 0) & 0o007, 0, name);
   }
   const created = await lab.xenon(leader, ["token", "create", "alice"]);
   const token = created.stdoutTail.trim();
@@ -161,16 +161,19 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
   transport.close();
   await xenon(fixture, leader, "audit");
   const line = (path: string, at = 0) => Deno.readTextFileSync(path).split("\n")[at] ?? "";
-  const [old, current] = [line(`${lab.folder}/secret`), secretOf(leader)];
-  const keys = [`${lab.folder}/ca/ca.key`, ...lab.nodes.map((n) => `${tlsDirectory(n)}/node.key`)];
+  const [old, current] = [line(`${lab.directory}/secret`), secretOf(leader)];
+  const keys = [
+    `${lab.directory}/ca/ca.key`,
+    ...lab.nodes.map((n) => `${tlsDirectory(n)}/node.key`),
+  ];
   search.assertAbsent({
     "the token": token,
     "the old secret": old,
     "the new secret": current,
     "the old clone password": cloneAccount(new Secret(old)).password,
     "the new clone password": cloneAccount(new Secret(current)).password,
-    "the root password": line(`${lab.folder}/root.password`),
-    "the replication password": line(`${lab.folder}/replication.password`),
+    "the root password": line(`${lab.directory}/root.password`),
+    "the replication password": line(`${lab.directory}/replication.password`),
     ...Object.fromEntries(keys.map((path) => [path, line(path, 2)])),
   }, /secret$|\.password$|(ca|node)\.key$/);
 }
@@ -189,7 +192,7 @@ function secretOf({ configPath }: LabNode): string {
 }
 
 function issue(fixture: Fixture, node: LabNode, authority: string): Promise<string> {
-  const options = `--force --out ${tlsDirectory(node)} --dir ${fixture.lab.folder}/${authority}`;
+  const options = `--force --out ${tlsDirectory(node)} --dir ${fixture.lab.directory}/${authority}`;
   return xenon(fixture, node, `tls issue 127.0.0.1 ${options}`);
 }
 

@@ -111,12 +111,12 @@ async function rebuild(ward: RebuildLab): Promise<void> {
 async function restore(ward: RebuildLab): Promise<void> {
   const { lab } = ward;
   const { leader } = await ward.cast();
-  const folder = `${lab.folder}/backups`;
-  const taken = await lab.xenon(leader, ["mysql", "backup", `--to=${folder}`], long);
+  const directory = `${lab.directory}/backups`;
+  const taken = await lab.xenon(leader, ["mysql", "backup", `--to=${directory}`], long);
   assert.ok(succeeded(taken), describeResult(taken));
   await using host = await NewHost.open(ward);
   const { node } = host;
-  const restored = await lab.xenon(node, ["mysql", "restore", `--from=${folder}`], long);
+  const restored = await lab.xenon(node, ["mysql", "restore", `--from=${directory}`], long);
   assert.ok(succeeded(restored), describeResult(restored));
   const added = await lab.xenon(leader, ["cluster", "add", node.id]);
   assert.ok(succeeded(added), describeResult(added));

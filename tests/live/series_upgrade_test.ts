@@ -32,14 +32,14 @@ await testWithSeries(
 
 /** Each host has its own /usr/sbin/mysqld, which a package replaces. */
 function ownProgram(config: string, program: string): string {
-  const [, folder = ""] = /^defaults-file = "(.*)\/my\.cnf"$/m.exec(config) ?? [];
-  install(folder, program);
-  return config.replace(/^mysqld = .*$/m, `mysqld = "${folder}/mysqld"`);
+  const [, directory = ""] = /^defaults-file = "(.*)\/my\.cnf"$/m.exec(config) ?? [];
+  install(directory, program);
+  return config.replace(/^mysqld = .*$/m, `mysqld = "${directory}/mysqld"`);
 }
 
 /** A script, because a server finds its plugins relative to its executable. */
-function install(folder: string, program: string): void {
-  const path = `${folder}/mysqld`;
+function install(directory: string, program: string): void {
+  const path = `${directory}/mysqld`;
   Deno.writeTextFileSync(`${path}.new`, `#!/bin/sh\nexec "${program}" "$@"\n`, { mode: 0o755 });
   Deno.renameSync(`${path}.new`, path);
 }
@@ -47,7 +47,7 @@ function install(folder: string, program: string): void {
 /** The accounts that 8.0 creates with default_authentication_plugin=mysql_native_password. */
 async function useNativePasswords(ward: RebuildLab): Promise<void> {
   const { leader } = await ward.cast();
-  const password = Deno.readTextFileSync(`${ward.lab.folder}/replication.password`).trim();
+  const password = Deno.readTextFileSync(`${ward.lab.directory}/replication.password`).trim();
   await using root = await leader.root(quick.deadlineMs);
   const rows = await root.query(
     "SELECT User AS user FROM mysql.user WHERE User LIKE 'repl%'",
@@ -80,7 +80,7 @@ async function upgrade(ward: RebuildLab, program: string): Promise<void> {
 async function upgradeOne(ward: RebuildLab, node: LabNode, program: string): Promise<void> {
   const stopped = await ward.lab.xenon(node, ["mysql", "shutdown"], long);
   assert.ok(succeeded(stopped), describeResult(stopped));
-  install(node.sandbox.folder, program);
+  install(node.sandbox.directory, program);
   const started = await ward.lab.xenon(node, ["mysql", "start"], long);
   assert.ok(succeeded(started), describeResult(started));
   const { major, minor, patch } = await versionOf(program);

@@ -140,13 +140,13 @@ Deno.test({
   ),
   async fn() {
     await using lab = await LabServer.start();
-    const { server, folder, dataFolder } = lab.sandbox;
+    const { server, directory, dataDirectory } = lab.sandbox;
     await server.shutdown({ termMs: 30_000 });
     await using container = await startContainer(lab.sandbox);
     assert.equal(await server.identify(), null);
     const own = await startSandbox(lab.sandbox, { deadlineMs: startMs });
     assert.deepEqual(beginningOf(own), beginningOf(container));
-    assert.equal(Deno.readLinkSync(`/proc/${container.pid}/cwd`), dataFolder, folder);
+    assert.equal(Deno.readLinkSync(`/proc/${container.pid}/cwd`), dataDirectory, directory);
     assert.deepEqual(await server.identify(), own);
     server.kill(own);
     assert.equal(await server.waitGone(own, startMs), true);
@@ -196,16 +196,16 @@ async function leavesAlone(
 async function startContainer(
   sandbox: Sandbox,
 ): Promise<ServerProcess & AsyncDisposable & { readonly port: number }> {
-  const { folder, mysqld, myCnfPath, dataFolder } = sandbox;
+  const { directory, mysqld, myCnfPath, dataDirectory } = sandbox;
   const image = Deno.makeTempDirSync({ prefix: "xenon-container-" });
-  const copied = await run(["cp", "-a", `${folder}/.`, image], { deadlineMs: startMs });
+  const copied = await run(["cp", "-a", `${directory}/.`, image], { deadlineMs: startMs });
   assert.ok(succeeded(copied), describeResult(copied));
   const [port = 0] = findFreePorts(1);
   Deno.writeTextFileSync(`${image}/my.cnf`, `port=${port}\n`, { append: true });
   // It gets its own UUID.
   Deno.removeSync(`${image}/data/auto.cnf`);
   const script = 'mount --bind "$1" "$2" && cd / && shift 2 && exec "$@"';
-  const words = [image, folder, mysqld, `--defaults-file=${myCnfPath}`];
+  const words = [image, directory, mysqld, `--defaults-file=${myCnfPath}`];
   const child = new Deno.Command("unshare", {
     args: ["--mount", "sh", "-c", script, "container", ...words],
     stdout: "null",
@@ -216,7 +216,7 @@ async function startContainer(
     await child.status;
     Deno.removeSync(image, { recursive: true });
   };
-  const works = () => Deno.readLinkSync(`/proc/${child.pid}/cwd`) === dataFolder || null;
+  const works = () => Deno.readLinkSync(`/proc/${child.pid}/cwd`) === dataDirectory || null;
   if (await poll(startMs, () => Promise.resolve(works())) === null) {
     await remove();
     throw new Error("The server of the container does not start");
@@ -242,10 +242,10 @@ function serverAnew(lab: LabServer): MysqlServer {
 }
 
 Deno.test("a server outlives the kill -9 of the agent that started it", async () => {
-  using folder = new TemporaryDirectory();
+  using directory = new TemporaryDirectory();
   const mysqld = await findMysqld();
   const [port = 0] = findFreePorts(1);
-  const created = { mysqld, folder: folder.path, cacheDirectory, serverId: 1, port };
+  const created = { mysqld, directory: directory.path, cacheDirectory, serverId: 1, port };
   const sandbox = await createSandbox(created);
   const settings = {
     kind: "direct",
@@ -270,14 +270,14 @@ Deno.test("a server outlives the kill -9 of the agent that started it", async ()
 });
 
 Deno.test("a server in the middle of exec is waited for", async () => {
-  using folder = new TemporaryDirectory();
-  const [program, dataFolder] = [`${folder.path}/mysqld`, `${folder.path}/data`];
-  Deno.writeTextFileSync(program, `#!/bin/bash\ncd "${dataFolder}"\nread -r\n`, { mode: 0o755 });
-  Deno.mkdirSync(dataFolder);
+  using directory = new TemporaryDirectory();
+  const [program, dataDirectory] = [`${directory.path}/mysqld`, `${directory.path}/data`];
+  Deno.writeTextFileSync(program, `#!/bin/bash\ncd "${dataDirectory}"\nread -r\n`, { mode: 0o755 });
+  Deno.mkdirSync(dataDirectory);
   let found = false;
   // The wait lasts half a second. If the machine stalls for longer, the attempt proves nothing.
   for (let tries = 0; tries < 5 && !found; tries++) {
-    found = await foundInGap({ program, dataFolder, pidFile: `${folder.path}/pid` });
+    found = await foundInGap({ program, dataDirectory, pidFile: `${directory.path}/pid` });
   }
   assert.ok(found, "the scan was not repeated after it found no server");
 });
@@ -294,7 +294,7 @@ async function foundInGap(
     assert.ok(await poll(startMs, gap), "the shell has no arguments");
     // The first scan has finished by the time the promise is returned.
     const finding = findServer(files);
-    const script = `exec "${program}" --datadir="${files.dataFolder}"\n`;
+    const script = `exec "${program}" --datadir="${files.dataDirectory}"\n`;
     await input.write(new TextEncoder().encode(script));
     const found = await finding;
     return found !== null && "pid" in found && found.pid === child.pid;
@@ -328,11 +328,18 @@ async function firstLine(output: ReadableStream<Uint8Array>): Promise<string> {
 }
 
 Deno.test("a failed start is explained by the error log", async () => {
-  using folder = new TemporaryDirectory();
+  using directory = new TemporaryDirectory();
   const mysqld = await findMysqld();
   const [port = 0] = findFreePorts(1);
   const extraLines = ["no_such_option_at_all=1"];
-  const created = { mysqld, folder: folder.path, cacheDirectory, serverId: 1, port, extraLines };
+  const created = {
+    mysqld,
+    directory: directory.path,
+    cacheDirectory,
+    serverId: 1,
+    port,
+    extraLines,
+  };
   const sandbox = await createSandbox(created);
   await assert.rejects(
     () => startSandbox(sandbox, { deadlineMs: startMs }),
@@ -341,14 +348,14 @@ Deno.test("a failed start is explained by the error log", async () => {
 });
 
 Deno.test("a missing mysqld is reported", async () => {
-  using folder = new TemporaryDirectory();
-  Deno.writeTextFileSync(`${folder.path}/my.cnf`, `[mysqld]\ndatadir=${folder.path}/data\n`);
+  using directory = new TemporaryDirectory();
+  Deno.writeTextFileSync(`${directory.path}/my.cnf`, `[mysqld]\ndatadir=${directory.path}/data\n`);
   const server = new MysqlServer({
     kind: "direct",
     mysqld: "/nonexistent/mysqld",
-    defaultsFile: `${folder.path}/my.cnf`,
-    pidFile: `${folder.path}/pid`,
-    errorLog: `${folder.path}/error.log`,
+    defaultsFile: `${directory.path}/my.cnf`,
+    pidFile: `${directory.path}/pid`,
+    errorLog: `${directory.path}/error.log`,
   });
   await assert.rejects(() => server.start(), /"\/nonexistent\/mysqld --version" could not be/);
   assert.equal(await server.identify(), null);

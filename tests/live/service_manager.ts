@@ -16,14 +16,14 @@ export interface ServiceManager {
  * its calls.
  */
 export function installServiceManager(
-  { folder, mysqld, myCnfPath }: Pick<Sandbox, "folder" | "mysqld" | "myCnfPath">,
+  { directory, mysqld, myCnfPath }: Pick<Sandbox, "directory" | "mysqld" | "myCnfPath">,
 ): ServiceManager {
-  const path = `${folder}/systemctl`;
+  const path = `${directory}/systemctl`;
   const text = `#!/bin/sh
 echo "$*" >>'${path}.calls'
 for unit; do :; done
 [ "$unit" = ${serviceName} ] || { echo "no such unit $unit" >&2; exit 5; }
-main=$(cat '${folder}/main' 2>/dev/null || echo 0)
+main=$(cat '${directory}/main' 2>/dev/null || echo 0)
 kill -0 "$main" 2>/dev/null || main=0
 case $2 in
 show)
@@ -32,7 +32,7 @@ show)
   if [ "$main" != 0 ]; then echo ActiveState=active; else echo ActiveState=failed; fi ;;
 start)
   setsid '${mysqld}' --defaults-file='${myCnfPath}' --super-read-only=ON >/dev/null 2>&1 &
-  echo $! >'${folder}/main'
+  echo $! >'${directory}/main'
   sleep 0.3 ;;
 stop) kill -TERM "$main" ;;
 esac

@@ -33,22 +33,22 @@ async function start(
   };
 }
 
-async function withFolder(use: (folder: string) => Promise<void>): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "xenon-single-file-" });
+async function withDirectory(use: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await Deno.makeTempDir({ prefix: "xenon-single-file-" });
   try {
-    await use(folder);
+    await use(directory);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
-function names(folder: string): readonly string[] {
-  return [...Deno.readDirSync(folder)].map((entry) => entry.name);
+function names(directory: string): readonly string[] {
+  return [...Deno.readDirSync(directory)].map((entry) => entry.name);
 }
 
 Deno.test("the single file prints its version on a host without Deno or Node", async () => {
-  await withFolder(async (folder) => {
-    const env = { XENON_HOME: folder };
+  await withDirectory(async (directory) => {
+    const env = { XENON_HOME: directory };
     const wanted = { code: 0, stdout: `xenon ${manifest.version}\n`, stderr: "" };
     assert.deepEqual(await start(built, ["version"], env), wanted);
     assert.deepEqual(await start(built, ["version"], env), wanted, "a second start");
@@ -57,18 +57,18 @@ Deno.test("the single file prints its version on a host without Deno or Node", a
 });
 
 Deno.test("the single file passes arguments and exit codes through", async () => {
-  await withFolder(async (folder) => {
-    const ended = await start(built, ["cluster", "add", "a b"], { XENON_HOME: folder });
+  await withDirectory(async (directory) => {
+    const ended = await start(built, ["cluster", "add", "a b"], { XENON_HOME: directory });
     assert.equal(ended.code, 2);
     assert.match(ended.stderr, /^xenon: .*Node "a b" is not host:port; next: .*\n$/);
   });
 });
 
 Deno.test("the single file looks for config.path beside itself, not beside its cache", async () => {
-  await withFolder(async (folder) => {
-    const link = `${folder}/xenon`;
+  await withDirectory(async (directory) => {
+    const link = `${directory}/xenon`;
     await Deno.symlink(built, link);
-    const ended = await start(link, ["raft", "nodes"], { XENON_HOME: `${folder}/cache` });
+    const ended = await start(link, ["raft", "nodes"], { XENON_HOME: `${directory}/cache` });
     assert.equal(ended.code, 1);
     const beside = Deno.realPathSync(built).replace(/[^/]+$/, "config.path");
     assert.ok(ended.stderr.includes(`"${beside}"`), ended.stderr);
@@ -76,9 +76,9 @@ Deno.test("the single file looks for config.path beside itself, not beside its c
 });
 
 Deno.test("concurrent first starts all succeed and unpack one runtime", async () => {
-  await withFolder(async (folder) => {
+  await withDirectory(async (directory) => {
     const starts = Array.from({ length: 4 }, () => {
-      return start(built, ["version"], { XENON_HOME: folder });
+      return start(built, ["version"], { XENON_HOME: directory });
     });
     for (const ended of await Promise.all(starts)) {
       assert.deepEqual([ended.code, ended.stderr], [
@@ -86,32 +86,32 @@ Deno.test("concurrent first starts all succeed and unpack one runtime", async ()
         "",
       ]);
     }
-    assert.equal(names(folder).filter((name) => name.startsWith("deno-")).length, 1);
-    assert.equal(names(folder).filter((name) => name.startsWith(".new.")).length, 0);
+    assert.equal(names(directory).filter((name) => name.startsWith("deno-")).length, 1);
+    assert.equal(names(directory).filter((name) => name.startsWith(".new.")).length, 0);
   });
 });
 
 Deno.test("a damaged file refuses to start and leaves nothing behind", async () => {
-  await withFolder(async (folder) => {
-    const damaged = `${folder}/xenon`;
+  await withDirectory(async (directory) => {
+    const damaged = `${directory}/xenon`;
     const bytes = await Deno.readFile(built);
     await Deno.writeFile(damaged, bytes.subarray(0, bytes.length - 1_000_000), { mode: 0o755 });
-    const ended = await start(damaged, ["version"], { XENON_HOME: `${folder}/cache` });
+    const ended = await start(damaged, ["version"], { XENON_HOME: `${directory}/cache` });
     assert.equal(ended.code, 126);
     assert.match(ended.stderr, /^xenon: Cannot unpack .*: the file is damaged/);
-    assert.deepEqual(names(`${folder}/cache`), []);
+    assert.deepEqual(names(`${directory}/cache`), []);
   });
 });
 
 Deno.test("a start removes files that an interrupted start left more than an hour ago", async () => {
-  await withFolder(async (folder) => {
-    const [old, young] = [`${folder}/.new.old`, `${folder}/.new.young`];
+  await withDirectory(async (directory) => {
+    const [old, young] = [`${directory}/.new.old`, `${directory}/.new.young`];
     await Deno.writeTextFile(old, "half");
     await Deno.writeTextFile(young, "half");
     const before = new Date(Date.now() - 2 * 3600 * 1000);
     await Deno.utime(old, before, before);
-    assert.equal((await start(built, ["version"], { XENON_HOME: folder })).code, 0);
-    assert.deepEqual(names(folder).filter((name) => name.startsWith(".new.")), [".new.young"]);
+    assert.equal((await start(built, ["version"], { XENON_HOME: directory })).code, 0);
+    assert.deepEqual(names(directory).filter((name) => name.startsWith(".new.")), [".new.young"]);
   });
 });
 
@@ -122,11 +122,11 @@ Deno.test("a cache directory that cannot be created is reported with a remedy", 
 });
 
 Deno.test("a cache that is incomplete, changed or writable by others is repaired", async (test) => {
-  await withFolder(async (folder) => {
-    const version = () => start(built, ["version"], { XENON_HOME: folder });
+  await withDirectory(async (directory) => {
+    const version = () => start(built, ["version"], { XENON_HOME: directory });
     const wanted = await version();
     const find = (prefix: string) =>
-      `${folder}/${names(folder).find((name) => name.startsWith(prefix))}`;
+      `${directory}/${names(directory).find((name) => name.startsWith(prefix))}`;
     const [runtime, program] = [find("deno-"), find("xenon-")];
     const inodes = () => [runtime, program].map((path) => Deno.statSync(path).ino);
     const before = inodes();
@@ -158,16 +158,16 @@ Deno.test({
   name: "root does not use a cache directory of another account, or one that others may write",
   ignore: Deno.uid() !== 0,
   fn: () =>
-    withFolder(async (folder) => {
+    withDirectory(async (directory) => {
       // /var/cache is replaced for this process only.
       const script = `mount --bind "$1" /var/cache && exec "$2" version`;
       const version = () =>
-        start("unshare", ["--mount", "sh", "-c", script, "sh", folder, built], {});
-      Deno.mkdirSync(`${folder}/xenon`);
-      Deno.chownSync(`${folder}/xenon`, 1, 1);
+        start("unshare", ["--mount", "sh", "-c", script, "sh", directory, built], {});
+      Deno.mkdirSync(`${directory}/xenon`);
+      Deno.chownSync(`${directory}/xenon`, 1, 1);
       assert.equal((await version()).stdout, `xenon ${manifest.version}\n`);
-      assert.deepEqual(names(`${folder}/xenon`), []);
-      Deno.chmodSync(`${folder}/xenon-0`, 0o777);
+      assert.deepEqual(names(`${directory}/xenon`), []);
+      Deno.chmodSync(`${directory}/xenon-0`, 0o777);
       const refused = await version();
       assert.equal(refused.code, 126);
       assert.match(refused.stderr, /"\/var\/cache\/xenon-0" because another user can write to it/);

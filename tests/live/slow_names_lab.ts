@@ -42,7 +42,7 @@ silent.close();
 async function start(number: number): Promise<Sandbox> {
   const sandbox = await createSandbox({
     mysqld: await findMysqld(),
-    folder: Deno.makeTempDirSync({ prefix: "xenon-lab-" }),
+    directory: Deno.makeTempDirSync({ prefix: "xenon-lab-" }),
     cacheDirectory,
     serverId: number,
     port: 3306,

@@ -72,10 +72,10 @@ Deno.test("the only server with acknowledged writes is neither rewound nor told 
 async function revert(lab: Lab) {
   const [a, b, c] = await rolesOf(lab);
   await assertSameData([a, b, c]);
-  const meta = (node: LabNode) => `${lab.folder}/meta${lab.nodes.indexOf(node) + 1}`;
-  const folders = [b.sandbox.dataFolder, meta(b)];
+  const meta = (node: LabNode) => `${lab.directory}/meta${lab.nodes.indexOf(node) + 1}`;
+  const directories = [b.sandbox.dataDirectory, meta(b)];
   await b.end();
-  for (const folder of folders) await copy(folder, `${folder}.snapshot`);
+  for (const directory of directories) await copy(directory, `${directory}.snapshot`);
   await b.startAgent();
   assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   assert.equal(await primaryOf(lab), a);
@@ -91,9 +91,9 @@ async function revert(lab: Lab) {
     return state.includes(`${uuid}:1-${last}`);
   });
   await b.end();
-  for (const folder of folders) {
-    await Deno.remove(folder, { recursive: true });
-    await Deno.rename(`${folder}.snapshot`, folder);
+  for (const directory of directories) {
+    await Deno.remove(directory, { recursive: true });
+    await Deno.rename(`${directory}.snapshot`, directory);
   }
   await Promise.all([b, c].map(({ sandbox }) => startSandbox(sandbox, { deadlineMs: patienceMs })));
   await until(lab, "the lease ends", async () => (await a.status())?.role !== "LEADER");

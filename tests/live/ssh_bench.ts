@@ -98,23 +98,23 @@ async function fillFrom(leader: HostNode, gigabytes: number): Promise<void> {
 async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
   const made = await createSandbox({
     mysqld: await findMysqld(),
-    folder: `${lab.folder}/by-hand`,
+    directory: `${lab.directory}/by-hand`,
     cacheDirectory,
     serverId: 99,
     port: 3399,
   });
-  const receiver = joiner.host.server(made, `${lab.folder}/by-hand-bin`);
+  const receiver = joiner.host.server(made, `${lab.directory}/by-hand-bin`);
   try {
     const startedAt = performance.now();
     const wanted = await leader.executed();
-    await streamByHand(donor, joiner, receiver.dataFolder);
+    await streamByHand(donor, joiner, receiver.dataDirectory);
     const copySeconds = (performance.now() - startedAt) / 1_000;
-    const folder = receiver.dataFolder;
-    const wish = { toolFolder: copies.toolFolder, folder, useMemory: "64MB" };
+    const directory = receiver.dataDirectory;
+    const wish = { toolFolder: copies.toolFolder, directory, useMemory: "64MB" };
     const prepared = await run(prepareCommand(wish), { deadlineMs: copyMs });
     const because = whyUnfinished(prepared.stderrTail);
     if (because !== null) throw new Error(because);
-    const purged = readPosition(Deno.readTextFileSync(`${folder}/${positionFileName}`));
+    const purged = readPosition(Deno.readTextFileSync(`${directory}/${positionFileName}`));
     const copied = { ...receiver, rootPassword: donor.rootPassword };
     await startSandbox(copied, { deadlineMs: patienceMs });
     await replicateManually(copied, { source: mysqlOf(leader), wanted, purged });
@@ -127,7 +127,7 @@ async function byHand({ leader, donor, joiner }: Hands): Promise<Timed> {
 async function streamByHand(donor: HostNode, joiner: HostNode, target: string): Promise<void> {
   Deno.removeSync(target, { recursive: true });
   Deno.mkdirSync(target);
-  const work = Deno.makeTempDirSync({ dir: lab.folder, prefix: "by-hand-" });
+  const work = Deno.makeTempDirSync({ dir: lab.directory, prefix: "by-hand-" });
   Deno.writeTextFileSync(`${work}/cnf`, optionFile(donor.optionFile, donor.rootPassword));
   const { toolFolder, keys } = copies;
   const words = [

@@ -58,7 +58,7 @@ const preparations = [
 /** Two hosts, a server on the first one, and an sshd on the second. */
 class Lab implements AsyncDisposable {
   readonly network: HostNetwork;
-  readonly folder = new TemporaryDirectory();
+  readonly directory = new TemporaryDirectory();
   readonly donor: Host;
   readonly joiner: Host;
   readonly sshd: Sshd;
@@ -70,7 +70,7 @@ class Lab implements AsyncDisposable {
     this.network = network;
     this.donor = network.host(1);
     this.joiner = network.host(2);
-    this.sshd = new Sshd(this.joiner, `${this.folder.path}/sshd`);
+    this.sshd = new Sshd(this.joiner, `${this.directory.path}/sshd`);
   }
 
   static async open(): Promise<Lab> {
@@ -87,16 +87,16 @@ class Lab implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.sshd.stop();
     await this.network[Symbol.asyncDispose]();
-    this.folder[Symbol.dispose]();
+    this.directory[Symbol.dispose]();
   }
 
   get toolFolder(): string {
-    return `${this.folder.path}/bin`;
+    return `${this.directory.path}/bin`;
   }
 
   /** An empty directory on the recipient. */
   target(name: string): string {
-    const path = `${this.folder.path}/${name}`;
+    const path = `${this.directory.path}/${name}`;
     Deno.mkdirSync(path);
     return path;
   }
@@ -107,7 +107,7 @@ class Lab implements AsyncDisposable {
     readonly identity?: SshIdentity;
     readonly limits?: Partial<SendLimits>;
   } = {}): Promise<SendResult> {
-    const workDirectory = `${this.folder.path}/send${++this.#sends}`;
+    const workDirectory = `${this.directory.path}/send${++this.#sends}`;
     Deno.mkdirSync(workDirectory, { mode: 0o700 });
     const options = `${workDirectory}/options.cnf`;
     const text = optionFile(this.server.myCnfPath, password);
@@ -125,7 +125,7 @@ class Lab implements AsyncDisposable {
     };
     const identity = wish.identity ?? this.keys.identity;
     const { place } = this.sshd;
-    const receiving = receiveCommand({ toolFolder, folder: target, parallel: 2 });
+    const receiving = receiveCommand({ toolFolder, directory: target, parallel: 2 });
     const limits: SendLimits = {
       deadlineMs: 300_000,
       silenceMs: 60_000,
@@ -147,13 +147,13 @@ class Lab implements AsyncDisposable {
   }
 
   /** The files of an empty server. */
-  async empty(folder: string): Promise<Sandbox> {
+  async empty(directory: string): Promise<Sandbox> {
     const mysqld = await findMysqld();
     // The stand-in for xtrabackup copies with that plugin.
     const extraLines = ["plugin_load_add=mysql_clone.so"];
     return await createSandbox({
       mysqld,
-      folder,
+      directory,
       cacheDirectory,
       serverId: 1,
       port: 3306,
@@ -164,11 +164,11 @@ class Lab implements AsyncDisposable {
   async #start(): Promise<void> {
     const mysqld = await findMysqld();
     installStandin(this.toolFolder, mysqld);
-    this.keys = await SshKeys.make(`${this.folder.path}/keys`);
+    this.keys = await SshKeys.make(`${this.directory.path}/keys`);
     await this.sshd.start(this.keys);
     this.keys.know(this.sshd);
-    const made = await this.empty(`${this.folder.path}/server`);
-    this.server = this.donor.server(made, `${this.folder.path}/server-bin`);
+    const made = await this.empty(`${this.directory.path}/server`);
+    this.server = this.donor.server(made, `${this.directory.path}/server-bin`);
     await startSandbox(this.server, { deadlineMs: startMs });
     await openForWrites(this.server);
     await using root = await connectAsRoot(this.server, statementMs);
@@ -198,7 +198,7 @@ const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     assert.match(because ?? "", /host key of .* is not known here: run "ssh-keyscan /);
   },
   "a changed host key is refused as such": async (lab) => {
-    const other = new Sshd(lab.joiner, `${lab.folder.path}/other`);
+    const other = new Sshd(lab.joiner, `${lab.directory.path}/other`);
     await other.makeHostKey();
     lab.keys.know(other);
     const { because } = await lab.send(lab.target("changed-key"));
@@ -207,7 +207,7 @@ const refusals: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
     lab.keys.know(lab.sshd);
   },
   "a login with a wrong key is refused": async (lab) => {
-    const keys = await SshKeys.make(`${lab.folder.path}/stranger`);
+    const keys = await SshKeys.make(`${lab.directory.path}/stranger`);
     keys.know(lab.sshd);
     const { because } = await lab.send(lab.target("wrong-login"), { identity: keys.identity });
     assert.match(because ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
@@ -230,12 +230,12 @@ async function checkedTogether(lab: Lab): Promise<void> {
   ];
   for (const sql of poor) await root.query(sql, { deadlineMs: statementMs });
   const sending = new Sending({
-    toolFolder: `${lab.folder.path}/nothing`,
+    toolFolder: `${lab.directory.path}/nothing`,
     identity: lab.keys.identity,
     server: { user: "poor", host: "", port: 0, socket: lab.server.socket },
     password: () => secretPart,
     defaultsFile: lab.server.myCnfPath,
-    parentFolder: lab.folder.path,
+    parentDirectory: lab.directory.path,
   });
   // Nothing listens on this port.
   const destination = { user: "root", host: "127.0.0.1", port: 1, toolFolder: lab.toolFolder };
@@ -314,7 +314,7 @@ async function good(lab: Lab): Promise<void> {
   const read = (name: string) => Deno.readTextFileSync(`${target}/${name}`);
   const position = readPosition(read("xtrabackup_binlog_info"));
   assert.equal(readInfo(read("xtrabackup_info")).gtidSet, position);
-  const wish = { toolFolder: lab.toolFolder, folder: target, useMemory: "64MB" };
+  const wish = { toolFolder: lab.toolFolder, directory: target, useMemory: "64MB" };
   const prepared = await run(prepareCommand(wish), { deadlineMs: patienceMs });
   assert.equal(whyUnfinished(prepared.stderrTail), null);
   await holds(lab, target, position);
@@ -324,10 +324,10 @@ async function good(lab: Lab): Promise<void> {
 
 /** Asserts that the copy starts and has exactly the rows of its GTID set. */
 async function holds(lab: Lab, copy: string, position: string): Promise<void> {
-  const [folder, bin] = [`${lab.folder.path}/copy`, `${lab.folder.path}/copy-bin`];
-  const made = await lab.empty(folder);
-  Deno.removeSync(made.dataFolder, { recursive: true });
-  Deno.renameSync(copy, made.dataFolder);
+  const [directory, bin] = [`${lab.directory.path}/copy`, `${lab.directory.path}/copy-bin`];
+  const made = await lab.empty(directory);
+  Deno.removeSync(made.dataDirectory, { recursive: true });
+  Deno.renameSync(copy, made.dataDirectory);
   const server = { ...lab.joiner.server(made, bin), rootPassword: password };
   await startSandbox(server, { deadlineMs: startMs });
   await using root = await connectAsRoot(server, statementMs);

@@ -75,26 +75,35 @@ function controlGroups(): string | null {
 }
 
 export class SystemdHost implements AsyncDisposable {
-  readonly #folder: TemporaryDirectory;
+  readonly #directory: TemporaryDirectory;
   readonly #group: string;
   readonly #boot: Deno.ChildProcess;
   #first = 0;
 
-  private constructor(folder: TemporaryDirectory, group: string, boot: Deno.ChildProcess) {
-    this.#folder = folder;
+  private constructor(directory: TemporaryDirectory, group: string, boot: Deno.ChildProcess) {
+    this.#directory = directory;
     this.#group = group;
     this.#boot = boot;
   }
 
   /** Boots the system in a directory, with programs that were unpacked elsewhere. */
   static async open(system: string, unpacked: string | null): Promise<SystemdHost> {
-    const folder = new TemporaryDirectory();
+    const directory = new TemporaryDirectory();
     const group = `${controlGroups()}/${newRunName()}-systemd`;
     Deno.mkdirSync(group);
-    const args = ["-c", bootScript, "sh", folder.path, group, system, unpacked ?? "", firstSteps];
+    const args = [
+      "-c",
+      bootScript,
+      "sh",
+      directory.path,
+      group,
+      system,
+      unpacked ?? "",
+      firstSteps,
+    ];
     const output = { stdin: "null", stdout: "inherit", stderr: "inherit" } as const;
     const host = new SystemdHost(
-      folder,
+      directory,
       group,
       new Deno.Command("sh", { args, ...output }).spawn(),
     );
@@ -117,7 +126,7 @@ export class SystemdHost implements AsyncDisposable {
       await run(words, { deadlineMs: goneMs });
       return succeeded(await run(["test", "!", "-e", this.#group], { deadlineMs: goneMs })) || null;
     });
-    this.#folder[Symbol.dispose]();
+    this.#directory[Symbol.dispose]();
   }
 
   /** Runs a shell command as root on this host. */

@@ -29,11 +29,11 @@ async function refused(to: ConnectOptions, kind: DatabaseErrorKind, text: RegExp
 
 Deno.test("a connection uses the transport that the server offers and the config allows", async (test) => {
   await using lab = await LabServer.start(1, ["require_secure_transport=ON"]);
-  const { port, socket, dataFolder } = lab.sandbox;
+  const { port, socket, dataDirectory } = lab.sandbox;
   const account = { user: "root", password: "", connectMs };
   const tcp = { ...account, host: "127.0.0.1", port };
   const by = (mode: Transport["mode"], ca: string | null = null) => ({ transport: { mode, ca } });
-  const ca = Deno.readTextFileSync(`${dataFolder}/ca.pem`);
+  const ca = Deno.readTextFileSync(`${dataDirectory}/ca.pem`);
   await using root = await connectAsRoot(lab.sandbox, connectMs);
 
   await test.step("by default TCP uses TLS and the socket does not", async () => {

@@ -166,33 +166,33 @@ async function install(host: SystemdHost): Promise<void> {
     rm /srv/mysql/data/auto.cnf; cp -a /srv/mysql /srv/db2; cp -a /srv/mysql /srv/db3`);
   const version = await versionOf(await findMysqld());
   for (const { unit, number, id, config } of members) {
-    const [folder, port] = [`/srv/${unit}`, 3305 + number];
+    const [directory, port] = [`/srv/${unit}`, 3305 + number];
     const files = {
-      [`${folder}.cnf`]: sandboxOptionFile({
+      [`${directory}.cnf`]: sandboxOptionFile({
         version,
         port,
         serverId: number,
         bindAddress: "127.0.0.1",
-        socket: `${folder}/socket`,
-        dataFolder: `${folder}/data`,
-        pidFile: `${folder}/pid`,
-        errorLog: `${folder}/error.log`,
+        socket: `${directory}/socket`,
+        dataDirectory: `${directory}/data`,
+        pidFile: `${directory}/pid`,
+        errorLog: `${directory}/error.log`,
         asRoot: false,
         extraLines: ["super_read_only=ON", "skip_replica_start=ON"],
       }),
       [`/usr/lib/systemd/system/${unit}.service`]:
         "[Service]\nUser=mysql\nType=notify\nTimeoutSec=infinity\n" +
-        `ExecStart=/usr/sbin/mysqld --defaults-file=${folder}.cnf\n`,
+        `ExecStart=/usr/sbin/mysqld --defaults-file=${directory}.cnf\n`,
       [config]: nodeConfigText({
         id,
-        stateDirectory: `${folder}-agent`,
+        stateDirectory: `${directory}-agent`,
         mysqlPort: port,
         mysqld: "/usr/sbin/mysqld",
-        defaultsFile: `${folder}.cnf`,
+        defaultsFile: `${directory}.cnf`,
         mysqlPasswordFile: "",
         replicationPasswordFile: "/etc/xenon/repl",
         secretFile: "/etc/xenon/secret",
-        logFile: `${folder}.log`,
+        logFile: `${directory}.log`,
         timing: "guide",
       }).replace('passwd-file = ""', `service = "${unit}"`),
     };

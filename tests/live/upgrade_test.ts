@@ -37,8 +37,8 @@ for (const [version, commit] of Object.entries(releases)) {
 }
 
 async function upgrade(test: Deno.TestContext, commit: string): Promise<void> {
-  using folder = new TemporaryDirectory();
-  const old = await releasedProgram(folder.path, commit);
+  using directory = new TemporaryDirectory();
+  const old = await releasedProgram(directory.path, commit);
   // Version 0.1.0 does not raise its CPU priority, so beside other tests it misses short timeouts.
   await using lab = await openAgents(patienceMs, { program: old, timing: "guide" });
   const ledger = new Ledger();
@@ -109,17 +109,17 @@ async function apiCoversAllMembers(lab: Lab, node: LabNode): Promise<void> {
 }
 
 /** The sources of the release, run by the same runtime. */
-async function releasedProgram(folder: string, commit: string): Promise<readonly string[]> {
-  const archive = `${folder}/released.tar`;
+async function releasedProgram(directory: string, commit: string): Promise<readonly string[]> {
+  const archive = `${directory}/released.tar`;
   const commands = [
     ["git", "-C", root, "archive", "--format=tar", `--output=${archive}`, commit],
-    ["tar", "-xf", archive, "-C", folder],
+    ["tar", "-xf", archive, "-C", directory],
   ];
   for (const command of commands) {
     const result = await run(command, { deadlineMs: gitMs });
     assert.ok(succeeded(result), describeResult(result));
   }
-  return [Deno.execPath(), "run", "--quiet", "-A", `${folder}/main.ts`];
+  return [Deno.execPath(), "run", "--quiet", "-A", `${directory}/main.ts`];
 }
 
 /** As the manual says: SIGTERM, the new program, and a healthy status before the next host. */

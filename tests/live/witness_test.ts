@@ -30,7 +30,7 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
   workload.start();
   await acknowledged(ledger, 0);
 
-  assert.match(await say(second, "add", witness.id, "--wait"), /joined as witness/);
+  assert.match(await report(second, "add", witness.id, "--wait"), /joined as witness/);
   await leader.until((status) => status?.quorum.n === 3 && status.witness === witness.id);
   await leader.until((status) => status?.margin.losses === 1);
 
@@ -40,7 +40,7 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
 
   // Its host is permanently lost.
   await witness.endAgent();
-  const replaced = await say(second, "add", other.id, "--wait");
+  const replaced = await report(second, "add", other.id, "--wait");
   assert.match(replaced, new RegExp(`${witness.id} is no longer the witness, and leaves`));
   await second.until((status) => status?.quorum.n === 3 && status.witness === other.id);
   await acknowledged(ledger, performance.now());
@@ -50,7 +50,10 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
 
   await settingForAll([leader, second, other]);
 
-  assert.match(await say(second, "remove", other.id, "--wait"), /it stops voting\n[^]*Two voters/);
+  assert.match(
+    await report(second, "remove", other.id, "--wait"),
+    /it stops voting\n[^]*Two voters/,
+  );
   await second.until((status) => status?.quorum.n === 2 && status.members.length === 2);
 });
 
@@ -77,7 +80,7 @@ async function settingForAll(nodes: readonly [WardNode, ...WardNode[]]): Promise
 }
 
 /** Runs `xenon cluster ...` on the node. */
-async function say(node: WardNode, ...words: readonly string[]): Promise<string> {
+async function report(node: WardNode, ...words: readonly string[]): Promise<string> {
   const result = await node.xenon("cluster", ...words);
   assert.deepEqual(result.ended, { how: "exit", code: 0 }, describeResult(result));
   return result.stdoutTail;
@@ -85,7 +88,7 @@ async function say(node: WardNode, ...words: readonly string[]): Promise<string>
 
 /** Returns the leader first. */
 async function founded(one: WardNode, two: WardNode): Promise<readonly [WardNode, WardNode]> {
-  await say(one, "add", two.id, "--wait");
+  await report(one, "add", two.id, "--wait");
   const status = await two.until((status) => (status?.leader ?? "") !== "");
   return status?.leader === one.id ? [one, two] : [two, one];
 }

@@ -17,7 +17,7 @@ Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits 
   const lines = ["loose_mysqlx=1", `mysqlx_port=${port}`, "mysqlx_socket=x.sock"];
   await using node = new DatabaseNode(await LabServer.start(1, lines));
   const { database } = node;
-  const socket = `${node.lab.sandbox.dataFolder}/x.sock`;
+  const socket = `${node.lab.sandbox.dataDirectory}/x.sock`;
   const wish = { clusterUuid, k: 0, held: "", replicas: [node.replica], progress: () => {} };
   await database.prepare();
   await database.promote({ ...wish, term: 1 }, endless);

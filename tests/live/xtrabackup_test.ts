@@ -53,10 +53,10 @@ await testWithHosts(
     });
 
     await test.step("a rebuild uses xtrabackup for other engines, and applies nothing twice", async () => {
-      const logs = `${replica.dataFolder}/../logs`.replace("/data/..", "");
+      const logs = `${replica.dataDirectory}/../logs`.replace("/data/..", "");
       Deno.mkdirSync(logs);
       const lines = `log_bin=${logs}/other-name\n`;
-      Deno.writeTextFileSync(`${replica.dataFolder}/../my.cnf`, lines, { append: true });
+      Deno.writeTextFileSync(`${replica.dataDirectory}/../my.cnf`, lines, { append: true });
       ok(await replica.xenon(["mysql", "shutdown"], jobMs));
       assert.ok(await replica.serverGone());
       const said = ok(await replica.xenon(["mysql", "rebuildme", "--force"], jobMs));
@@ -67,7 +67,7 @@ await testWithHosts(
     });
 
     await test.step("a backup's manifest has the GTID set of its data", async () => {
-      const backups = `${lab.folder}/backups`;
+      const backups = `${lab.directory}/backups`;
       ok(await replica.xenon(["mysql", "backup", "--to", backups, "--from", other.id], jobMs));
       const text = Deno.readTextFileSync(`${backups}/${namesIn(backups)[0]}/manifest.json`);
       assert.equal(decodeManifest(text).gtids, formatLine(parse(await other.executed())));
@@ -82,7 +82,7 @@ await testWithSeries(
   async (_test, [mysqld = ""]) => {
     using place = new TemporaryDirectory();
     const [port = 0] = findFreePorts(1);
-    const wish = { mysqld, folder: `${place.path}/server`, cacheDirectory, serverId: 1, port };
+    const wish = { mysqld, directory: `${place.path}/server`, cacheDirectory, serverId: 1, port };
     const sandbox = await createSandbox(wish);
     await using _server = { [Symbol.asyncDispose]: () => removeSandbox(sandbox) };
     await startSandbox(sandbox, { deadlineMs: patienceMs });
@@ -107,7 +107,7 @@ await testWithSeries(
       server: { user: "root", host: "", port: 0, socket: sandbox.socket },
       password: () => "",
       defaultsFile: sandbox.myCnfPath,
-      parentFolder: place.path,
+      parentDirectory: place.path,
     }).send(
       { destination, target: place.path, parallel: 1, throttle: 1 },
       { signal: AbortSignal.timeout(patienceMs), onBytes: () => {} },

@@ -169,7 +169,7 @@ export class SimAgent {
   /** Delivers a message from another agent or a bootstrap, and routes the reply to its sender. */
   hears(
     envelope: Envelope,
-    answer = (message: Message) => this.#say(envelope.from, message),
+    answer = (message: Message) => this.#report(envelope.from, message),
   ): void {
     if (!this.alive) return;
     if (isAnswer(envelope.message)) {
@@ -250,7 +250,7 @@ export class SimAgent {
   #perform(effect: Exclude<Effect, { readonly kind: "persist" }>): void {
     switch (effect.kind) {
       case "send":
-        return this.#say(effect.to, effect.message);
+        return this.#report(effect.to, effect.message);
       case "reply":
         return this.#askers.answer(effect.request, effect.message);
       case "answer":
@@ -310,7 +310,7 @@ export class SimAgent {
     return this.#takingBack.holdsStart(this.#world, { agent: this, state: this.state, deadMs });
   }
 
-  #say(to: NodeId, message: Envelope["message"]): void {
+  #report(to: NodeId, message: Envelope["message"]): void {
     const { config, observer, post } = this.#world;
     const envelope: Envelope = {
       cluster: this.disk.membership?.cluster ?? null,

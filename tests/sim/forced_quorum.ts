@@ -56,7 +56,7 @@ export class GivenUp {
   constructor(world: GivenUpWorld, lost: readonly number[]) {
     this.#world = world;
     this.#lost = lost;
-    world.hosts.onGivenUp = (at) => this.say(at, () => {});
+    world.hosts.onGivenUp = (at) => this.report(at, () => {});
   }
 
   /** Keeps trying, starting on the node `at`. */
@@ -75,7 +75,7 @@ export class GivenUp {
       const next = left[(left.indexOf(own) + 1) % left.length] ?? own;
       if (leads || !own.alive) return this.run(next.index);
       hosts.startServers();
-      this.say(at, (better) => this.run(better ?? next.index));
+      this.report(at, (better) => this.run(better ?? next.index));
     });
   }
 
@@ -83,7 +83,7 @@ export class GivenUp {
    * Runs "cluster failover --allow-data-loss" on this node. Reports the node to name instead, if
    * any.
    */
-  say(at: number, then: (better: number | null) => void): void {
+  report(at: number, then: (better: number | null) => void): void {
     const own = this.#world.agents[at] as SimAgent;
     const { membership } = own.disk;
     if (membership === null) return then(null);

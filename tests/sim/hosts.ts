@@ -226,7 +226,7 @@ export class Hosts {
       case "giveUp":
         return this.onGivenUp(index);
       default:
-        return this.#operators.say(fault.kind, index, fault.forMs);
+        return this.#operators.report(fault.kind, index, fault.forMs);
     }
   }
 

@@ -33,7 +33,7 @@ export class Operators {
     this.#dice = dice;
   }
 
-  say(operation: Operation, index: number, forMs: number): void {
+  report(operation: Operation, index: number, forMs: number): void {
     const agent = this.#agents[index];
     const request = ++this.#request;
     switch (operation) {
@@ -88,7 +88,9 @@ export class Operators {
   /** After the faults, enables every disabled node. */
   enableAll(): void {
     if (this.#agents.some(({ state }) => state?.paused)) this.#pause(0);
-    for (const agent of this.#agents) if (agent.disk.disabled) this.say("enable", agent.index, 0);
+    for (const agent of this.#agents) {
+      if (agent.disk.disabled) this.report("enable", agent.index, 0);
+    }
   }
 
   /** Sent to a node that believes it leads, which may be an old leader. */

@@ -156,7 +156,7 @@ async function heard(
 
 /** Options for the server program, from command lines and option files. */
 export function optionsFor(version: Version): readonly string[] {
-  const places = { socket: "s", dataFolder: "d", pidFile: "p", errorLog: "e", bindAddress: "b" };
+  const places = { socket: "s", dataDirectory: "d", pidFile: "p", errorLog: "e", bindAddress: "b" };
   const file = { ...places, version, serverId: 1, port: 1, asRoot: true, extraLines: [] };
   return [
     ...["", "semisync_master.so", "semisync_slave.so"].flatMap((libraries) =>
