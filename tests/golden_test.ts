@@ -177,7 +177,14 @@ Deno.test("xenon history lists the changes, and xenon why shows the last one", a
   };
   const texts = [];
   for (
-    const words of ["history", "history -o brief", "history show 182", "why", "history -o json"]
+    const words of [
+      "history",
+      "history -o brief",
+      "history show 182",
+      "why",
+      "history -o json",
+      "history -o tsv",
+    ]
   ) {
     texts.push(`$ xenon ${words}\n${await printed(words, nodes)}`);
   }

@@ -27,6 +27,7 @@ export function changeLines(plan: StartPlan): readonly string[] {
     ...forAll,
     "every replica: set replica_net_timeout=4 and innodb_flush_log_at_trx_commit=1, and apply " +
     "[mysql] slave-sysvars",
+    "every server: raise replica_parallel_workers to [mysql] applier-workers, unless you have set it",
     `not changed: existing accounts, binary log retention${k === 0 ? "" : ", client sessions"}`,
   ];
 }

@@ -115,7 +115,7 @@ async function discardInterrupted(
 
 /** Selects the donor and the method, and runs the preflight checks. Changes nothing. */
 async function choose(options: BackupOptions, task: BackupTask): Promise<Backup> {
-  const { host, directories, limits } = options;
+  const { host, limits } = options;
   const request = decodeBackupRequest(task.wish);
   await task.remember({ step: "S1", memo: null });
   const survey = await host.survey(request.from);
