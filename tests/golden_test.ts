@@ -176,16 +176,8 @@ Deno.test("xenon history lists the changes, and xenon why shows the last one", a
     [leader]: knowing(leader, [won]),
   };
   const texts = [];
-  for (
-    const words of [
-      "history",
-      "history -o brief",
-      "history show 182",
-      "why",
-      "history -o json",
-      "history -o tsv",
-    ]
-  ) {
+  const forms = ["history -o json", "history -o tsv"];
+  for (const words of ["history", "history -o brief", "history show 182", "why", ...forms]) {
     texts.push(`$ xenon ${words}\n${await printed(words, nodes)}`);
   }
   compare("history.txt", texts.join("\n"));
