@@ -79,18 +79,20 @@ export async function startCluster(
   return { ...formed, sentences: [...formed.sentences, ...warningLines(plan, nodes)] };
 }
 
+/** The servers are fenced only when all nodes are reserved, so a concurrent command knows what interrupted it. */
 async function bootstrap(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
   { primary, replicas }: StartPlan,
 ): Promise<AddResult | BootstrapConflict> {
-  try {
-    await Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
+  const before = () =>
+    Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
       await runStep(options, node.id, { step: "fence" });
       if (errant !== "") await runStep(options, node.id, { step: "errant", gtids: errant });
     }));
+  try {
+    return await bootstrapCluster(options, nodes, { first: primary, before });
   } catch (error) {
     return { kind: "interrupted", because: [messageOf(error)] };
   }
-  return await bootstrapCluster(options, nodes, primary);
 }

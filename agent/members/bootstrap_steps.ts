@@ -20,9 +20,9 @@ export interface BootstrapConflict {
 export async function bootstrapCluster(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
-  first: { readonly id: string },
+  { first, ...preparation }: Preparation & { readonly first: { readonly id: string } },
 ): Promise<AddResult | BootstrapConflict> {
-  const stored = await storeList(options, nodes);
+  const stored = await storeList(options, nodes, preparation);
   if (stored.kind !== "stored") return stored;
   const { cluster } = stored;
   const ids = nodes.map((node) => node.id as NodeId);
@@ -36,18 +36,18 @@ export async function bootstrapCluster(
   return { kind: "done", sentences };
 }
 
-/** What an adoption adds to the first two steps. */
-export interface Adoption {
-  readonly adoptedPrimary: NodeId;
+/** Additions to the first two steps. */
+export interface Preparation {
+  readonly adoptedPrimary?: NodeId;
   /** Runs when all nodes have promised. If it throws, the promises are released. */
-  readonly before: (cluster: string) => Promise<unknown>;
+  readonly before?: (cluster: string) => Promise<unknown>;
 }
 
 /** The first two steps. No node campaigns or changes its server because of them. */
 export async function storeList(
   options: FormationOptions,
   nodes: readonly NodeInfo[],
-  adoption?: Adoption,
+  preparation: Preparation,
 ): Promise<AddResult | BootstrapConflict | { readonly kind: "stored"; readonly cluster: string }> {
   const ids = nodes.map((node) => node.id as NodeId);
   const begun = nodes.find((node) => node.founding && node.cluster !== null);
@@ -58,12 +58,14 @@ export async function storeList(
     if (promised.some(isRefused)) return await abort(options, { ids, cluster, verdicts: promised });
   }
   try {
-    await adoption?.before(cluster);
+    await preparation.before?.(cluster);
   } catch (error) {
     if (begun === undefined) await sendToAll(options, ids, { kind: "foundingRelease", cluster });
     throw error;
   }
-  const adoptedPrimary = (begun?.adoptedPrimary ?? adoption?.adoptedPrimary) as NodeId | undefined;
+  const adoptedPrimary = (begun?.adoptedPrimary ?? preparation.adoptedPrimary) as
+    | NodeId
+    | undefined;
   const membership: Membership = {
     cluster,
     epoch: 1,

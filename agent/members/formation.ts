@@ -95,8 +95,9 @@ async function attempt(
   }
   const started = await start(options, nodes, turn);
   const failed = started.kind === "refused" || started.kind === "interrupted";
-  // Another command may have started the same cluster while the servers were being read.
-  const overtaken = failed && !hadList && options.introduce().cluster !== null;
+  // Another command may have reserved this node and fenced the servers while they were being read.
+  const { cluster, founding } = options.introduce();
+  const overtaken = failed && !hadList && (cluster !== null || (founding && !turn.dryRun));
   return overtaken ? { kind: "contested", because: started.because, rivals: [] } : started;
 }
 
@@ -125,7 +126,7 @@ async function start(
     return problems.length > 0 ? refusal(nodes, problems) : { kind: "proven" };
   }
   if (plan !== null) return await startCluster(options, nodes, plan);
-  return await bootstrapCluster(options, nodes, first ?? { id: options.self });
+  return await bootstrapCluster(options, nodes, { first: first ?? { id: options.self } });
 }
 
 /**

@@ -33,7 +33,7 @@ Deno.test("the same command on three nodes at once creates one cluster", async (
   }
   const list = nodes.map(({ id }) => id).join(",");
   const results = await Promise.all(nodes.map((node) => node.xenon("cluster", "add", list)));
-  for (const result of results) assert.ok(succeeded(result), describeResult(result));
+  for (const result of results) assert.ok(succeeded(result), result.stderrTail);
   const clusters = nodes.map((node) => JSON.parse(node.state()).payload.durable.membership.cluster);
   assert.equal(new Set(clusters).size, 1, clusters.join());
 });
