@@ -1,7 +1,7 @@
 /** Disks that fill up during a copy over ssh, on an empty host and on one with data. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
-import { describeResult, run } from "../../lib/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { must, unmount } from "./hosts_sweep.ts";
 
@@ -40,7 +40,7 @@ export async function fillUnderData(
   Deno.mkdirSync(dataDirectory, { mode: 0o700 });
   await mountMemory(dataDirectory, 2_000);
   try {
-    await must(["cp", "-a", `${away}/.`, dataDirectory]);
+    await copy(`${away}/.`, dataDirectory);
     await node.startAgent();
     await filling.whole();
     const before = (await node.status())?.mysql.serverUuid;
@@ -52,7 +52,7 @@ export async function fillUnderData(
   } finally {
     await ended(node);
     Deno.removeSync(away, { recursive: true });
-    await must(["cp", "-a", dataDirectory, away]);
+    await copy(dataDirectory, away);
     await unmount(dataDirectory);
     Deno.removeSync(dataDirectory);
     Deno.renameSync(away, dataDirectory);
@@ -79,6 +79,11 @@ async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): P
 async function mountMemory(directory: string, megabytes = 1_000): Promise<void> {
   const size = `size=${megabytes}m,mode=0700`;
   await must(["mount", "-t", "tmpfs", "-o", size, "xenon", directory]);
+}
+
+async function copy(from: string, to: string): Promise<void> {
+  const result = await run(["cp", "-a", from, to], { deadlineMs: jobMs });
+  assert.ok(succeeded(result), describeResult(result));
 }
 
 async function ended(node: HostNode): Promise<void> {

@@ -56,7 +56,9 @@ await testWithHosts("load causes no failover", async (test) => {
         make,
         heal: nothing,
       };
-      const outcome = await act(stage, fault);
+      const outcome = await act(stage, fault).catch((cause) => {
+        throw new Error(lab.nodes.map((node) => node.lastWords()).join("\n"), { cause });
+      });
       const seen = JSON.stringify(outcome, null, 1);
       assertSafe(!isBroken(outcome, fault.expect), seen);
       assert.equal(outcome.terms, 0, seen);

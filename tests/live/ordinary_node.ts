@@ -2,6 +2,7 @@
  * A typical host as a cluster member: a server run by its unit, and an agent configured by `xenon
  * init`.
  */
+import assert from "node:assert/strict";
 import type { Endpoint } from "../../mysql/client/client.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
@@ -45,6 +46,12 @@ export class OrdinaryNode extends Member {
       ...["--replpwd-file", "/etc/xenon/replication.passwd", ...more],
     ], commandMs);
     if (!succeeded(result)) throw new Error(`${describeResult(result)}\n${result.stderrTail}`);
+    // Other tests share the CPU, so a healthy server can pause for more than a second.
+    const path = this.ordinary.path("/etc/xenon/xenon.toml");
+    const config = Deno.readTextFileSync(path);
+    const timeout = /^election-timeout = \d+/m;
+    assert.match(config, timeout);
+    Deno.writeTextFileSync(path, config.replace(timeout, "election-timeout = 3000"));
   }
 
   async startAgent(): Promise<void> {

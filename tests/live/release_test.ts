@@ -9,6 +9,7 @@ import { has } from "../../mysql/capabilities.ts";
 import { callAgent } from "./agent_call.ts";
 import { ExistingTopology, replicationAccount, replicationOf, sql } from "./existing_topology.ts";
 import { testWithSeries } from "./series.ts";
+import { whyNotNow } from "./thorough.ts";
 
 const waitMs = 60_000;
 
@@ -107,7 +108,7 @@ Deno.test("a release leaves plain replication that survives restarts and can be 
 for (const series of ["8.4", "8.0", "5.7"] as const) {
   await testWithSeries(
     `a release on MySQL ${series}`,
-    { series: [series] },
+    { series: [series], later: whyNotNow },
     (_, [mysqld]) => releaseAndRestart(mysqld),
   );
 }
