@@ -14,21 +14,25 @@ export interface NodeConfig {
   readonly timing: Timing;
 }
 
-/** `guide` is the timing recommended by radondb/xenon, for comparison. */
-export type Timing = "default" | "guide";
+const timings = {
+  default: [],
+  /** Tolerates the pauses of an overloaded machine. */
+  patient: ["election-timeout = 3000"],
+  /** Recommended by radondb/xenon, for comparison. */
+  guide: ["heartbeat-timeout = 1000", "election-timeout = 3000"],
+} as const;
+
+export type Timing = keyof typeof timings;
 
 /** Values are generated paths and numbers, so they need no escaping. */
 export function nodeConfigText(config: NodeConfig): string {
   const text = (value: string) => JSON.stringify(value);
-  const timing = config.timing === "guide"
-    ? ["heartbeat-timeout = 1000", "election-timeout = 3000"]
-    : [];
   return [
     "[server]",
     `endpoint = ${text(config.id)}`,
     "[raft]",
     `meta-datadir = ${text(config.stateDirectory)}`,
-    ...timing,
+    ...timings[config.timing],
     // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",
     "[mysql]",

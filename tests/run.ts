@@ -14,8 +14,11 @@ import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-/** Each lane runs a cluster, which takes most of a core. */
-const lanesDefault = Math.min(4, navigator.hardwareConcurrency + 1);
+/**
+ * Each lane runs a cluster, which takes most of a core. Only root's agents can raise their priority,
+ * and so stay responsive with one lane more than there are cores.
+ */
+const lanesDefault = Math.min(4, navigator.hardwareConcurrency + (Deno.uid() === 0 ? 1 : 0));
 
 /** Lines of a log that say nothing about its failure. */
 const unremarkable = /^(running \d+ tests? from |.* \.\.\. (ok|ignored) ).*\n/gm;

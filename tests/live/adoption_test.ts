@@ -103,7 +103,9 @@ Deno.test("errant rows stay on their replica, and a replica joins under writes",
   await t.step("a replica with its old account joins at the first attempt", async () => {
     outputOf(await topology.xenon(db3, "cluster", "add", db4.id, "--wait"));
     await assertAdopted(topology, writer);
-    assert.notEqual((await replicationOf(db4)).channels[0]?.user, "repl");
+    await until("db4 uses its own account", async () => {
+      return (await replicationOf(db4)).channels[0]?.user.startsWith("repl_") === true;
+    });
     await assertSameData([primary, db3, db4]);
     assert.deepEqual(await rows(), [900, 1_000, 1_000, 1_000]);
   });

@@ -98,7 +98,7 @@ export class ExistingTopology implements AsyncDisposable {
       mysqld: options.mysqld ?? await findMysqld(),
       cacheDirectory,
       program,
-      timing: "default",
+      timing: "patient",
       voters: options.servers ?? 3,
       ...options.edit === undefined ? {} : { edit: options.edit },
       report: () => {},

@@ -42,7 +42,7 @@ const unacknowledged = [
 ];
 
 Deno.test("unacknowledged transactions are rewound, and the former primary rejoins", async (test) => {
-  await using lab = await openAgents(patienceMs);
+  await using lab = await openAgents(patienceMs, { timing: "patient" });
   const first = await leaderOf(lab);
   {
     await using root = await first.root(statementMs);
@@ -99,7 +99,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
 });
 
 Deno.test("nothing is rewound once another start may have committed it", async (test) => {
-  await using lab = await openAgents(patienceMs);
+  await using lab = await openAgents(patienceMs, { timing: "patient" });
   {
     await using root = await (await leaderOf(lab)).root(statementMs);
     for (const sql of tables) await root.query(sql, quick);
@@ -166,7 +166,10 @@ async function killedStart(sandbox: Sandbox): Promise<void> {
 }
 
 Deno.test("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", async () => {
-  await using lab = await openAgents(patienceMs, { serverLines: ["log_error_verbosity = 1"] });
+  await using lab = await openAgents(patienceMs, {
+    timing: "patient",
+    serverLines: ["log_error_verbosity = 1"],
+  });
   const former = await leaderOf(lab);
   const root = await former.root(statementMs);
   for (const sql of tables) await root.query(sql, quick);

@@ -30,7 +30,7 @@ interface Fixture {
 }
 
 Deno.test("TLS and the secret change online, and secrets stay secret", async (test) => {
-  await using lab = await openAgents(timeoutMs, { edit: withOwnSecretFile });
+  await using lab = await openAgents(timeoutMs, { timing: "patient", edit: withOwnSecretFile });
   using search = new SecretSearch(lab);
   const leader = await lab.waitForLeader(timeoutMs);
   const replica = lab.nodes.find((node) => node !== leader);
