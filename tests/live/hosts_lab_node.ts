@@ -7,7 +7,7 @@ import type { Connection, Endpoint } from "../../mysql/client/client.ts";
 import type { ProcessResult } from "../../lib/process.ts";
 import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
 import { type Host, hostInterface } from "./hosts.ts";
-import { clockVariables } from "./hosts_clock.ts";
+import { withFakeClock } from "./hosts_clock.ts";
 import type { HostDisk } from "./hosts_disk.ts";
 import { Member, mysqlPort } from "./hosts_member.ts";
 import { cacheDirectory, isBuilt, program } from "./lab.ts";
@@ -63,6 +63,7 @@ export class HostNode extends Member {
   /** Whether the agent is restarted after it exits. */
   #supervised = false;
   #copies = 0;
+  #clockPrefix: readonly string[] = [];
 
   constructor(options: HostNodeOptions) {
     super(options.host);
@@ -121,7 +122,7 @@ export class HostNode extends Member {
     const words = [...agent, "agent", "--config", `${this.#base}.toml`];
     const own = [this.#bootFile(), this.disk?.directory ?? ""];
     const boot = ["unshare", "--mount", "sh", "-c", bootScript, "sh", ...own];
-    const command = this.host.command([...boot, "env", ...this.#variables(), ...words]);
+    const command = this.host.command([...boot, ...this.#prefix(), ...words]);
     this.#agent = await AgentProcess.start(command, { outputFile: `${this.#base}.out` });
     this.#supervised = true;
   }
@@ -135,7 +136,7 @@ export class HostNode extends Member {
   /** From its next start, the agent reads its wall clock offset from a file. */
   fakeClock(library: string): void {
     this.setClock(0);
-    this.environment = clockVariables(library, `${this.#base}.clock`);
+    this.#clockPrefix = withFakeClock(library, `${this.#base}.clock`);
   }
 
   /** Sets the agent's wall clock this many seconds ahead of the real one. */
@@ -269,7 +270,7 @@ export class HostNode extends Member {
 
   /** The Unix time seen by a process that is started like the agent. */
   async clock(): Promise<number> {
-    const result = await this.host.run(["env", ...this.#variables(), "date", "+%s"], {
+    const result = await this.host.run([...this.#prefix(), "date", "+%s"], {
       deadlineMs: statementMs,
     });
     return Number(result.stdoutTail);
@@ -294,8 +295,10 @@ export class HostNode extends Member {
     if (directory !== socketDirectory) Deno.removeSync(socketDirectory, { recursive: true });
   }
 
-  #variables(): readonly string[] {
-    return Object.entries(this.environment).map(([name, value]) => `${name}=${value}`);
+  /** A command prefix for the agent's clock and environment. */
+  #prefix(): readonly string[] {
+    const variables = Object.entries(this.environment).map(([name, value]) => `${name}=${value}`);
+    return [...this.#clockPrefix, "env", ...variables];
   }
 
   #boot(): void {

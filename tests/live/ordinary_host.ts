@@ -18,7 +18,7 @@ import {
 } from "./ordinary_files.ts";
 import { program } from "./lab.ts";
 
-const bootMs = 10_000;
+const bootMs = 30_000;
 
 /** The host's first process: $1 is its disk, $2 its name, $3 the directories that form its /usr. */
 const bootScript = `set -e
@@ -110,11 +110,13 @@ export class OrdinaryHost {
     this.#boot = await AgentProcess.start(this.host.command(["unshare", ...own, ...first]), {
       outputFile,
     });
-    const booted = await poll(bootMs, async () => {
-      const { ended } = await this.run(["test", "-e", "/run/booted"], { deadlineMs: bootMs });
-      return ended.how === "exit" && ended.code === 0 ? true : null;
-    });
-    if (booted !== true) {
+    // Checked from outside: a command that entered the namespaces too early would become the first
+    // process, and its exit would end the host.
+    const booted = await poll(
+      bootMs,
+      () => Deno.stat(this.inside("/run/booted")).catch(() => null),
+    );
+    if (booted === undefined) {
       throw new Error(`${name} does not boot: ${Deno.readTextFileSync(outputFile)}`);
     }
   }

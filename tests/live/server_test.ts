@@ -217,7 +217,7 @@ async function startContainer(
     Deno.removeSync(image, { recursive: true });
   };
   const works = () => Deno.readLinkSync(`/proc/${child.pid}/cwd`) === dataDirectory || null;
-  if (await poll(startMs, () => Promise.resolve(works())) === null) {
+  if (await poll(startMs, () => Promise.resolve(works())) === undefined) {
     await remove();
     throw new Error("The server of the container does not start");
   }
