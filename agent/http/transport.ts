@@ -164,11 +164,14 @@ function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.Incomi
     let shakingHands = false;
     const abort = () => {
       reject(signal.reason);
+      // Deno repeats a request whose kept connection closes, even a destroyed one. Nothing would read
+      // that answer, and its connection would stay occupied.
+      request.reusedSocket = false;
       request.destroy();
     };
     signal.addEventListener("abort", abort, { once: true });
     request.once("close", () => signal.removeEventListener("abort", abort));
-    request.once("socket", (socket) => {
+    request.on("socket", (socket) => {
       if (!pool.encrypted || !socket.connecting) return;
       socket.once("connect", () => shakingHands = true);
       socket.once("secureConnect", () => shakingHands = false);

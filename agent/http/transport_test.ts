@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readBody } from "./body.ts";
 import { createHttpTransport } from "./transport.ts";
 
 const calls = 30;
@@ -25,6 +26,35 @@ Deno.test("a call that times out just as it connects leaves no socket open", asy
   // The first use of node:net opens a socket that the runtime keeps for itself.
   const before = await timeOutCalls();
   assert.equal(await timeOutCalls(), before);
+});
+
+Deno.test("a call that is abandoned on a kept connection is not sent again", async () => {
+  const paths: string[] = [];
+  const caller = new AbortController();
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, (request) => {
+    const { pathname } = new URL(request.url);
+    paths.push(pathname);
+    if (pathname === "/abandoned") caller.abort();
+    return new Response("ok");
+  });
+  const transport = createHttpTransport();
+  async function call(path: string, signal = new AbortController().signal): Promise<void> {
+    const url = new URL(`http://127.0.0.1:${server.addr.port}${path}`);
+    const init = { method: "POST", headers: {}, body: new Uint8Array(), signal };
+    await readBody(await transport.send(url, init), { bytesMax: 100, signal });
+    // The connection returns to the pool in the next turn of the event loop.
+    await new Promise((next) => setImmediate(next));
+  }
+  try {
+    await call("/first");
+    await assert.rejects(call("/abandoned", caller.signal), { name: "AbortError" });
+    // A repetition would connect at once, and so arrive before the last of these.
+    const later = ["/a", "/b", "/c"];
+    for (const path of later) await call(path);
+    assert.deepEqual(paths, ["/first", "/abandoned", ...later]);
+  } finally {
+    transport.close();
+  }
 });
 
 function openSockets(): number {
