@@ -47,7 +47,7 @@ const roundPhases: readonly (readonly [PhaseName, RegExp])[] = [
 const writable = /^leading term \d+, writable/i;
 /** The first message, on any node, that shows a failure or a requested switchover. */
 const noticed =
-  /MySQL is (dead|hung|unknown)|^[Ff]encing MySQL|^No leader|^Candidate in|^switching over/;
+  /MySQL is (down|not responding|in an unknown state)|^[Ff]encing MySQL|^No leader|^Candidate in|^switching over/;
 const resigned = /^fencing MySQL|^switching over/;
 const consent = /^named \S+ as successor/;
 

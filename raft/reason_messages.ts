@@ -249,7 +249,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   },
 };
 
-const healthLabels: Readonly<Record<ServerView["health"], string>> = {
+export const healthLabels: Readonly<Record<ServerView["health"], string>> = {
   unknown: "in an unknown state",
   alive: "running",
   blocked: "waiting for semi-sync acknowledgements",

@@ -106,7 +106,7 @@ Deno.test("xenon why explains a healthy cluster and a lost majority", async () =
   const alone = statusOf(second, {
     leader: "",
     role: "CANDIDATE",
-    sentence: "Standing for term 183, asking",
+    sentence: "Candidate in term 183, requesting pre-votes",
     mysql: { ...mysql, receiverRunning: false },
   });
   const lost: Record<string, FakeNode> = {

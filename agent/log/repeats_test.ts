@@ -14,16 +14,16 @@ Deno.test("a node without a leader logs its first elections, then only summaries
   report("Following a in term 4", led, 0);
   report("No leader in term 4: a is gone", nobody, 900);
   for (let second = 1; second <= 600; second++) {
-    report(`Standing for term ${second}`, nobody, second * 1000);
+    report(`Candidate in term ${second}`, nobody, second * 1000);
     report(`No leader in term ${second}: no answer from a and b`, nobody, second * 1000 + 500);
   }
   const rounds = [1, 2, 3].flatMap((round) => [
-    `Standing for term ${round}`,
+    `Candidate in term ${round}`,
     `No leader in term ${round}: no answer from a and b`,
   ]);
   const count = (seconds: number, term: number) =>
     `Repeated ${2 * seconds} times in ${seconds} s: No leader in term 4: a is gone; ` +
-    `Standing for term ${term}; No leader in term ${term}: no answer from a and b`;
+    `Candidate in term ${term}; No leader in term ${term}: no answer from a and b`;
   assert.deepEqual(lines.slice(0, 8), [
     "Following a in term 4",
     "No leader in term 4: a is gone",
@@ -42,8 +42,8 @@ Deno.test("a leader, or a follower with a leader, logs every message", () => {
   for (let at = 0; at < 9; at++) {
     assert.equal(repeats.hear("Leading term 5", leading, at), "Leading term 5");
     assert.equal(
-      repeats.hear("Standing for term 6", { role: "candidate" }, at),
-      "Standing for term 6",
+      repeats.hear("Candidate in term 6", { role: "candidate" }, at),
+      "Candidate in term 6",
     );
   }
 });

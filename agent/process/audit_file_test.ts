@@ -105,10 +105,12 @@ Deno.test("calls that change something are audited without their secrets, and re
       cluster: null,
       user: "bob@db1",
     };
-    auditHooks(audit, true).onCall({ call, remote: "10.0.0.1", peerName: null, error: null });
+    const error = method === "mysql.setGlobal" ? "Cannot set report_password to 'hunter2'" : null;
+    auditHooks(audit, true).onCall({ call, remote: "10.0.0.1", peerName: null, error });
   }
   const entries = await audit.read(all);
   assert.deepEqual(entries.map(({ action }) => action), Object.keys(calls).slice(1));
   assert.equal(entries[0]?.caller, "cluster secret (bob@db1)");
+  assert.match(JSON.stringify(entries.at(-1)), /Cannot set report_password to \.\.\./);
   assert.doesNotMatch(JSON.stringify([entries, stage.logged]), /hunter2/);
 });

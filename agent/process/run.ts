@@ -99,7 +99,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const api = resources.use(await openApi({ ...common, built, node, methods }));
     const listener = await listen({ ...common, node, api, pages, shown, peers });
     resources.defer(() => listener.close(closeMs));
-    logger.write("info", `xenon ${version} serves ${config.server.id}`, { pid: Deno.pid });
+    logger.write("info", `xenon ${version} started as node ${config.server.id}`, { pid: Deno.pid });
     jobs.resume();
     resources.use(backups).start();
     resources.defer(startRejoin(built.jobParts, jobs));

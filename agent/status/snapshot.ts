@@ -8,7 +8,7 @@ import { certainAfterRestart } from "../../raft/restart.ts";
 import type { State } from "../../raft/state.ts";
 import { chain } from "../../raft/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../raft/eligibility.ts";
-import { peerReasonMessage, reasonMessage } from "../../raft/reason_messages.ts";
+import { healthLabels, peerReasonMessage, reasonMessage } from "../../raft/reason_messages.ts";
 import { voterRefusal } from "../../raft/vote.ts";
 import type { Config, NodeId, Source } from "../../raft/types.ts";
 import type { PredictedDowntime } from "./downtime.ts";
@@ -145,7 +145,8 @@ export function statusMessage(config: Config, state: State): string {
   const { health, unfit } = state.server;
   const sentence = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return sentence;
-  return `${sentence}; MySQL is ${health}: ${reasonMessage(unfit ?? "no reason known")}`;
+  const reason = reasonMessage(unfit ?? "no reason known");
+  return `${sentence}; MySQL is ${healthLabels[health]}: ${reason}`;
 }
 
 function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottleMs"> {

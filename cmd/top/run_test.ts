@@ -26,7 +26,7 @@ Deno.test("top shows the primary and changed status messages", async () => {
         ...pages,
         show(page: Parameters<typeof pages.show>[0]) {
           pages.show(page);
-          const sentence = `Standing for term 183, asking`;
+          const sentence = `Candidate in term 183, requesting pre-votes`;
           const status = statusOf(second, { sentence, role: "CANDIDATE" });
           nodes[second] = { kind: "up", status };
           nodes[leader] = { kind: "refusing", because: "the agent stops" };
@@ -53,7 +53,7 @@ Expected write downtime if ${leader} fails now: about 1.4 s
   assert.match(after, /^15:58:01Z[^]*\n! UNKNOWN +192.168.0.155:8801 /);
   assert.match(
     after,
-    /\n\n15:58:01Z 192.168.0.154:8801: Standing for term 183, asking\n15:58:01Z 192/,
+    /\n\n15:58:01Z 192.168.0.154:8801: Candidate in term 183, requesting pre-votes\n15:58:01Z 192/,
   );
-  assert.match(last, /\n15:58:01Z 192.168.0.154:8801: Standing/, "news stay for a while");
+  assert.match(last, /\n15:58:01Z 192.168.0.154:8801: Candidate/, "news stay for a while");
 });

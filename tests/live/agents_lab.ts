@@ -10,7 +10,10 @@ import { setupError, SetupTimeout } from "./setup_timeout.ts";
 export async function openAgents(
   patienceMs: number,
   options: Partial<
-    Pick<LabOptions, "mysqld" | "program" | "timing" | "voters" | "edit" | "serverLines">
+    Pick<
+      LabOptions,
+      "mysqld" | "program" | "timing" | "voters" | "edit" | "serverLines" | "prepare"
+    >
   > = {},
 ): Promise<Lab> {
   const { mysqld = await findMysqld(), ...rest } = options;

@@ -16,7 +16,11 @@ export function launchBrowser(): Promise<Browser> {
 
 /** Opens a page with its own storage. Script errors and policy violations are added to `errors`. */
 export async function openPage(browser: Browser, url: string, errors: string[]): Promise<Page> {
-  const context = await browser.newContext({ viewport: { width: widths.desktop, height: 720 } });
+  const context = await browser.newContext({
+    viewport: { width: widths.desktop, height: 720 },
+    // The browser does not know the CA of a test cluster.
+    ignoreHTTPSErrors: true,
+  });
   context.setDefaultTimeout(timeoutMs);
   context.on("weberror", (error) => errors.push(error.error().message));
   context.on("console", (message) => {

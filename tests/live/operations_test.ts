@@ -191,7 +191,7 @@ async function monitor(test: Deno.TestContext, lab: Lab): Promise<void> {
     assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not restarted after a crash/);
     assert.match(await succeed(node, ["mysql", "kill"]), /start it with "xenon mysql start"/);
     await restartAgent(node);
-    await settled(node, (status) => /MySQL is dead/.test(status.sentence));
+    await settled(node, (status) => /; MySQL is down/.test(status.sentence));
     const status = JSON.parse(await succeed(node, ["mysql", "status"]));
     assert.deepEqual([status.monitor, status.mysqld_running], ["OFF", false]);
     assert.equal(await node.serverProcess(), null);
