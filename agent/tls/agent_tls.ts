@@ -23,8 +23,11 @@ export interface AgentTlsOptions {
 
 interface Probe {
   readonly id: string;
-  /** True if the member runs but the two nodes do not accept each other. */
-  readonly denied: boolean;
+  /**
+   * "accepted", or the kind of the call's failure: "denied" if the member runs but the two nodes do
+   * not accept each other.
+   */
+  readonly result: string;
   readonly problem: string | null;
 }
 
@@ -105,17 +108,25 @@ export class AgentTls {
   /** A member that is down, or that is denied already, does not prevent the change. */
   async #requireCompatible(next: TlsFiles | null): Promise<void> {
     const [before, after] = await Promise.all([this.#probe(this.#files), this.#probe(next)]);
-    const lost = after.filter(({ id, denied }) =>
-      denied && !before.some((probe) => probe.id === id && probe.denied)
+    const earlier = new Map(before.map(({ id, result }) => [id, result]));
+    const lost = after.filter(({ id, result }) =>
+      result === "denied" && earlier.get(id) !== result
     );
-    if (lost.length === 0) return;
-    throw new Error(
-      `The new TLS settings would cut this node off: ${
-        lost.map((one) => one.problem).join("; ")
-      }. ` +
-        'Change tls.mode with "xenon tls enable" or "xenon tls disable", and add a new CA to ' +
-        "tls.ca-file on every host before using it",
+    if (lost.length > 0) {
+      throw new Error(
+        `The new TLS settings would cut this node off: ${problemsOf(lost)}. ` +
+          'Change tls.mode with "xenon tls enable" or "xenon tls disable", and add a new CA to ' +
+          "tls.ca-file on every host before using it",
+      );
+    }
+    // A timeout shows that a member is down only if this node was not stalled itself.
+    const noneAccepted = after.every(({ result }) => result !== "accepted");
+    const unchecked = after.filter(({ id, result }) =>
+      result === "timeout" && (noneAccepted || earlier.get(id) === "accepted")
     );
+    if (unchecked.length > 0) {
+      throw new Error(`Cannot check the new TLS settings: ${problemsOf(unchecked)}. Try again`);
+    }
   }
 
   async #probe(files: TlsFiles | null): Promise<readonly Probe[]> {
@@ -126,12 +137,17 @@ export class AgentTls {
       const call = { method: "tls.hello", params: {}, deadlineMs: probeMs } as const;
       const answer = await callPeer(peers, id, call);
       if ("failed" in answer) {
-        return { id, denied: answer.failed.kind === "denied", problem: answer.failed.because };
+        return { id, result: answer.failed.kind, problem: answer.failed.because };
       }
-      const denied = files?.required === true && !answer.ok.verified;
-      return { id, denied, problem: denied ? `Node ${id} does not trust this certificate` : null };
+      return files?.required === true && !answer.ok.verified
+        ? { id, result: "denied", problem: `Node ${id} does not trust this certificate` }
+        : { id, result: "accepted", problem: null };
     })).finally(() => peers.close());
   }
+}
+
+function problemsOf(probes: readonly Probe[]): string {
+  return probes.map(({ problem }) => problem).join("; ");
 }
 
 function isSame(a: TlsTexts | null, b: TlsTexts | null): boolean {
