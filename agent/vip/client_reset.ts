@@ -46,6 +46,8 @@ export class ClientReset {
   #refused: Promise<void> = Promise.resolve();
   #how: Refusal = "reject";
   #warned = false;
+  /** True while the last removal of the reject rule has timed out. */
+  #leftOver = false;
 
   constructor(options: ClientResetOptions) {
     this.#options = options;
@@ -65,7 +67,7 @@ export class ClientReset {
   renewed(paused: boolean): void {
     const { will } = this.#options;
     if (paused) void will.revoke();
-    else if (will.renew(this.#place)) void this.#admit();
+    else if (will.renew(this.#place) || this.#leftOver) void this.#admit();
   }
 
   /** Stops the watchdog: this agent, or its next process, takes care of the address. */
@@ -78,6 +80,7 @@ export class ClientReset {
     const now = this.#options.clock.now();
     if (how !== this.#how || now + refusalMs - freshMs > this.#until) {
       this.#how = how;
+      this.#leftOver = false;
       this.#until = now + refusalMs;
       this.#refused = this.#refuse();
     }
@@ -110,7 +113,7 @@ export class ClientReset {
 
   /** Removes the reject rule, because the address stays or is about to return. */
   async admit(): Promise<void> {
-    if (this.#options.clock.now() < this.#until) await this.#admit();
+    if (this.#leftOver || this.#options.clock.now() < this.#until) await this.#admit();
   }
 
   /**
@@ -133,11 +136,15 @@ export class ClientReset {
   async #admit(): Promise<ProcessResult> {
     this.#until = -Infinity;
     this.#how = "reject";
+    this.#leftOver = false;
     await this.#refused;
-    return await this.#options.runCommand(admitCommand(this.#place), {
+    const result = await this.#options.runCommand(admitCommand(this.#place), {
       deadlineMs: commandMs,
       termMs: 0,
     });
+    // A rule that was added meanwhile must stay.
+    this.#leftOver = result.ended.how === "timeout" && this.#until === -Infinity;
+    return result;
   }
 
   async #refuse(): Promise<void> {

@@ -92,6 +92,27 @@ Deno.test("clients are accepted again if the watchdog fired and the leader conti
   assert.equal(kernel.count("nft delete table"), 1);
 });
 
+Deno.test("a removal of the reject rule that timed out is repeated with the next renewal", async () => {
+  const { clock, kernel, will } = createStage();
+  const ends = [{ how: "timeout", afterMs: 500, forced: true } as const];
+  const moved = new ClientReset({
+    vip,
+    clock,
+    log: { write() {} },
+    will,
+    runCommand: async (command, options) => {
+      const result = await kernel.run(command, options);
+      return { ...result, ended: ends.shift() ?? result.ended };
+    },
+  });
+  for (const late of [true, false, false]) {
+    will.late = late;
+    moved.renewed(false);
+    await settle();
+  }
+  assert.equal(kernel.count("nft delete table"), 2);
+});
+
 Deno.test("the watchdog runs while the address is held, except during a pause", async () => {
   const { moved, wills } = createStage();
   moved.renewed(false);
