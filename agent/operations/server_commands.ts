@@ -130,6 +130,7 @@ export class ServerCommands {
       report("Starting mysqld");
       await watch.startNow();
     }
+    const launchedAt = clock.now();
     let pid = 0;
     const answers = await this.#until(workMs, () => {
       const { identity } = watch;
@@ -138,7 +139,7 @@ export class ServerCommands {
         return watch.answeredAt > (ran ? -Infinity : begunAt);
       }
       // The process appeared and exited, or exited before it was seen.
-      if (pid > 0 || clock.now() - begunAt >= appearMs) throw new Error(this.#ended());
+      if (pid > 0 || clock.now() - launchedAt >= appearMs) throw new Error(this.#ended());
       return false;
     }, (seconds) => report(`mysqld has not answered for ${seconds} s: ${watch.condition}`));
     if (!answers) throw new Error(`mysqld ${pid} does not answer: ${watch.condition}`);

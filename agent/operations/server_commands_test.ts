@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { wait } from "../../lib/clock.ts";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import type { Administration, Database, PeerAnswer, Peers, Server } from "../ports.ts";
 import {
@@ -28,7 +29,7 @@ class World {
   takeover: PeerAnswer = { ok: { sentences: [] } };
   closes: Awaited<ReturnType<Database["fence"]>> = { kind: "closed" };
   fenced: () => void = () => {};
-  starts: () => void = () => {
+  starts: () => unknown = () => {
     this.runs = true;
     this.answers = true;
   };
@@ -159,9 +160,8 @@ class Watched implements WatchedServer {
     return this.#world.runs && this.#world.answers ? Infinity : -Infinity;
   }
 
-  startNow(): Promise<void> {
-    this.#world.starts();
-    return Promise.resolve();
+  async startNow(): Promise<void> {
+    await this.#world.starts();
   }
 }
 
@@ -268,6 +268,19 @@ Deno.test("start reports a crash during startup, and waits for crash recovery", 
   await assert.rejects(ask("mysql.shutdown"), /the server is busy: start is in progress/);
   slow.answers = true;
   assert.equal((await slow.finish(ask)).state, "done");
+});
+
+Deno.test("a launch that takes long is not reported as a crash", async () => {
+  const world = new World();
+  world.runs = false;
+  world.starts = async () => {
+    await wait(world.clock, 5_000);
+    // The monitor finds the process with its next search.
+    void wait(world.clock, 1_000).then(() => world.runs = true);
+  };
+  const call = await world.commands();
+  await call("mysql.start");
+  assert.equal((await world.finish(call)).state, "done");
 });
 
 Deno.test("a start refused during a shutdown does not restart the server", async () => {

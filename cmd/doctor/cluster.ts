@@ -48,6 +48,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
   const answering = nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
   const remote = await Promise.all(
     answering.filter((id) => id !== cluster.local).map(async (id) => {
+      const sentAt = local.world.date();
       const answer = await callAgent(cluster, id, {
         method: "node.checkup",
         params: {},
@@ -55,7 +56,9 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       });
       if (answer.kind === "answered") {
         const { result: checkup } = answer;
-        const member = { id, checkup, aheadMs: checkup.date - local.world.date() };
+        // The member read its clock at some time during the call.
+        const readAt = Math.min(Math.max(checkup.date, sentAt), local.world.date());
+        const member = { id, checkup, aheadMs: checkup.date - readAt };
         return { id, member, findings: checkup.findings };
       }
       const sentence = `its agent did not check its host: ${answer.because}`;

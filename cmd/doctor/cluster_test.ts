@@ -39,7 +39,10 @@ function up(id: string, { sight = hostWith(), aheadMs = 0, status, answers }: An
 }
 
 /** Runs doctor on the first host of a cluster that is healthy except for these nodes. */
-async function doctor(changes: Readonly<Record<string, FakeNode>> = {}, words = "-o json") {
+async function doctor(
+  changes: Readonly<Record<string, FakeNode>> = {},
+  { words = "-o json", callMs = 0 } = {},
+) {
   const well = Object.fromEntries(guideNodes.map((id) => [id, up(id)]));
   const cluster = createFakeCluster({ ...well, ...changes });
   const programs = {
@@ -48,6 +51,7 @@ async function doctor(changes: Readonly<Record<string, FakeNode>> = {}, words = 
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
   } as unknown as Programs;
   const world = createFakeWorld({
+    date: () => now + (cluster.calls.some(({ method }) => method === "node.checkup") ? callMs : 0),
     readText: (path) => Promise.resolve(path.endsWith(".toml") ? config : undefined),
   });
   const { result } = await cluster.finish(
@@ -66,7 +70,7 @@ async function found(changes: Readonly<Record<string, FakeNode>>): Promise<reado
 }
 
 Deno.test("xenon doctor asks all members, and passes a healthy cluster", async () => {
-  const { code, stdout } = await doctor({}, "-v");
+  const { code, stdout } = await doctor({}, { words: "-v" });
   assert.equal(code, 0);
   assert.match(stdout, /^No problems found: /);
   assert.match(stdout, /every member can log in to the MySQL of every other/);
@@ -75,7 +79,7 @@ Deno.test("xenon doctor asks all members, and passes a healthy cluster", async (
 });
 
 Deno.test("xenon doctor --here calls no other member", async () => {
-  assert.deepEqual((await doctor({}, "--here")).calls, []);
+  assert.deepEqual((await doctor({}, { words: "--here" })).calls, []);
 });
 
 Deno.test("xenon doctor shows which host a finding is about", async () => {
@@ -98,8 +102,13 @@ Deno.test("xenon doctor compares clocks, and variables that affect clients", asy
     "warning clocks_differ",
     "warning setting_differs sql_mode",
   ]);
-  const { stdout } = await doctor(nodes, "-v");
+  const { stdout } = await doctor(nodes, { words: "-v" });
   assert.match(stdout, new RegExp(`clock of ${second} is 61 s ahead`));
+});
+
+Deno.test("xenon doctor does not take a slow answer for a clock difference", async () => {
+  const nodes = { [leader]: up(leader, { aheadMs: 20_000 }) };
+  assert.deepEqual(JSON.parse((await doctor(nodes, { callMs: 20_000 })).stdout).findings, []);
 });
 
 Deno.test("xenon doctor includes health warnings, without duplicates", async () => {
@@ -136,7 +145,7 @@ Deno.test("xenon doctor tests ssh if rebuilds use XtraBackup", async () => {
 });
 
 Deno.test("an unreachable member gives exit code 3 if nothing else is wrong", async () => {
-  const silent = await doctor({ [second]: { kind: "hanging" } }, "-v");
+  const silent = await doctor({ [second]: { kind: "hanging" } }, { words: "-v" });
   assert.equal(silent.code, 3);
   assert.match(silent.stdout, new RegExp(`Errors\n {2}${second}: no answer within`));
   const sight = hostWith({ fullDirectory: "/var/lib/mysql" });
