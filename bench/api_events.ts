@@ -7,6 +7,7 @@
 import { parseArgs } from "node:util";
 import { findMysqld, templateDirectory } from "../cmd/demo/find_mysqld.ts";
 import { createWorld } from "../cmd/real/world.ts";
+import { probeMs } from "../lab/agent_client.ts";
 import { Lab } from "../lab/lab.ts";
 import type { LabNode } from "../lab/lab_node.ts";
 import { median } from "../lab/ledger.ts";
@@ -101,7 +102,9 @@ async function failOver(subscribers: number, frozen: boolean) {
   const others = lab.nodes.filter((node) => node !== primary);
   const endsAt = performance.now() + healthyMs;
   const waiting = () => performance.now() < endsAt;
-  while (waiting() && !(await Promise.all(others.map((node) => node.open()))).includes(true)) {
+  while (
+    waiting() && !(await Promise.all(others.map((node) => node.open(probeMs)))).includes(true)
+  ) {
     await pause(20);
   }
   const writableAt = performance.now();

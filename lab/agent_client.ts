@@ -6,7 +6,10 @@ import { createPeers, type Peers } from "../agent/rpc/peers.ts";
 import { callPeer } from "../agent/rpc/call_peer.ts";
 import { readSecretFile } from "../agent/credentials/secrets.ts";
 
-const answerMs = 500;
+/** The default deadline, long enough for a busy machine: a late answer would count as none. */
+const answerMs = 10_000;
+/** The deadline for a repeated call, so that a frozen agent does not delay the next round. */
+export const probeMs = 500;
 /** After a refused login, so that polling does not fill the audit log. */
 const anonymousMs = 10_000;
 
@@ -27,14 +30,14 @@ export abstract class AgentClient {
   }
 
   /** The agent's status, or null if it does not respond. */
-  async status(): Promise<NodeStatus | null> {
+  async status(deadlineMs = answerMs): Promise<NodeStatus | null> {
     const path = performance.now() < this.#anonymousUntil ? null : this.secretFile();
     const secret = path === null
       ? null
       : await readSecretFile(path, "the secret").catch(() => null);
     if (secret !== null) {
       const peers = this.#peersFor(secret);
-      const call = { method: "node.status", params: {}, deadlineMs: answerMs } as const;
+      const call = { method: "node.status", params: {}, deadlineMs } as const;
       this.#calls++;
       const answer = await callPeer(peers, this.id, call);
       if (--this.#calls === 0) peers.close();
@@ -43,19 +46,19 @@ export abstract class AgentClient {
       if (answer.failed.kind !== "denied") return null;
       this.#anonymousUntil = performance.now() + anonymousMs;
     }
-    const said = await this.#page("status");
+    const said = await this.#page("status", deadlineMs);
     if (said === null) return null;
     const decoded = decodeNodeStatus(said.value);
     return decoded.kind === "decoded" ? decoded.status : null;
   }
 
   /** True if this node is the primary and writable. */
-  async open(): Promise<boolean> {
-    return (await this.#page("primary"))?.ok ?? false;
+  async open(deadlineMs = answerMs): Promise<boolean> {
+    return (await this.#page("primary", deadlineMs))?.ok ?? false;
   }
 
   async healthy(): Promise<boolean> {
-    return (await this.#page("health"))?.ok ?? false;
+    return (await this.#page("health", answerMs))?.ok ?? false;
   }
 
   /** Reused, because a new one needs an extra request for the agent's challenge. */
@@ -67,9 +70,9 @@ export abstract class AgentClient {
     return this.#signed.peers;
   }
 
-  async #page(page: string): Promise<Page | null> {
+  async #page(page: string, deadlineMs: number): Promise<Page | null> {
     try {
-      return await getPage(`http://${this.id}/${page}`, AbortSignal.timeout(answerMs));
+      return await getPage(`http://${this.id}/${page}`, AbortSignal.timeout(deadlineMs));
     } catch {
       // The agent is down, frozen or unreachable.
       return null;

@@ -2,6 +2,7 @@
  * A complete cluster in one temporary directory: real MySQL servers and agent processes,
  * bootstrapped with `xenon cluster add`. Used by the demo, the benchmarks and the live tests.
  */
+import { probeMs } from "./agent_client.ts";
 import { run, succeeded } from "../lib/process.ts";
 import { describeResult, type ProcessResult } from "../lib/process.ts";
 import { Connection } from "../mysql/client/client.ts";
@@ -83,8 +84,8 @@ export class Lab implements AsyncDisposable {
   }
 
   /** The writable primary, or null. */
-  async leader(): Promise<LabNode | null> {
-    const open = await Promise.all(this.nodes.map((node) => node.open()));
+  async leader(deadlineMs?: number): Promise<LabNode | null> {
+    const open = await Promise.all(this.nodes.map((node) => node.open(deadlineMs)));
     return this.nodes.find((_, index) => open[index]) ?? null;
   }
 
@@ -94,7 +95,7 @@ export class Lab implements AsyncDisposable {
     except: readonly LabNode[] = [],
   ): Promise<LabNode | null> {
     const found = await poll(deadlineMs, async () => {
-      const leader = await this.leader();
+      const leader = await this.leader(probeMs);
       return leader === null || except.includes(leader) ? null : leader;
     });
     return found ?? null;

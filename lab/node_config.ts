@@ -14,12 +14,15 @@ export interface NodeConfig {
   readonly timing: Timing;
 }
 
-const timings = {
-  default: [],
-  /** Tolerates the pauses of an overloaded machine. */
-  patient: ["election-timeout = 3000"],
+export const timings = {
+  default: { raft: [], mysql: [] },
+  /** Tolerates the pauses of an overloaded machine. The two counts would limit them to 2 s. */
+  patient: {
+    raft: ["election-timeout = 3000", "max-missed-heartbeats = 15"],
+    mysql: ["max-missed-pings = 3"],
+  },
   /** Recommended by radondb/xenon, for comparison. */
-  guide: ["heartbeat-timeout = 1000", "election-timeout = 3000"],
+  guide: { raft: ["heartbeat-timeout = 1000", "election-timeout = 3000"], mysql: [] },
 } as const;
 
 export type Timing = keyof typeof timings;
@@ -32,10 +35,11 @@ export function nodeConfigText(config: NodeConfig): string {
     `endpoint = ${text(config.id)}`,
     "[raft]",
     `meta-datadir = ${text(config.stateDirectory)}`,
-    ...timings[config.timing],
+    ...timings[config.timing].raft,
     // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",
     "[mysql]",
+    ...timings[config.timing].mysql,
     'admin = "root"',
     `passwd-file = ${text(config.mysqlPasswordFile)}`,
     'host = "localhost"',

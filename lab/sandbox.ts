@@ -141,23 +141,28 @@ export function connectAsRoot(sandbox: Sandbox, connectMs: number): Promise<Conn
 
 /** Makes a server writable, for tests that need a replication source without a cluster. */
 export async function openForWrites(sandbox: Sandbox): Promise<void> {
-  await using connection = await connectAsRoot(sandbox, answerMs);
-  await connection.query("SET GLOBAL super_read_only=OFF", { deadlineMs: answerMs });
-  await connection.query("SET GLOBAL read_only=OFF", { deadlineMs: answerMs });
+  const deadlineMs = 30_000;
+  await using connection = await connectAsRoot(sandbox, deadlineMs);
+  await connection.query("SET GLOBAL super_read_only=OFF", { deadlineMs });
+  await connection.query("SET GLOBAL read_only=OFF", { deadlineMs });
 }
 
 /** Below the kernel's ephemeral range, so that no outgoing connection takes the port. */
-const portFirst = 20_000;
-const portLast = 31_999;
-const portTriesMax = 1_000;
+export const allPorts = { first: 20_000, count: 12_000 } as const;
+/** "FIRST+COUNT". A free port stays unbound for a while, so concurrent tests need separate ranges. */
+export const portsVariable = "XENON_TEST_PORTS";
+/** Counts up, so that a process gets a port again only after all the others. */
+let portsTried = Math.floor(Math.random() * allPorts.count);
 
 /** Finds distinct free ports on this machine. */
 export function findFreePorts(count: number, address = "127.0.0.1"): readonly number[] {
+  const [first = allPorts.first, size = allPorts.count] =
+    Deno.env.get(portsVariable)?.split("+").map(Number) ?? [];
   const listeners: Deno.Listener[] = [];
   try {
     for (let tries = 0; listeners.length < count; tries++) {
-      if (tries > portTriesMax) throw new Error(`Cannot find ${count} free ports on ${address}`);
-      const port = portFirst + Math.floor(Math.random() * (portLast - portFirst));
+      if (tries >= size) throw new Error(`Cannot find ${count} free ports on ${address}`);
+      const port = first + portsTried++ % size;
       try {
         listeners.push(Deno.listen({ hostname: address, port }));
       } catch (error) {

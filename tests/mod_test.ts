@@ -29,8 +29,8 @@ Deno.test("importing the library needs no permission", async () => {
   assert.deepEqual([success, text], [true, ""]);
 });
 
-async function failureOf(client: Client, agent: string) {
-  const error: unknown = await client.status(agent, { deadlineMs: 300 }).catch((caught) => caught);
+async function failureOf(client: Client, agent: string, deadlineMs = 30_000) {
+  const error: unknown = await client.status(agent, { deadlineMs }).catch((caught) => caught);
   assert.ok(error instanceof CallError);
   return error.failure.kind;
 }
@@ -45,7 +45,7 @@ Deno.test("a client distinguishes a frozen agent, a stopped agent and a wrong se
     using stranger = createClient({ secret: "the secret of another cluster" });
     assert.equal(await failureOf(stranger, first), "denied");
     await freeze(second);
-    assert.equal(await failureOf(client, second), "timeout");
+    assert.equal(await failureOf(client, second, 300), "timeout");
     assert.equal(await failureOf(client, "127.0.0.1:1"), "refused");
   });
 });

@@ -6,9 +6,10 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { allPorts } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/message_of.ts";
 import { thorough } from "./live/thorough.ts";
-import { execute } from "./run/execute.ts";
+import { execute, type Lane } from "./run/execute.ts";
 import { exclusive, type Job, onlyComputes, select } from "./run/suite.ts";
 import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
@@ -77,9 +78,11 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
   const last = jobs.filter(({ name }) => exclusive.includes(name));
   const waiting = jobs.filter((job) => !computing.includes(job) && !last.includes(job));
   const reports: Report[] = [];
-  const lane = async (next: () => Job | undefined) => {
+  const portCount = Math.floor(allPorts.count / (lanes + 1));
+  const lane = async (number: number, next: () => Job | undefined) => {
+    const own = { ...context, ports: `${allPorts.first + number * portCount}+${portCount}` };
     for (let job = next(); job !== undefined && !context.stop.aborted; job = next()) {
-      const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, context);
+      const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, own);
       reports.push(report);
       const failed = report.failure !== null;
       if (failed) print(Deno.readTextFileSync(report.logPath).replace(unremarkable, ""));
@@ -88,25 +91,28 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
     }
   };
   await Promise.all([
-    lane(() => computing.shift()),
-    ...Array.from({ length: lanes }, () => lane(() => waiting.shift() ?? computing.shift())),
+    lane(lanes, () => computing.shift()),
+    ...Array.from(
+      { length: lanes },
+      (_, at) => lane(at, () => waiting.shift() ?? computing.shift()),
+    ),
   ]);
-  await lane(() => last.shift());
+  await lane(0, () => last.shift());
   return reports;
 }
 
 /** Runs a job a second time only if all its failures were set-up timeouts. */
-async function runJob(job: Job, context: Context): Promise<Report> {
+async function runJob(job: Job, context: Context & Lane): Promise<Report> {
   const startedAt = performance.now();
   const base = basePath(job, context);
   const logPath = `${base}.log`;
-  let result = await execute(job, logPath, context.stop);
+  let result = await execute(job, logPath, context);
   let retried: string | null = null;
   if (result.failure === "setup" && !context.stop.aborted) {
     retried = /SetupTimeout: .*/.exec(result.errors)?.[0] ?? "SetupTimeout";
     print(`== retrying ${job.name}: ${retried}`);
     Deno.renameSync(logPath, `${base}.first.log`);
-    result = await execute(job, logPath, context.stop);
+    result = await execute(job, logPath, context);
   }
   const seconds = secondsSince(startedAt);
   const report = { ...result, name: job.name, seconds, logPath, retried, resumed: false };

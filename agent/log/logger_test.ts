@@ -14,7 +14,7 @@ Deno.test("createLogger() writes lines in order with the identity of the node", 
   port.write("debug", "Not shown", {});
   logger.write("info", "First", { n: 1 });
   logger.write("error", "Second");
-  await logger.flush(1000);
+  await logger.flush(30_000);
   const lines = sink.text().trimEnd().split("\n");
   assert.equal(lines.length, 2);
   assert.match(lines[0] ?? "", /^\d{4}-.*Z \[INFO\] First role=LEADER view=7 n=1$/);
@@ -30,7 +30,7 @@ Deno.test("createLogger() drops and counts lines instead of waiting for a reader
     if (n === 0) await new Promise((resolve) => setTimeout(resolve, 0));
   }
   gate.resolve();
-  await logger.flush(1000);
+  await logger.flush(30_000);
   const lines = sink.text().trimEnd().split("\n");
   assert.match(lines.at(-1) ?? "", /dropped .* lines=499$/);
   assert.equal(lines.length, 1002);
@@ -45,10 +45,10 @@ Deno.test("createLogger() continues when its sink fails", async () => {
   };
   const logger = createLogger({ level: "INFO", format: "text", open: () => broken });
   logger.write("info", "Lost");
-  await logger.flush(1000);
+  await logger.flush(30_000);
   full = false;
   logger.write("info", "Written");
-  await logger.flush(1000);
+  await logger.flush(30_000);
   assert.match(sink.text(), /^\S+ \[INFO\] Written\n$/);
 });
 
@@ -67,11 +67,11 @@ Deno.test("reopen() continues in a new file after a rotation", async () => {
     const path = `${directory}/xenon.log`;
     const logger = createLogger({ level: "INFO", format: "json", open: () => openLogFile(path) });
     logger.write("info", "Before");
-    await logger.flush(1000);
+    await logger.flush(30_000);
     await Deno.rename(path, `${path}.1`);
     logger.reopen();
     logger.write("info", "After");
-    await logger.flush(1000);
+    await logger.flush(30_000);
     logger[Symbol.dispose]();
     assert.match(await Deno.readTextFile(`${path}.1`), /Before/);
     const after = await Deno.readTextFile(path);
@@ -92,7 +92,7 @@ Deno.test("reopen() keeps the old file and warns if the new one cannot be opened
     await Deno.mkdir(path);
     logger.reopen();
     logger.write("info", "Goes on");
-    await logger.flush(1000);
+    await logger.flush(30_000);
     const [warning, next] = (await Deno.readTextFile(`${path}.1`)).split("\n");
     assert.match(warning ?? "", /\[WARNING\] Cannot open log file .*xenon\.log.*directory/);
     assert.match(warning ?? "", /account must be able to write it .*send SIGHUP/);
@@ -100,7 +100,7 @@ Deno.test("reopen() keeps the old file and warns if the new one cannot be opened
     await Deno.remove(path);
     logger.reopen();
     logger.write("info", "Here again");
-    await logger.flush(1000);
+    await logger.flush(30_000);
     assert.match(await Deno.readTextFile(path), /Here again/);
   } finally {
     await Deno.remove(directory, { recursive: true });

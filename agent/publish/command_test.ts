@@ -50,7 +50,7 @@ Deno.test("the result is the exit code and the last line of output", async () =>
 });
 
 Deno.test("a command runs for longer than one lease while it is renewed", async () => {
-  assert.equal(await publish("sleep 3", { leaseLeftMs: () => 2_000 }), null);
+  assert.equal(await publish("sleep 6", { leaseLeftMs: () => 5_000 }), null);
 });
 
 Deno.test("a command does not start without a lease", async () => {

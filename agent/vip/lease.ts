@@ -48,6 +48,7 @@ export interface VipLeaseOptions {
   /** Replaced in tests. */
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
+  readonly dismissMs?: number;
   readonly will: ClientResetOptions["will"];
 }
 
@@ -63,7 +64,7 @@ const freshEveryMs = 10;
 /** Time allowed for a killed add command to exit. */
 const addingEndMs = 100;
 /** The longest that resetting clients may delay the removal. */
-const dismissMs = 300;
+const dismissMsDefault = 300;
 
 export class VipLease implements VirtualIp {
   readonly #options: VipLeaseOptions;
@@ -373,8 +374,9 @@ export class VipLease implements VirtualIp {
    * clients to reset.
    */
   #dismiss(release?: VipRelease): Promise<void> {
+    const { clock, dismissMs = dismissMsDefault } = this.#options;
     if (this.holds()) this.#dismissed = this.#clients.dismiss(release?.serverDied ? dismissMs : 0);
-    return atMost(dismissMs, this.#options.clock, this.#dismissed);
+    return atMost(dismissMs, clock, this.#dismissed);
   }
 
   /** Adds the address or renews its lease. `drop` can abort the command. */

@@ -35,13 +35,15 @@ Deno.test("an error status is reported, and a redirect is not followed", async (
     if (path === "/moved") return Response.redirect(`http://${at("/good")}`, 302);
     return new Response("no", { status: path === "/good" ? 202 : 500 });
   });
-  const post = createWebhookPost({ secretFile: () => null, version: "1", deadlineMs: 300 });
+  const options = { secretFile: () => null, version: "1" };
+  const post = createWebhookPost({ ...options, deadlineMs: 30_000 });
   assert.equal(await post(`http://${at("/good")}`, event, signal), null);
   assert.equal(await post(`http://${at("/bad?token=s3cret")}`, event, signal), "it answers 500");
   const moved = await post(`http://${at("/moved")}`, event, signal);
   assert.equal(moved, "it answers 302, a redirect: name the final URL");
-  assert.equal(await post(`http://${at("/hangs")}`, event, signal), "no answer within 300 ms");
-  assert.equal(heard.length, 4);
+  assert.equal(heard.length, 3);
+  const hasty = createWebhookPost({ ...options, deadlineMs: 300 });
+  assert.equal(await hasty(`http://${at("/hangs")}`, event, signal), "no answer within 300 ms");
   hanging.resolve(new Response());
   const { port } = server.addr;
   await server.shutdown();

@@ -4,6 +4,7 @@
  */
 import type { NodeAnswer } from "../../agent/cluster/gather.ts";
 import { statusBrief } from "../cluster/brief.ts";
+import { probeMs } from "../../lab/agent_client.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { writeOut } from "../real/terminal.ts";
@@ -77,7 +78,7 @@ export class LiveView implements AsyncDisposable {
 
 async function tableOf(lab: Lab): Promise<string> {
   const answers = await Promise.all(lab.nodes.map(async (node): Promise<NodeAnswer> => {
-    const status = await node.status();
+    const status = await node.status(probeMs);
     return status === null
       ? { kind: "missing", id: node.id, because: "no response" }
       : { kind: "answered", id: node.id, status };

@@ -6,6 +6,7 @@
  * With "mute" it has no watchdog. It prints "taken", and "given up" if its leadership expired while
  * it was frozen.
  */
+import { raisePriority } from "../../agent/host/priority.ts";
 import { createClock } from "../../lib/real_clock.ts";
 import { VipLease } from "../../agent/vip/lease.ts";
 import { VipWatchdog } from "../../agent/vip/watchdog.ts";
@@ -19,6 +20,7 @@ if (import.meta.main) await hold(Deno.args);
 async function hold(words: readonly string[]): Promise<void> {
   const [address = "", prefix, name = "", leaseMs, leadership, mute] = words;
   const leadershipMs = Number(leadership);
+  raisePriority();
   const clock = createClock();
   let confirmedAt = clock.now();
   const vip = { address, prefix: Number(prefix), interface: name, leaseMs: Number(leaseMs) };

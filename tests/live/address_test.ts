@@ -51,7 +51,8 @@ class Holder implements AsyncDisposable {
         },
       },
       leadershipMs,
-      confirmedAt: () => this.confirmedAt,
+      confirmedAt: () => this.#confirming ? clock.now() : this.confirmedAt,
+      dismissMs: patienceMs,
       paused: () => false,
       runCommand: async (command, options) => {
         if (`${command.join(" ")}${options.stdin}`.includes("replace")) await this.delay;
@@ -65,15 +66,13 @@ class Holder implements AsyncDisposable {
         neighbours: () => must(host.command(["cat", "/proc/net/arp"])),
       },
     });
-    this.#timer = setInterval(() => {
-      if (this.#confirming) this.confirmedAt = clock.now();
-      this.address.renew();
-    }, 50);
+    this.#timer = setInterval(() => this.address.renew(), 50);
   }
 
   /** Simulates a quorum that stops responding, without notifying the holder. */
   forget(): void {
     this.#confirming = false;
+    this.confirmedAt = clock.now();
   }
 
   async take(changes: Partial<Claim> = {}): Promise<void> {

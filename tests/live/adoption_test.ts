@@ -118,7 +118,7 @@ Deno.test("errant rows stay on their replica, and a replica joins under writes",
     await db4.signalServer("SIGKILL");
     await until(
       "the crash is seen",
-      async () => (await db4.status())?.mysqld.running !== "RUNNING",
+      async () => ((await db4.status())?.mysqld.running ?? "RUNNING") !== "RUNNING",
     );
     assert.equal((await db4.status())?.mysqld.monitor, "OFF");
   });

@@ -1,7 +1,10 @@
 /** A cluster of real servers and agents on this machine, for end-to-end tests. */
-import { Lab, type LabOptions } from "../../lab/lab.ts";
+import assert from "node:assert/strict";
+import { Lab, type LabOptions, poll } from "../../lab/lab.ts";
+import type { LabNode } from "../../lab/lab_node.ts";
 import type { Ledger } from "../../lab/ledger.ts";
 import { verifyWrites } from "../../lab/verdict.ts";
+import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { cacheDirectory, findMysqld, program } from "./lab.ts";
 import { assertSafe, assertSameData } from "./safety.ts";
 import { setupError, SetupTimeout } from "./setup_timeout.ts";
@@ -27,6 +30,16 @@ export async function openAgents(
     await lab.close();
     throw setupError(error);
   }
+}
+
+/** Runs `raft trytoleader`. If the node applies slowly, as on a busy machine, that asks to try again. */
+export async function switchOverTo(lab: Lab, node: LabNode, patienceMs: number): Promise<void> {
+  let result: ProcessResult | undefined;
+  await poll(patienceMs, async () => {
+    result = await lab.xenon(node, ["raft", "trytoleader"]);
+    return succeeded(result) || !/try again/.test(result.stderrTail) ? result : null;
+  });
+  assert.ok(result !== undefined && succeeded(result), result && describeResult(result));
 }
 
 /** The status message of each node, one per line. */

@@ -5,7 +5,7 @@
 import type { NodeStatus } from "../../agent/status/wire_status.ts";
 import { AgentClient } from "../../lab/agent_client.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
-import { nodeConfigText } from "../../lab/node_config.ts";
+import { nodeConfigText, type Timing } from "../../lab/node_config.ts";
 import { type ProcessResult, run } from "../../lib/process.ts";
 import {
   connectAsRoot,
@@ -37,6 +37,7 @@ export interface NodeOptions {
   readonly edit?: (config: string, directory: string) => string;
   /** Statements to run on the writable server before its agent starts. */
   readonly sql?: readonly string[];
+  readonly timing?: Timing;
 }
 
 /** The nodes of one test, in one directory. Disposing of it removes everything. */
@@ -223,7 +224,7 @@ export class WardNode extends AgentClient {
       replicationPasswordFile: `${directory}/replication.password`,
       secretFile: `${directory}/secret`,
       logFile: this.logPath,
-      timing: "default",
+      timing: this.#options.timing ?? "default",
     })
       // The throwaway servers' root has no password, and no file can hold an empty one.
       .replace(/passwd-file = .*root\.password"/, 'passwd = ""')

@@ -33,7 +33,7 @@ Deno.test({
   async fn(t) {
     using repository = new TemporaryDirectory();
     const edit = (config: string) => `${config}[repository]\nurl = "${repository.path}"\n`;
-    await using lab = await openAgents(timeoutMs, { edit });
+    await using lab = await openAgents(timeoutMs, { timing: "patient", edit });
     await using monitor = prometheusIsThere
       ? Prometheus.start(lab.nodes.map(({ id }) => id))
       : null;

@@ -7,6 +7,8 @@ import { dialectOf } from "../../mysql/sql/dialect.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { has } from "../../mysql/capabilities.ts";
+import { checkProcess } from "../../mysql/server/server.ts";
+import { poll } from "../../lab/lab.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { DatabaseNode } from "./database_node.ts";
 import { LabServer } from "./lab.ts";
@@ -142,15 +144,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     await assert.rejects(c.database.commitNoop(20_000), /no-op commit: super_read_only is ON/);
   });
 
-  await test.step("a replica that is added again uses a new account", async () => {
-    c.replica = { ...c.replica, since: 7 };
-    const wish = { clusterUuid, term: 1, k: 1, replicas: replicas() };
-    await a.database.reconcilePrimary(wish, await a.facts());
-    assert.ok((await a.database.reconcilePrimary(wish, await a.facts())).settled);
-    await c.followUntilSettled(a);
-    await c.until("it is connected", (seen) => seen.replication?.receiver === "running");
-    await a.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 2);
-  });
+  await test.step("a replica that is added again uses a new account", () => addAgain({ a, b, c }));
 
   let held = "";
 
@@ -300,12 +294,27 @@ async function meetHardCases(test: Deno.TestContext, { b, c }: Trio): Promise<vo
   });
 }
 
+async function addAgain({ a, b, c }: Trio): Promise<void> {
+  c.replica = { ...c.replica, since: 7 };
+  const wish = { clusterUuid, term: 1, k: 1, replicas: replicas() };
+  await a.database.reconcilePrimary(wish, await a.facts());
+  assert.ok((await a.database.reconcilePrimary(wish, await a.facts())).settled);
+  await c.followUntilSettled(a);
+  await c.until("it is connected", (seen) => seen.replication?.receiver === "running");
+  await a.until("it acknowledges", (seen) => seen.semiSyncSource.clients === 2);
+  const { executed } = await a.facts();
+  await b.until("it has the account", (seen) => holds(seen, executed));
+}
+
 /** An unresponsive server. */
 async function breakServer(test: Deno.TestContext, { c }: Trio): Promise<void> {
   await test.step("a frozen server is reported in time, and cannot be fenced by SQL", async () => {
     const process = await c.lab.sandbox.server.identify();
     assert.ok(process !== null);
     Deno.kill(process.pid, "SIGSTOP");
+    assert.ok(
+      await poll(20_000, () => Promise.resolve(checkProcess(process) === "stopped" || null)),
+    );
     const [look, lookedMs] = await timed("poll a frozen server", () => c.database.poll(200));
     const [fenced, fencedMs] = await timed("fence a frozen one", () => c.database.fence(300));
     Deno.kill(process.pid, "SIGCONT");

@@ -73,7 +73,7 @@ async function commitEmpty(primary: LabNode, replica: LabNode, numbers: readonly
 }
 
 async function xenon(topology: ExistingTopology, node: LabNode, command: string): Promise<string> {
-  const result = await topology.xenon(node, ...command.split(" "));
+  const result = await topology.xenon(node, ...command.split(" "), "--timeout", "60");
   assert.ok(succeeded(result), `${command}: ${result.stdoutTail}${result.stderrTail}`);
   return result.stdoutTail;
 }

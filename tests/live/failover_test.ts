@@ -8,7 +8,7 @@ import { Locator } from "../../lab/locator.ts";
 import { tableName, Workload } from "../../lab/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
-import { assertNothingLost, openAgents, statusLines } from "./agents_lab.ts";
+import { assertNothingLost, openAgents, statusLines, switchOverTo } from "./agents_lab.ts";
 import { pause } from "../../lib/real_clock.ts";
 
 /** Generous for a busy machine; failover speed is measured in bench/. */
@@ -29,7 +29,7 @@ interface Act {
 }
 
 Deno.test("a cluster survives primary failures without losing a write", async (test) => {
-  await using lab = await openAgents(patienceMs);
+  await using lab = await openAgents(patienceMs, { timing: "patient" });
   const ledger = new Ledger();
   await using locator = new Locator(lab.nodes.map(({ id }) => id));
   locator.start();
@@ -75,8 +75,7 @@ Deno.test("a cluster survives primary failures without losing a write", async (t
     await act({ lab, ledger, locator }, async ({ former }) => {
       const candidate = lab.nodes.find((node) => node !== former);
       assert.ok(candidate !== undefined);
-      const result = await lab.xenon(candidate, ["raft", "trytoleader"]);
-      assert.ok(succeeded(result), describeResult(result));
+      await switchOverTo(lab, candidate, patienceMs);
       assert.equal((await lab.waitForLeader(patienceMs, [former]))?.id, candidate.id);
     });
   });
@@ -149,7 +148,7 @@ async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
       node.signalAgent(signal);
       await node.agentGone();
       // Longer than an election without a pause would take.
-      if (node === leader) await pause(2_000);
+      if (node === leader) await pause(4_000);
       await node.startAgent();
       assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
       await writesAt(leader, ledger, performance.now());

@@ -31,7 +31,12 @@ interface Stage {
 
 await testWithHosts("applications connect through HAProxy", async (test) => {
   const moreConfig = () => '[clients]\nkeep-users = "exporter"\ndrain-timeout = 2000\n';
-  await using lab = await HostsLab.open(3, { ownDisks: false, vip: false, moreConfig });
+  await using lab = await HostsLab.open(3, {
+    ownDisks: false,
+    vip: false,
+    patient: true,
+    moreConfig,
+  });
   await using proxy = await haproxyOnClient(lab);
   const write = proxy.target;
   const stage = { lab, write, read: { ...write, port: 3307 } };
@@ -76,15 +81,18 @@ async function drains({ lab, write }: Stage): Promise<void> {
   await running.query(`INSERT INTO ${tableName} VALUES (2)`, limit);
 
   const switched = switchOver(old);
-  await answers(old, "/primary?drain", 503);
-  assert.equal(await statusOf(old, "/primary"), 200, "the server is still writable");
   // HAProxy has been told once the agent looks for open transactions.
-  await poll(patienceMs, async () => {
+  const draining = await poll(patienceMs, async () => {
     const sql = "SELECT 1 FROM performance_schema.events_statements_history " +
       "WHERE SQL_TEXT LIKE 'SELECT t.PROCESSLIST_ID AS Id%events_transactions_current%'";
     return (await admin.query(sql, limit)).length > 0 || null;
   });
+  assert.ok(draining, "the agent waits for the open transaction");
   const connecting = connect(write);
+  const checks = await Promise.all(
+    ["/primary?drain", "/primary"].map((path) => statusOf(old, path)),
+  );
+  assert.deepEqual(checks, [503, 200], "the server takes no new clients, but is still writable");
   await running.query("COMMIT", limit);
   await using waited = await connecting;
   await waited.query(`INSERT INTO ${tableName} VALUES (3)`, limit);

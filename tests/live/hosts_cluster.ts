@@ -1,6 +1,7 @@
 /**
  * A cluster of namespace hosts with a virtual IP, and this process as a client in their network.
  */
+import { probeMs } from "../../lab/agent_client.ts";
 import { poll } from "../../lab/lab.ts";
 import { type Account, tableName } from "../../lab/workload.ts";
 import { largeRowsTable, largeRowsTableName } from "../../bench/heavy_load.ts";
@@ -31,7 +32,7 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
   /** Waits for a writable primary other than `except`; fails on a timeout. */
   async leader(deadlineMs: number, except?: Node): Promise<Node> {
     const found = await poll(deadlineMs, async () => {
-      const open = await Promise.all(this.nodes.map((node) => node.open()));
+      const open = await Promise.all(this.nodes.map((node) => node.open(probeMs)));
       return this.nodes.find((node, index) => open[index] && node !== except) ?? null;
     });
     if (found !== undefined) return found;
@@ -46,7 +47,7 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
    */
   async whole(deadlineMs: number): Promise<boolean> {
     const whole = await poll(deadlineMs, async () => {
-      const statuses = await Promise.all(this.nodes.map((node) => node.status()));
+      const statuses = await Promise.all(this.nodes.map((node) => node.status(probeMs)));
       const [leading, ...more] = statuses.filter((status) => status?.role === "LEADER");
       const following = statuses.filter((status) =>
         status?.role === "FOLLOWER" && status.mysql.receiverRunning &&

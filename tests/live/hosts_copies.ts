@@ -31,6 +31,7 @@ export class CopyLab implements AsyncDisposable {
     const lab = await HostsLab.open(3, {
       moreConfig: backupSection,
       ownDisks: false,
+      patient: true,
       // The stand-in for xtrabackup copies with that plugin.
       serverLines: ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"],
     });

@@ -5,13 +5,13 @@
 import { type Host, HostNetwork } from "./hosts.ts";
 import { Cluster, newSecret } from "./hosts_cluster.ts";
 import type { HostDisk } from "./hosts_disk.ts";
-import { HostNode } from "./hosts_lab_node.ts";
+import { HostNode, type HostNodeOptions } from "./hosts_lab_node.ts";
 import { findMysqld, TemporaryDirectory } from "./lab.ts";
 import { setupError } from "./setup_timeout.ts";
 
 const countDefault = 3;
 
-export interface HostsLabOptions {
+export interface HostsLabOptions extends Pick<HostNodeOptions, "patient"> {
   /** Extra config sections for a host's agent; `directory` is the lab's directory. */
   readonly moreConfig?: (host: Host, directory: string) => string;
   /** More lines for the group [mysqld] of every server. */
@@ -38,7 +38,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       readonly disks: readonly HostDisk[];
     },
   ) {
-    const { directory, mysqld, disks, moreConfig, serverLines = [] } = parts;
+    const { directory, mysqld, disks, moreConfig, serverLines = [], patient = false } = parts;
     super(network);
     this.#directory = directory;
     const secrets = { root: newSecret(), replication: newSecret(), rpc: newSecret() };
@@ -50,7 +50,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       const own = { host, number: index + 1, disk: disks[index] ?? null };
       const more = moreConfig?.(host, directory.path) ?? "";
       const address = parts.vip === false ? "" : this.address;
-      return new HostNode({ ...shared, ...own, address, moreConfig: more });
+      return new HostNode({ ...shared, ...own, address, patient, moreConfig: more });
     });
   }
 

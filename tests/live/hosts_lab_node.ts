@@ -27,6 +27,8 @@ export interface HostNodeOptions {
   readonly moreConfig?: string;
   /** More lines for the group [mysqld]. */
   readonly serverLines?: readonly string[];
+  /** Tolerates the pauses of an overloaded machine, instead of an election timeout of 1.2 s. */
+  readonly patient?: boolean;
 }
 
 const root = new URL("../../", import.meta.url).pathname;
@@ -316,7 +318,7 @@ export class HostNode extends Member {
   }
 
   #writeConfig(made: Sandbox): void {
-    const { directory, address, moreConfig = "" } = this.#options;
+    const { directory, address, moreConfig = "", patient = false } = this.#options;
     const stateDirectory = `${this.#stored}-meta`;
     Deno.mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
     const text = nodeConfigText({
@@ -329,11 +331,12 @@ export class HostNode extends Member {
       replicationPasswordFile: `${directory}/replication.secret`,
       secretFile: `${directory}/rpc.secret`,
       logFile: this.logPath,
-      timing: "default",
+      timing: patient ? "patient" : "default",
     });
-    const timing = "[raft]\nheartbeat-timeout = 200\nelection-timeout = 1200\n";
+    const timing = patient ? "" : "heartbeat-timeout = 200\nelection-timeout = 1200\n";
     const vip = `[vip]\naddress = "${address}"\ninterface = "${hostInterface}"\nlease = 1000\n`;
-    const changed = text.replace("[raft]\n", timing) + (address === "" ? "" : vip) + moreConfig;
+    const changed = text.replace("[raft]\n", `$&${timing}`) + (address === "" ? "" : vip) +
+      moreConfig;
     Deno.writeTextFileSync(`${this.#base}.toml`, changed, { mode: 0o600 });
   }
 }

@@ -29,7 +29,8 @@ Deno.test("an operator manages the servers and accounts of a real cluster", asyn
 
 function openLab(): Promise<Lab> {
   const purge = "purge-binlog-interval = 1000\npurge-binlog-retention = 0";
-  return openAgents(patienceMs, { edit: (config) => config.replace(/purge-binlog-.*/, purge) });
+  const edit = (config: string) => config.replace(/purge-binlog-.*/, purge);
+  return openAgents(patienceMs, { timing: "patient", edit });
 }
 
 async function accounts(test: Deno.TestContext, lab: Lab): Promise<void> {

@@ -7,6 +7,7 @@ import type { Endpoint } from "../../mysql/client/client.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
 import { poll } from "../../lab/lab.ts";
+import { timings } from "../../lab/node_config.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { Member } from "./hosts_member.ts";
 import { signalOne } from "./hosts_sweep.ts";
@@ -48,10 +49,13 @@ export class OrdinaryNode extends Member {
     if (!succeeded(result)) throw new Error(`${describeResult(result)}\n${result.stderrTail}`);
     // Other tests share the CPU, so a healthy server can pause for more than a second.
     const path = this.ordinary.path("/etc/xenon/xenon.toml");
-    const config = Deno.readTextFileSync(path);
-    const timeout = /^election-timeout = \d+/m;
-    assert.match(config, timeout);
-    Deno.writeTextFileSync(path, config.replace(timeout, "election-timeout = 3000"));
+    let config = Deno.readTextFileSync(path);
+    for (const line of Object.values(timings.patient).flat()) {
+      const setting = new RegExp(`^${line.replace(/\d+$/, "\\d+")}`, "m");
+      assert.match(config, setting);
+      config = config.replace(setting, line);
+    }
+    Deno.writeTextFileSync(path, config);
   }
 
   async startAgent(): Promise<void> {

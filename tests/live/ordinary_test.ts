@@ -131,5 +131,6 @@ async function doctor(
   node: OrdinaryNode,
   ...words: readonly string[]
 ): Promise<{ readonly findings: Named; readonly checks: Named }> {
-  return JSON.parse((await node.xenon(["doctor", "-o", "json", ...words], commandMs)).stdoutTail);
+  const command = ["doctor", "-o", "json", "--timeout", "30", ...words];
+  return JSON.parse((await node.xenon(command, commandMs)).stdoutTail);
 }

@@ -48,7 +48,7 @@ export class RebuildLab implements AsyncDisposable {
     { everyMs = copyWriteEveryMs, ...servers }: RebuildLabOptions = { serverLines: onlyTls },
   ): Promise<RebuildLab> {
     // Load on the machine must not cause elections.
-    const lab = await openAgents(patienceMs, { timing: "guide", ...servers });
+    const lab = await openAgents(patienceMs, { timing: "patient", ...servers });
     const opened = new RebuildLab(lab, everyMs);
     opened.#workload.start();
     return opened;

@@ -51,7 +51,7 @@ export class NewHost implements AsyncDisposable {
       mysqlPort,
       mysqld: other.sandbox.mysqld,
       cacheDirectory,
-      timing: "guide",
+      timing: "patient",
       rootPassword: Deno.readTextFileSync(`${lab.directory}/root.password`).trim(),
       program: ["env", path, ...program],
       edit: (config) => config.replace("[mysql]\n", `[mysql]\nservice = "${serviceName}"\n`),

@@ -16,7 +16,7 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   using repository = new TemporaryDirectory();
   const edit = (config: string) =>
     `${config}[repository]\nurl = "${repository.path}"\narchive-interval = 500\n`;
-  await using lab = await openAgents(patienceMs, { timing: "guide", edit });
+  await using lab = await openAgents(patienceMs, { timing: "patient", edit });
   const primary = (await lab.waitForLeader(patienceMs))!;
   const replica = lab.nodes.find((node) => node !== primary)!;
   await using cleanup = new AsyncDisposableStack();
@@ -81,9 +81,10 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
 async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promise<void> {
   assert.match(await xenon(lab, replica, "backup", "drill"), /The drill restored .* in [\d.]+ s/);
   await untilRepository(lab, replica, ({ overview }) => overview?.lastDrill?.ok);
+  const patient = ["--timeout", "30"];
   const [list, status, metrics] = await Promise.all([
-    xenon(lab, replica, "backup", "list"),
-    xenon(lab, replica, "cluster", "status"),
+    xenon(lab, replica, "backup", "list", ...patient),
+    xenon(lab, replica, "cluster", "status", ...patient),
     fetch(`http://${replica.id}/metrics`).then((response) => response.text()),
   ]);
   assert.match(
@@ -91,7 +92,10 @@ async function drillAndShow(lab: Lab, primary: LabNode, replica: LabNode): Promi
     /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /,
   );
   assert.match(status, /Last backup: .* ago; archive lag: [\d.]+ s; last restore drill: passed/);
-  assert.match((await lab.xenon(replica, ["doctor"])).stdoutTail, /Last backup: .* ago/);
+  assert.match(
+    (await lab.xenon(replica, ["doctor", ...patient])).stdoutTail,
+    /Last backup: .* ago/,
+  );
   assert.match(metrics, /^xenon_drill_success 1$/m);
   assert.deepEqual((await primary.status())?.troubles, []);
 }

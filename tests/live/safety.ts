@@ -24,7 +24,7 @@ const limit = { deadlineMs: 120_000 } as const;
 /**
  * Throws a SafetyError unless all servers have the same user tables with the same rows, in any storage
  * engine. Call it while nothing writes. Each server first gets `catchUpSeconds` to execute the GTID set
- * of the first one, so list the primary first; with 0, GTID sets are ignored.
+ * of the first writable one, or else of the first one; with 0, GTID sets are ignored.
  */
 export async function assertSameData(
   servers: readonly Server[],
@@ -34,7 +34,11 @@ export async function assertSameData(
   if (first === undefined || others.length === 0) {
     throw new RangeError(`Cannot compare the data of ${servers.length} servers: pass at least two`);
   }
-  if (catchUpSeconds > 0) await catchUp(first, others, catchUpSeconds);
+  if (catchUpSeconds > 0) {
+    const writable = await Promise.all(servers.map(isWritable));
+    const source = servers[writable.indexOf(true)] ?? first;
+    await catchUp(source, servers.filter((server) => server !== source), catchUpSeconds);
+  }
   const checksums = await Promise.all(servers.map(tableChecksums));
   const tables = new Set(checksums.flatMap((one) => [...one.keys()]));
   const differences = [...tables].flatMap((table) => {
@@ -82,6 +86,12 @@ async function userTables(connection: Connection): Promise<ReadonlyMap<string, s
     tables.set(table, [...tables.get(table) ?? [], quoted(col)]);
   }
   return tables;
+}
+
+async function isWritable(server: Server): Promise<boolean> {
+  await using connection = await connect(server);
+  const [row] = await connection.query("SELECT @@GLOBAL.read_only AS closed", limit);
+  return Number(row?.["closed"]) === 0;
 }
 
 async function catchUp(source: Server, others: readonly Server[], seconds: number): Promise<void> {

@@ -204,7 +204,8 @@ async function logged({ logPath }: LabNode, pattern: RegExp): Promise<void> {
 /** As in a shell, "! " before the command means that it must fail. */
 async function xenon({ lab, search }: Fixture, node: LabNode, line: string): Promise<string> {
   const fails = line.startsWith("! ");
-  const result = await lab.xenon(node, line.replace(/^! /, "").split(" "), jobLimit);
+  const words = [...line.replace(/^! /, "").split(" "), "--timeout", "120"];
+  const result = await lab.xenon(node, words, jobLimit);
   const output = result.stdoutTail + result.stderrTail;
   search.texts.add(output);
   assert.equal(succeeded(result), !fails, `${line}: ${describeResult(result)}\n${output}`);

@@ -6,7 +6,8 @@ import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import { throttleCommits, throttleMicros } from "../../mysql/plans/plan_throttle.ts";
-import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
+import { describeResult, succeeded } from "../../lib/process.ts";
+import { switchOverTo } from "./agents_lab.ts";
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { type Series, testWithSeries } from "./series.ts";
@@ -89,15 +90,8 @@ async function commitBraked(ward: RebuildLab): Promise<void> {
   assert.equal(databases.length, 1);
 }
 
-/** On a busy machine the candidate may apply slowly, and the command then asks to try again. */
 async function handOver(ward: RebuildLab): Promise<void> {
-  const { joiner } = await ward.cast();
-  let result: ProcessResult | undefined;
-  await poll(patienceMs, async () => {
-    result = await ward.lab.xenon(joiner, ["raft", "trytoleader"]);
-    return succeeded(result) || !/try again/.test(result.stderrTail) ? result : null;
-  });
-  assert.ok(result !== undefined && succeeded(result), result && describeResult(result));
+  await switchOverTo(ward.lab, (await ward.cast()).joiner, patienceMs);
 }
 
 async function rebuild(ward: RebuildLab): Promise<void> {

@@ -98,14 +98,19 @@ async function apiCoversAllMembers(lab: Lab, node: LabNode): Promise<void> {
   const created = await run([...program, ...words], { deadlineMs: patienceMs });
   assert.ok(succeeded(created), created.stderrTail);
   using api = createApiClient({ agent: `http://${node.id}`, token: created.stdoutTail });
-  const { verdict, members } = await api.cluster();
-  assert.deepEqual([verdict.name, ...members.map(({ answered }) => answered)], [
-    "writes_open",
-    true,
-    true,
-    true,
-  ]);
-  for (const { id } of lab.nodes) assert.equal((await api.node({ node: id })).gtids?.extra, "");
+  // The API leaves out a member that takes more than a second to answer.
+  const complete = await poll(patienceMs, async () => {
+    const cluster = await api.cluster();
+    return cluster.members.filter(({ answered }) => answered).length === 3 ? cluster : null;
+  });
+  assert.equal(complete?.verdict.name, "writes_open");
+  for (const { id } of lab.nodes) {
+    const extra = await poll(
+      patienceMs,
+      async () => (await api.node({ node: id })).gtids?.extra ?? null,
+    );
+    assert.equal(extra, "");
+  }
 }
 
 /** The sources of the release, run by the same runtime. */

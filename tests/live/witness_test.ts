@@ -15,11 +15,12 @@ const account = { user: "writer", password: "password of the writers" };
 
 Deno.test("a witness joins two servers under writes, and they then survive the loss of one", async () => {
   await using ward = new Ward();
+  const timing = "patient";
   const [one, two, witness, other] = await Promise.all([
-    ward.start(),
-    ward.start(),
-    ward.start({ witness: true }),
-    ward.start({ witness: true }),
+    ward.start({ timing }),
+    ward.start({ timing }),
+    ward.start({ timing, witness: true }),
+    ward.start({ timing, witness: true }),
   ]);
   const [leader, second] = await founded(one, two);
   await prepare(leader);
@@ -90,7 +91,9 @@ async function report(node: WardNode, ...words: readonly string[]): Promise<stri
 async function founded(one: WardNode, two: WardNode): Promise<readonly [WardNode, WardNode]> {
   await report(one, "add", two.id, "--wait");
   const status = await two.until((status) => (status?.leader ?? "") !== "");
-  return status?.leader === one.id ? [one, two] : [two, one];
+  const nodes = status?.leader === one.id ? [one, two] as const : [two, one] as const;
+  await nodes[0].until((seen) => seen?.mysql.option === "READWRITE");
+  return nodes;
 }
 
 async function prepare(leader: WardNode): Promise<void> {

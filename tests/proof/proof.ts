@@ -24,6 +24,8 @@ export interface ProofOptions
   readonly sharedDisk?: boolean;
   /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
+  /** See `HostNodeOptions.patient`. */
+  readonly patient?: boolean;
 }
 
 interface Place {
@@ -93,8 +95,12 @@ export class Proof implements AsyncDisposable {
   }
 
   async #open(place: Place): Promise<Stage> {
-    const { serverLines = [] } = this.#options;
-    const lab = await HostsLab.open(place.hosts, { ownDisks: place.ownDisks, serverLines });
+    const { serverLines = [], patient = false } = this.#options;
+    const lab = await HostsLab.open(place.hosts, {
+      ownDisks: place.ownDisks,
+      serverLines,
+      patient,
+    });
     this.#stage = { lab, ledger: new Ledger(), ...this.#options };
     this.#place = place;
     if (await lab.whole(wholeMs)) return this.#stage;

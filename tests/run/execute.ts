@@ -1,4 +1,5 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
+import { portsVariable } from "../../lab/sandbox.ts";
 import { readResult, type Result } from "./result.ts";
 import { exclusive, type Job, onlyComputes, rootless } from "./suite.ts";
 
@@ -16,8 +17,14 @@ const userNamespace = [
 
 const inMemory = ["sh", "-c", 'mount -t tmpfs xenon "$TMPDIR"; exec "$@"', "sh"];
 
+export interface Lane {
+  /** The value of `portsVariable` for the lane's jobs. */
+  readonly ports: string;
+  readonly stop: AbortSignal;
+}
+
 /** The output is written to `logPath` as it comes. */
-export async function execute(job: Job, logPath: string, stop: AbortSignal): Promise<Result> {
+export async function execute(job: Job, logPath: string, { ports, stop }: Lane): Promise<Result> {
   const temporary = Deno.makeTempDirSync({ prefix: "xt-" });
   // As /tmp: some tests change their user.
   Deno.chmodSync(temporary, 0o1777);
@@ -29,7 +36,7 @@ export async function execute(job: Job, logPath: string, stop: AbortSignal): Pro
     const { success } = await new Deno.Command("sh", {
       args: ["-c", 'exec "$@" >"$0" 2>&1', logPath, ...await commandOf(job, junitPath)],
       cwd: root,
-      env: { NO_COLOR: "1", TMPDIR: temporary, XENON_TEST_RUNNER: "1" },
+      env: { NO_COLOR: "1", TMPDIR: temporary, XENON_TEST_RUNNER: "1", [portsVariable]: ports },
       stdin: "null",
       signal: AbortSignal.any([stop, timeout]),
     }).spawn().status;
