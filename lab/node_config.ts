@@ -16,7 +16,7 @@ export interface NodeConfig {
 
 export const timings = {
   default: { raft: [], mysql: [] },
-  /** Tolerates the pauses of an overloaded machine. The two counts would limit them to 2 s. */
+  /** Tolerates pauses of an overloaded machine. The default max-missed values allow only 2 s. */
   patient: {
     raft: ["election-timeout = 3000", "max-missed-heartbeats = 15"],
     mysql: ["max-missed-pings = 3"],

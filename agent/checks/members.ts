@@ -194,7 +194,6 @@ export function* compareCheckups(members: readonly Member[]): Iterable<Finding> 
   const skewMs = fastest.aheadMs - slowest.aheadMs;
   const sentence = `the clock of ${fastest.id} is ${Math.round(skewMs / 1_000)} s ahead of ` +
     `${slowest.id}, so timestamps jump at a failover; elections do not depend on it`;
-  // The measurement includes the latency of the call.
   yield skewMs < 2_000
     ? { name: "clocks_differ", ...passed("the clocks of all members agree") }
     : { name: "clocks_differ", sentence, fix: remedies.timeSync };

@@ -105,7 +105,7 @@ export class AgentTls {
     this.#options.log.write("info", message, {});
   }
 
-  /** A member that is down, or that is denied already, does not prevent the change. */
+  /** A member that is down or denied already does not prevent a change that another one accepts. */
   async #requireCompatible(next: TlsFiles | null): Promise<void> {
     const [before, after] = await Promise.all([this.#probe(this.#files), this.#probe(next)]);
     const earlier = new Map(before.map(({ id, result }) => [id, result]));

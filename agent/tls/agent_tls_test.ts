@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { TemporaryDirectory } from "../../tests/live/lab.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { CallResult } from "../rpc/peers.ts";
 import { AgentTls } from "./agent_tls.ts";
@@ -11,12 +10,14 @@ const late = { failed: { kind: "timeout", because: "did not answer" } } as const
 
 /** Turns TLS on. Each other member gives a pair of answers: without TLS, and with it. */
 async function enable(...members: readonly (readonly [CallResult, CallResult])[]): Promise<void> {
-  using directory = new TemporaryDirectory();
+  using cleanup = new DisposableStack();
+  const directory = Deno.makeTempDirSync({ prefix: "xenon-tls-" });
+  cleanup.defer(() => Deno.removeSync(directory, { recursive: true }));
   const authority = await createAuthority(100);
   const { cert, key } = await issueCertificate(authority, { names: ["10.0.0.1"], days: 10 });
   const [caFile = "", certFile = "", keyFile = ""] = [authority.cert, cert, key].map((text, at) => {
-    Deno.writeTextFileSync(`${directory.path}/${at}`, text, { mode: 0o600 });
-    return `${directory.path}/${at}`;
+    Deno.writeTextFileSync(`${directory}/${at}`, text, { mode: 0o600 });
+    return `${directory}/${at}`;
   });
   const files = { caFile, certFile, keyFile };
   const server = { id: "10.0.0.1:8801", endpoint: { host: "10.0.0.1", port: 8801 } };

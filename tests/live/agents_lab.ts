@@ -1,5 +1,6 @@
 /** A cluster of real servers and agents on this machine, for end-to-end tests. */
 import assert from "node:assert/strict";
+import { probeMs } from "../../lab/agent_client.ts";
 import { Lab, type LabOptions, poll } from "../../lab/lab.ts";
 import type { LabNode } from "../../lab/lab_node.ts";
 import type { Ledger } from "../../lab/ledger.ts";
@@ -32,7 +33,7 @@ export async function openAgents(
   }
 }
 
-/** Runs `raft trytoleader`. If the node applies slowly, as on a busy machine, that asks to try again. */
+/** Runs `raft trytoleader`, and repeats it while the node is still applying transactions. */
 export async function switchOverTo(lab: Lab, node: LabNode, patienceMs: number): Promise<void> {
   let result: ProcessResult | undefined;
   await poll(patienceMs, async () => {
@@ -44,7 +45,7 @@ export async function switchOverTo(lab: Lab, node: LabNode, patienceMs: number):
 
 /** The status message of each node, one per line. */
 export async function statusLines(lab: Lab): Promise<string> {
-  const statuses = await Promise.all(lab.nodes.map((node) => node.status()));
+  const statuses = await Promise.all(lab.nodes.map((node) => node.status(probeMs)));
   return lab.nodes.map(({ id }, index) => {
     const status = statuses[index];
     return `${id}: ${status?.role} ${status?.sentence ?? "no answer"}`;

@@ -148,7 +148,7 @@ async function restartsAll({ lab, ledger, locator }: Stage): Promise<void> {
       node.signalAgent(signal);
       await node.agentGone();
       // Longer than an election without a pause would take.
-      if (node === leader) await pause(4_000);
+      if (node === leader) await pause(5_000);
       await node.startAgent();
       assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
       await writesAt(leader, ledger, performance.now());

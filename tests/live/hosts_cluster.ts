@@ -63,7 +63,7 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
 
   /** The status message of each node. */
   async sentences(): Promise<string> {
-    const statuses = await Promise.all(this.nodes.map((node) => node.status()));
+    const statuses = await Promise.all(this.nodes.map((node) => node.status(probeMs)));
     return this.nodes.map(({ id }, index) => {
       const status = statuses[index];
       return `${id} ${status?.role ?? "?"}: ${status?.sentence ?? "no answer"}`;

@@ -15,7 +15,7 @@ const statementMs = 5_000;
 const changeMs = 60_000;
 const againMs = 500;
 /** Time for the leader to detect a dead member. */
-const deadMs = 2_000;
+const deadMs = 4_000;
 
 const switchover: Fault = {
   name: "switchover",

@@ -9,6 +9,8 @@ import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
 import { delayRules, relayWords, type Way } from "./relay.ts";
 
 const hourSeconds = 3_600;
+/** Each offset outlasts the election timeout, so that a missing heartbeat would show. */
+const offsetMsMin = 4_000;
 const wholeMs = 60_000;
 const commandMs = 30_000;
 /** One way. The round trip takes 200 ms. */
@@ -69,7 +71,7 @@ async function jump(scene: Scene): Promise<void> {
   assert.equal(await lab.leader(wholeMs), node, handed.stderrTail);
   for (const seconds of [hourSeconds, -hourSeconds, 0]) {
     node.setClock(seconds);
-    await pause(awayMs / 3);
+    await pause(Math.max(awayMs / 3, offsetMsMin));
     const ahead = await node.clock() - Date.now() / 1_000;
     assert.ok(Math.abs(ahead - seconds) < hourSeconds / 2, `the clock is ${ahead} s ahead`);
   }
