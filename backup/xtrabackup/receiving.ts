@@ -4,6 +4,7 @@
  */
 import { run, succeeded } from "../../lib/process.ts";
 import { describeEnd } from "../../lib/process_end.ts";
+import { freeBytes } from "../../mysql/server/data_directory.ts";
 import type { Copied, CopyRequest } from "../copy_method.ts";
 import { chownTree, sizeOf } from "../files/directory.ts";
 import { killOrphans } from "../orphan_processes.ts";
@@ -23,6 +24,8 @@ const prepareMs = 24 * 3_600_000;
 const prepareTermMs = 5_000;
 const outputBytesMax = 262_144;
 const endMs = 5_000;
+/** A disk with less free space counts as full; the failed program may have removed a file. */
+const fullBytes = 16 * 2 ** 20;
 
 export class Receiving {
   readonly #toolDirectory: string;
@@ -83,7 +86,9 @@ export class Receiving {
     signal.throwIfAborted();
     const unfinished = whyUnfinished(result.stderrTail);
     if (!succeeded(result) || unfinished !== null) {
-      throw new Error(`xtrabackup --prepare ${describeEnd(result)}: ${unfinished ?? "see above"}`);
+      const full = await freeBytes(target).then((free) => free < fullBytes, () => false);
+      const because = full ? `the disk of "${target}" is full` : unfinished ?? "see above";
+      throw new Error(`xtrabackup --prepare ${describeEnd(result)}: ${because}`);
     }
     await chownTree(target, owner);
   }
