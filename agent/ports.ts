@@ -73,13 +73,15 @@ export type TakesConnections = (
 export type ServerSnapshot =
   /**
    * `stalled`: one of the agent's own statements delayed the response. `replicasEnter`: commits are
-   * waiting while replicas wait for the server's greeting.
+   * waiting while replicas wait for the server's greeting. `deadlocked`: they can never log in,
+   * because one of those commits is an account change.
    */
   | {
     readonly kind: "seen";
     readonly facts: ServerFacts;
     readonly stalled?: boolean;
     readonly replicasEnter?: boolean;
+    readonly deadlocked?: boolean;
   }
   /**
    * refused: nothing is listening. unreachable: no route, so the server's state is unknown. denied:

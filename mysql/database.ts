@@ -39,7 +39,7 @@ import { runPromotion } from "./operations/promote.ts";
 import { ReplicaAccounts } from "./accounts/replica_accounts.ts";
 import { Sessions } from "./client/sessions.ts";
 import { isReconciled, reconcile } from "./operations/reconcile.ts";
-import { replicasCanLogIn } from "./client/slow_logins.ts";
+import { readPendingLogins } from "./client/slow_logins.ts";
 import type { CommitTimeout, StatementRunner } from "./operations/statement_runner.ts";
 import { latePoll } from "./facts/read_facts.ts";
 import { endOf, within } from "../lib/real_clock.ts";
@@ -142,8 +142,8 @@ export class MysqlDatabase implements AsyncDisposable {
       this.#sessions.warm();
       const stalled = this.#sessions.stalls.since(poll.begunAt);
       const connection = await this.#sessions.get("look");
-      const entering = await replicasCanLogIn(facts, connection, this.#settings.statementMs);
-      return { kind: "seen", facts, stalled, replicasEnter: entering };
+      const logins = await readPendingLogins(facts, connection, this.#settings.statementMs);
+      return { kind: "seen", facts, stalled, ...logins };
     } catch (error) {
       return explainPollFailure(error, poll);
     }

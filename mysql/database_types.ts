@@ -1,5 +1,6 @@
 /** The settings, requests and results of `MysqlDatabase`. */
 
+import type { PendingLogins } from "./client/slow_logins.ts";
 import type { Endpoint } from "./client/client.ts";
 import type { DatabaseErrorKind } from "./client/client_error.ts";
 import type { ServerFacts } from "./facts/facts.ts";
@@ -58,12 +59,8 @@ export interface Drain {
 
 /** The result of one poll; see `Database` in agent/ports.ts. */
 export type PollResult =
-  | {
-    readonly kind: "seen";
-    readonly facts: ServerFacts;
-    readonly stalled: boolean;
-    readonly replicasEnter: boolean;
-  }
+  | { readonly kind: "seen"; readonly facts: ServerFacts; readonly stalled: boolean }
+    & PendingLogins
   | FailedPoll;
 
 export interface FailedPoll {

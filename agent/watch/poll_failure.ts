@@ -22,6 +22,9 @@ export type Unhealthy = "dead" | "hung" | "slow" | "unknown";
 /** The upper limit of the adaptive poll timeout. */
 export const pollTimeoutMsMax = 10_000;
 
+export const loginDeadlock =
+  "an account change waits for a replica's acknowledgement, and blocks that replica's login";
+
 const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slowLoginAdvice}`;
 
 /**

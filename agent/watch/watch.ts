@@ -19,6 +19,7 @@ import { BinlogProgress } from "./binlog_progress.ts";
 import {
   classifyPollFailure,
   type FailedPoll,
+  loginDeadlock,
   pollTimeoutMsMax,
   type SuccessfulPoll,
   type Unhealthy,
@@ -319,6 +320,7 @@ export class Watch {
     const look = await database.poll(patienceMs);
     if (this.#stopped || generation !== this.#generation || apart() !== null) return;
     if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
+    if (look.deadlocked) return this.#fail("hung", loginDeadlock);
     const log = this.#log;
     const limits = { begun, now: clock.now(), patienceMs, stillMs: stillMs() };
     const { stuck, news, waitedMs } = log.see(look.facts, limits);

@@ -343,6 +343,18 @@ Deno.test("a primary is not blocked for a minute while its replicas are logging 
   stage.watch.stop();
 });
 
+Deno.test("a server whose logins are deadlocked with an account change counts as hung", async () => {
+  const stage = new Stage();
+  stage.look = { kind: "seen", facts: followerFacts, deadlocked: true };
+  stage.watch.start();
+  await stage.clock.advance(1_000);
+  assert.match(stage.watch.condition, /^hung: an account change waits/);
+  stage.look = { kind: "seen", facts: followerFacts };
+  await stage.clock.advance(1_000);
+  assert.equal(stage.watch.condition, "alive");
+  stage.watch.stop();
+});
+
 Deno.test("the primary's process is checked every 20 ms for a SIGSTOP or a crash", async () => {
   const look = { kind: "seen", facts: followerFacts };
   const stage = Object.assign(new Stage(), { follows: false, look });

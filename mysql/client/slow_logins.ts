@@ -1,6 +1,6 @@
 /**
- * Handles logins delayed by DNS. With skip_name_resolve=OFF (the default) and an unresponsive DNS
- * server, MySQL takes up to 30 s to send each greeting.
+ * Handles delayed logins. With skip_name_resolve=OFF (the default) and an unresponsive DNS server,
+ * MySQL takes up to 30 s to send each greeting. During an account change it sends none.
  */
 
 import type { Connection } from "./client.ts";
@@ -14,19 +14,34 @@ export const lookupMsMax = 30_000;
 export const slowLoginAdvice =
   "it may be waiting for DNS lookups: set skip_name_resolve=ON in its my.cnf";
 
-/** A session that waits for a lock of the account tables has another state. */
-const enteringQuery = "SELECT COUNT(*) AS entering FROM information_schema.PROCESSLIST " +
-  `WHERE USER = 'unauthenticated user' AND STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}`;
+/** An account change that need not wait holds its lock for milliseconds. */
+const lockedSecondsMin = 3;
 
-/** Whether commits are waiting while a client, probably a replica, is in a slow login. */
-export async function replicasCanLogIn(
+const loginsQuery = "SELECT " +
+  `COUNT(IF(STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}, 1, NULL)) AS entering, ` +
+  `COUNT(IF(STATE = 'Waiting for acl cache lock' AND TIME >= ${lockedSecondsMin}, 1, NULL)) ` +
+  "AS locked FROM information_schema.PROCESSLIST WHERE USER = 'unauthenticated user'";
+
+/** What the logins in progress mean for commits that wait for an acknowledgement. */
+export interface PendingLogins {
+  /** A client, probably a replica, is in a slow login. */
+  readonly replicasEnter: boolean;
+  /** An account change blocks all logins, and waits for a replica that has yet to log in. */
+  readonly deadlocked: boolean;
+}
+
+/** Sends a query only while commits are waiting. */
+export async function readPendingLogins(
   { semiSyncSource }: Pick<ServerFacts, "semiSyncSource">,
   connection: Connection,
   deadlineMs: number,
-): Promise<boolean> {
-  if (semiSyncSource.waitSessions === 0) return false;
-  const [row = {}] = await connection.query(enteringQuery, { deadlineMs });
-  return integer(row, "entering") > 0;
+): Promise<PendingLogins> {
+  if (semiSyncSource.waitSessions === 0) return { replicasEnter: false, deadlocked: false };
+  const [row = {}] = await connection.query(loginsQuery, { deadlineMs });
+  return {
+    replicasEnter: integer(row, "entering") > 0,
+    deadlocked: integer(row, "locked") > 0 && semiSyncSource.clients < semiSyncSource.waitForCount,
+  };
 }
 
 /** CR_SERVER_LOST, which a receiver reports if the source's greeting times out. */
