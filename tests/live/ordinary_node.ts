@@ -49,11 +49,10 @@ export class OrdinaryNode extends Member {
     if (!succeeded(result)) throw new Error(`${describeResult(result)}\n${result.stderrTail}`);
     // Other tests share the CPU, so a healthy server can pause for more than a second.
     const path = this.ordinary.path("/etc/xenon/xenon.toml");
-    let config = Deno.readTextFileSync(path);
-    for (const line of Object.values(timings.patient).flat()) {
-      const setting = new RegExp(`^${line.replace(/\d+$/, "\\d+")}`, "m");
-      assert.match(config, setting);
-      config = config.replace(setting, line);
+    let config = Deno.readTextFileSync(path).replace(/^election-timeout = .*\n/m, "");
+    for (const [section, lines] of Object.entries(timings.patient)) {
+      assert.ok(config.includes(`[${section}]\n`), config);
+      config = config.replace(`[${section}]`, ["$&", ...lines].join("\n"));
     }
     Deno.writeTextFileSync(path, config);
   }
