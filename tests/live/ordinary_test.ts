@@ -13,6 +13,8 @@ import type { OrdinaryNode } from "./ordinary_node.ts";
 import { ownOptionFile } from "./ordinary_files.ts";
 import { OrdinaryLab, whyNoOrdinaryHosts } from "./ordinary_lab.ts";
 import { crashWhileCommitting } from "./rewind_waiting.ts";
+import { skippable } from "../programs.ts";
+import { whyNotNow } from "./thorough.ts";
 
 const wholeMs = 60_000;
 const awayMs = 3_000;
@@ -51,10 +53,15 @@ await testWithHosts("typical hosts survive faults of the primary", async (test) 
   assert.match(Deno.readTextFileSync(logPath), /systemd starts mysql automatically .*Restart=no/);
   const ledger = new Ledger();
   for (const fault of faults) {
-    await test.step(`${fault.name}: ${fault.title}`, async () => {
-      const outcome = await act({ lab, ledger, awayMs, writeEveryMs }, fault);
-      assertOutcome({ ...outcome, said: lab.nodes.map((node) => node.lastWords()) }, fault.expect);
-      for (const node of lab.nodes) assert.equal((await node.servers()).length, 1, node.id);
+    await test.step({
+      // The gate has a power loss in proof_test.ts.
+      ...skippable(`${fault.name}: ${fault.title}`, fault.name === "power" ? whyNotNow : null),
+      async fn() {
+        const outcome = await act({ lab, ledger, awayMs, writeEveryMs }, fault);
+        const said = lab.nodes.map((node) => node.lastWords());
+        assertOutcome({ ...outcome, said }, fault.expect);
+        for (const node of lab.nodes) assert.equal((await node.servers()).length, 1, node.id);
+      },
     });
   }
   await test.step("a former primary rewinds with its logs outside the data directory", () =>

@@ -10,6 +10,7 @@ import { callAgent } from "./agent_call.ts";
 import { ExistingTopology, replicationAccount, replicationOf, sql } from "./existing_topology.ts";
 import { testWithSeries } from "./series.ts";
 import { whyNotNow } from "./thorough.ts";
+import { skippable } from "../programs.ts";
 
 const waitMs = 60_000;
 
@@ -113,7 +114,10 @@ for (const series of ["8.4", "8.0", "5.7"] as const) {
   );
 }
 
-Deno.test("an interrupted release is finished by a second run, and keeps the operator's semi-sync", async () => {
+const interrupted =
+  "an interrupted release is finished by a second run, and keeps the operator's semi-sync";
+
+Deno.test(skippable(interrupted, whyNotNow), async () => {
   await using existing = await ExistingTopology.open({ semiSync: { waitPoint: "AFTER_COMMIT" } });
   const { primary, nodes, lab } = existing;
   Deno.writeTextFileSync(`${lab.directory}/replication.password`, replicationAccount.password);

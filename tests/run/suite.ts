@@ -42,6 +42,9 @@ export const gate: readonly string[] = [
   "safety",
 ].map(livePath);
 
+/** Other files that only `make test-all` runs. This one tests the simulator, and takes minutes. */
+const beyondGate: readonly string[] = ["tests/sim/injected_test.ts"];
+
 /** Files whose network namespaces an ordinary user can create inside a user namespace. */
 export const rootless: readonly string[] = [
   "address",
@@ -99,7 +102,7 @@ export function select(
   const wanted = files.filter((path) =>
     !named.includes(path) && (names.length === 0 || names.includes(partOf(path)))
   );
-  const omitted = all ? [] : wanted.filter((path) => isLive(path) && !gate.includes(path));
+  const omitted = all ? [] : wanted.filter((path) => !isInGate(path));
   const chosen = wanted.filter((path) => !omitted.includes(path));
   const jobs = parts.flatMap((part): Job[] => {
     const paths = chosen.filter((path) => partOf(path) === part);
@@ -114,8 +117,8 @@ function jobOf(path: string): Job {
   return { name: path, part: partOf(path), paths: [path] };
 }
 
-function isLive(path: string): boolean {
-  return path.startsWith("tests/live/");
+function isInGate(path: string): boolean {
+  return path.startsWith("tests/live/") ? gate.includes(path) : !beyondGate.includes(path);
 }
 
 function livePath(name: string): string {

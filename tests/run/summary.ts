@@ -37,7 +37,7 @@ export function summarize(run: Run): { readonly text: string; readonly success: 
   const sections = [
     ["Times:", ...reports.toSorted((left, right) => right.seconds - left.seconds).map(timeLine)],
     omitted.length === 0 ? [] : [
-      `NOT RUN: ${omitted.length} files in tests/live (${whyOnlyInAll})`,
+      `NOT RUN: ${omitted.length} test files (${whyOnlyInAll})`,
       `  ${omitted.map((path) => path.replace(/^.*\/|_test\.ts$/g, "")).join(" ")}`,
     ],
     skipLines(skips.filter((skip) => !isUnexpected(skip))),
