@@ -1,6 +1,7 @@
 /** Tests dist/xenon as an operator receives it: one file on a host without Deno or Node. */
 import assert from "node:assert/strict";
 import manifest from "../../deno.json" with { type: "json" };
+import { skippable, whyNoNamespaces } from "../programs.ts";
 
 const built = new URL("../../dist/xenon", import.meta.url).pathname;
 /** Long enough for a cold start on a busy machine. */
@@ -155,8 +156,10 @@ Deno.test("a cache that is incomplete, changed or writable by others is repaired
 });
 
 Deno.test({
-  name: "root does not use a cache directory of another account, or one that others may write",
-  ignore: Deno.uid() !== 0,
+  ...skippable(
+    "root does not use a cache directory of another account, or one that others may write",
+    whyNoNamespaces(),
+  ),
   fn: () =>
     withDirectory(async (directory) => {
       // /var/cache is replaced for this process only.

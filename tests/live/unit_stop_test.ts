@@ -14,6 +14,7 @@ import { furnish } from "./ordinary_host.ts";
 import { unpackedBeside } from "./ordinary_lab.ts";
 import { assertSafe } from "./safety.ts";
 import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
+import { skippable } from "../programs.ts";
 
 const built = new URL("../../dist/xenon.deb", import.meta.url).pathname;
 const patienceMs = 120_000;
@@ -32,10 +33,9 @@ const members = ["mysql", "db2", "db3"].map((unit, index) => {
 type Member = typeof members[number];
 const [first, second] = members as [Member, Member, Member];
 
-Deno.test({
-  name: "systemd switches over before it stops the primary",
-  ignore: whyNoSystemd() !== null,
-}, async (test) => {
+const title = "systemd switches over before it stops the primary";
+
+Deno.test(skippable(title, whyNoSystemd()), async (test) => {
   await using host = await SystemdHost.open("/", unpackedBeside(await findMysqld()));
   await install(host);
   const steps = {
