@@ -1,5 +1,6 @@
 /** Disks that fill up during a copy over ssh, on an empty host and on one with data. */
 import assert from "node:assert/strict";
+import { statfsSync } from "node:fs";
 import { poll } from "../../lab/lab.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
@@ -8,6 +9,8 @@ import { must, unmount } from "./hosts_sweep.ts";
 const patienceMs = 60_000;
 const jobMs = 180_000;
 const fillMs = 60_000;
+/** More than a whole copy, because a tmpfs cannot shrink below what it holds. */
+const spareBytes = 150 * 2 ** 20;
 
 /** The context of these tests; it can wait until a copy is in progress. */
 export interface Filling {
@@ -67,12 +70,18 @@ async function fillDuringRebuild(node: HostNode, { donor, sending }: Filling): P
     sending(node),
     rebuild.then((result) => assert.fail(`it ended before: ${describeResult(result)}`)),
   ]);
+  // Writing gigabytes can take longer than the rebuild, so the disk shrinks first.
+  const { blocks, bfree, bsize } = statfsSync(node.dataDirectory);
+  const resize = (bytes: number) =>
+    must(["mount", "-o", `remount,size=${bytes}`, node.dataDirectory]);
+  await resize((blocks - bfree) * bsize + spareBytes);
   const filler = `${node.dataDirectory}/.xenon-filler`;
   await run(["dd", "if=/dev/zero", `of=${filler}`, "bs=1M", "status=none"], { deadlineMs: fillMs });
   assert.match(
     (await rebuild).stderrTail,
     /the disk of .* is full.*rolled back to the old data/,
   );
+  await resize(blocks * bsize);
 }
 
 /** Just enough space for the preflight checks: old data, new data and the reserve. */
