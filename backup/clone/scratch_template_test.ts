@@ -64,7 +64,8 @@ Deno.test("a template on which the server does not start is replaced", async () 
     donor: "127.0.0.1:3306",
     signal: new AbortController().signal,
   });
-  await assert.rejects(starting, /Cannot start/);
+  // The message depends on whether the program exits before the first check of its process.
+  await assert.rejects(starting, /Cannot start the temporary|exited immediately/);
   const starts = Deno.readTextFileSync(`${path}/starts`).trim().split("\n");
   assert.deepEqual(starts, ["torn", "new"]);
   await template.take(`${path}/taken`);
