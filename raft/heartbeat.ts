@@ -255,6 +255,7 @@ export function heartbeatReply(
       sentAt: heard.heartbeat.sentAt,
       listTerm: durable.membership?.term ?? 0,
       epoch: durable.membership?.epoch ?? 0,
+      ...durable.membership?.unsettled ? { unsettled: true } : {},
       ...reportedRefusal(heard.refused),
       held: server.held,
       errant: server.errant,

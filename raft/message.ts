@@ -86,6 +86,8 @@ export interface HeartbeatReply {
   /** Term and number of the stored member list. Older releases send no term. */
   readonly listTerm: number | null;
   readonly epoch: number;
+  /** The stored list is not settled. Omitted if it is, and by older releases. */
+  readonly unsettled?: boolean;
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;

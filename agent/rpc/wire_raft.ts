@@ -101,6 +101,7 @@ const messageSchema = v.variant("kind", [
     sentAt: number,
     listTerm: v.optional(v.nullable(count), null),
     epoch: count,
+    unsettled: v.exactOptional(v.boolean()),
     refused: reason,
     refusedName: reasonName,
     held: text,

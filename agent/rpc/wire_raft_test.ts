@@ -50,6 +50,7 @@ const messages: readonly Message[] = [
     sentAt: 5,
     listTerm: 0,
     epoch: 1,
+    unsettled: true,
     refused: null,
     held,
     errant: false,

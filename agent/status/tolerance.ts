@@ -3,9 +3,16 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { acknowledges, isNeverPrimary, unreplicableSet } from "../../raft/peer_status.ts";
 import { answering } from "../../raft/describe.ts";
 import { gapToOthers } from "../../raft/followable.ts";
-import { ackers, counted, quorum, toleratedFailures, voters } from "../../raft/quorum.ts";
+import {
+  ackers,
+  counted,
+  quorum,
+  toleratedFailures,
+  voters,
+  votesNeeded,
+} from "../../raft/quorum.ts";
 import type { Leader, State } from "../../raft/state.ts";
-import { type Config, EMPTY_POSITION, type Member } from "../../raft/types.ts";
+import { type Config, EMPTY_POSITION, type Member, type NodeId } from "../../raft/types.ts";
 import { lastChoices } from "../checks/registry.ts";
 import { looseSemiSync } from "./notes.ts";
 import type { NodeStatus } from "./wire_status.ts";
@@ -47,7 +54,8 @@ export function failureTolerance({ config, state, facts }: ToleranceContext): Ma
       `and ${counted(acknowledging, "replica")} can acknowledge now`;
     return { losses: 0, sentence, reasons: unable };
   }
-  const left = toleratedFailures(membership, healthy);
+  const extra = extraVotes(state, present);
+  const left = toleratedFailures(membership, healthy) - extra;
   const neverPrimary = others.filter(({ id }) => isNeverPrimary(state, id))
     .map(({ id }) => ({ name: state.replies[id]?.unfitName ?? "", node: id }));
   const out = [...unable, ...neverPrimary].map(({ node }) => node);
@@ -55,16 +63,31 @@ export function failureTolerance({ config, state, facts }: ToleranceContext): Ma
   const limited = neverPrimary.length > 0 && writers < left;
   const tolerates = limited && writers === 0
     ? "no other node may become writable"
-    : describeTolerance(limited ? writers : left);
+    : describeTolerance(limited ? writers : left) +
+      (extra > 0 ? " until the member list is settled" : "");
   return {
     losses: Math.max(0, limited ? writers : left),
     sentence: `${asynchronous}${healthy}/${n} voters healthy; ${tolerates}`,
     reasons: [
       ...k === 0 ? [{ name: "asynchronous", node: null }] : [],
+      ...extra > 0 ? [{ name: "list_unsettled", node: null }] : [],
       ...unable,
       ...limited ? neverPrimary : [],
     ],
   };
+}
+
+/** Votes above the majority that a candidate needs until it learns that the list is settled. */
+function extraVotes(
+  { durable: { membership }, replies }: Leader,
+  present: readonly NodeId[],
+): number {
+  if (membership === null) return 0;
+  // A voter that reported an earlier list may have stored this one, still unsettled, since then.
+  const unsettled = membership.unsettled === true ||
+    present.flatMap((id) => replies[id] ?? [])
+      .some((reply) => reply.unsettled === true || reply.epoch < membership.epoch);
+  return votesNeeded({ ...membership, unsettled }) - quorum(membership).q;
 }
 
 /** No failure is tolerated, whichever voters respond. */

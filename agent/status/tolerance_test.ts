@@ -11,12 +11,14 @@ type Answer = {
   from?: string | null;
   silent?: true;
   witness?: true;
+  unsettled?: true;
+  epoch?: number;
 } | null;
 
 const config = { id: "a", source: { host: "a", port: 3306 }, heartbeatMs: 50, leaseMs: 700 };
 
 /** The failure tolerance of leader `a` with these other members. */
-function marginWith(others: Readonly<Record<string, Answer>>) {
+function marginWith(others: Readonly<Record<string, Answer>>, { unsettled = false } = {}) {
   const members = ["a", ...Object.keys(others)].map((id) => {
     return { id, member: id, kind: others[id]?.witness ? "witness" : "voter" };
   });
@@ -29,13 +31,15 @@ function marginWith(others: Readonly<Record<string, Answer>>) {
       trouble: answer?.trouble ?? null,
       receivingFrom,
       acknowledges,
+      unsettled: answer?.unsettled,
+      epoch: answer?.epoch ?? 1,
     }];
   });
   const state = {
     role: "leader",
     stage: "leading",
     why: null,
-    durable: { term: 1, pause: null, membership: { cluster: "c", epoch: 1, members } },
+    durable: { term: 1, pause: null, membership: { cluster: "c", epoch: 1, members, unsettled } },
     server: { health: "alive" },
     heartbeatAt: 5_050,
     acks: Object.fromEntries(
@@ -137,4 +141,18 @@ Deno.test("the failure tolerance names each voter that it does not count, and wh
   assert.deepEqual(marginWith({ b: closed, c: {} }).reasons, []);
   const names = marginWith({ b: closed, c: closed }).reasons.map(({ name }) => name);
   assert.deepEqual(names, ["priority_zero", "priority_zero"]);
+});
+
+Deno.test("the failure tolerance counts the extra vote while any voter has an unsettled list", () => {
+  const expected = {
+    losses: 0,
+    sentence: "3/3 voters healthy; tolerates no further failure until the member list is settled",
+    reasons: [{ name: "list_unsettled", node: null }],
+  };
+  assert.deepEqual(marginWith({ b: {}, c: {} }, { unsettled: true }), expected);
+  assert.deepEqual(marginWith({ b: { unsettled: true }, c: {} }), expected);
+  assert.deepEqual(marginWith({ b: { epoch: 0 }, c: {} }), expected);
+  assert.equal(marginWith({ b: { unsettled: true }, c: {}, d: {}, e: {} }).losses, 1);
+  const even = marginWith({ b: { unsettled: true }, c: {}, d: {} });
+  assert.deepEqual([even.losses, even.reasons], [1, []]);
 });

@@ -55,7 +55,8 @@ export abstract class Cluster<Node extends Member = Member> implements AsyncDisp
         !status.sentence.includes("uncertain")
       );
       const others = this.nodes.length - 1;
-      const all = leading?.voters.length === this.nodes.length;
+      const all = leading?.voters.length === this.nodes.length &&
+        leading.margin.reasons.every(({ name }) => name !== "list_unsettled");
       return all && more.length === 0 && following.length === others ? true : null;
     });
     return whole ?? false;

@@ -34,9 +34,9 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
   assert.match(await report(second, "add", witness.id, "--wait"), /joined as witness/);
   await leader.until((status) => status?.quorum.n === 3 && status.witness === witness.id);
   await leader.until((status) => status?.margin.losses === 1);
-  // Until the next heartbeat tells the replica that the new list is settled, it needs all votes.
-  const stored = () => Deno.readTextFileSync(`${second.stateDirectory}/state.json`);
-  await second.until(() => stored().includes(witness.id) && !/"unsettled":\s*true/.test(stored()));
+  // Under an unsettled list, the replica would need the vote of the leader too.
+  const stored = Deno.readTextFileSync(`${second.stateDirectory}/state.json`);
+  assert.doesNotMatch(stored, /"unsettled":\s*true/);
 
   Deno.kill(Number(Deno.readTextFileSync(leader.sandbox.pidFile)), "SIGKILL");
   await second.until((status) => status?.role === "LEADER" && status.promotion === "");
