@@ -249,7 +249,14 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   },
 };
 
-export const healthLabels: Readonly<Record<ServerView["health"], string>> = {
+/** Describes a server that cannot be used: "MySQL is down: ...". */
+export function serverStateMessage(
+  { health, unfit }: Pick<ServerView, "health" | "unfit">,
+): string {
+  return `MySQL is ${healthLabels[health]}: ${reasonMessage(unfit ?? "no reason known")}`;
+}
+
+const healthLabels: Readonly<Record<ServerView["health"], string>> = {
   unknown: "in an unknown state",
   alive: "running",
   blocked: "waiting for semi-sync acknowledgements",

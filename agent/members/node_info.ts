@@ -3,7 +3,7 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { needRestart, whyIneligible } from "../../mysql/eligibility.ts";
 import type { Envelope, Message } from "../../raft/message.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
-import { healthLabels, reasonMessage } from "../../raft/reason_messages.ts";
+import { serverStateMessage } from "../../raft/reason_messages.ts";
 import type { Config, Durable, NodeId, ServerView } from "../../raft/types.ts";
 import { type ConfigTraits, serverTraits, type Traits } from "./traits.ts";
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../config/endpoint.ts";
@@ -108,8 +108,7 @@ export function localNodeInfo(
 ): NodeInfo {
   const { membership, member, founding } = durable;
   const all = membership?.members ?? [];
-  const reason = reasonMessage(view.unfit ?? "no reason known");
-  const unseen = `its MySQL is ${healthLabels[view.health]}: ${reason}`;
+  const unseen = `its ${serverStateMessage(view)}`;
   return {
     id: config.id,
     member,

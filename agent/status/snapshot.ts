@@ -8,7 +8,7 @@ import { certainAfterRestart } from "../../raft/restart.ts";
 import type { State } from "../../raft/state.ts";
 import { chain } from "../../raft/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../raft/eligibility.ts";
-import { healthLabels, peerReasonMessage, reasonMessage } from "../../raft/reason_messages.ts";
+import { peerReasonMessage, serverStateMessage } from "../../raft/reason_messages.ts";
 import { voterRefusal } from "../../raft/vote.ts";
 import type { Config, NodeId, Source } from "../../raft/types.ts";
 import type { PredictedDowntime } from "./downtime.ts";
@@ -142,11 +142,10 @@ export function sourceOf(config: Config, state: State, id: NodeId): Source | nul
 
 /** The Raft status message, plus the server's state if it is down. */
 export function statusMessage(config: Config, state: State): string {
-  const { health, unfit } = state.server;
+  const { health } = state.server;
   const sentence = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return sentence;
-  const reason = reasonMessage(unfit ?? "no reason known");
-  return `${sentence}; MySQL is ${healthLabels[health]}: ${reason}`;
+  return `${sentence}; ${serverStateMessage(state.server)}`;
 }
 
 function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottleMs"> {
