@@ -19,6 +19,7 @@ import type { ProbedServer } from "../mysql/accounts/temporary_accounts.ts";
 import type { State } from "../raft/state.ts";
 import type { Position } from "../raft/types.ts";
 import type { LoginProbeResult } from "../mysql/client/login_probe.ts";
+import type { CallFailure } from "./rpc/peers.ts";
 
 export type { Clock } from "../lib/clock.ts";
 
@@ -37,7 +38,7 @@ export type PeerAnswer =
   | { readonly ok: unknown }
   | {
     readonly failed: {
-      readonly kind: string;
+      readonly kind: CallFailure["kind"];
       readonly because: string;
       /** The error name of an error response; see `RPC_ERROR_CODES`. */
       readonly name?: string;

@@ -9,7 +9,9 @@ import { RpcError } from "../rpc/wire_rpc.ts";
 
 const ids = ["10.0.0.1:8801", "10.0.0.2:8801", "10.0.0.3:8801"] as const;
 const [first, second, third] = ids;
-const unknownMethod = { failed: { kind: "rpc", name: "methodNotFound", because: "unknown" } };
+const unknownMethod: PeerAnswer = {
+  failed: { kind: "rpc", name: "methodNotFound", because: "unknown" },
+};
 
 /** Fake hosts with injectable faults. */
 class Hosts {
@@ -49,7 +51,7 @@ class Hosts {
     } catch (error) {
       // Other errors appear only in the remote log.
       const because = error instanceof RpcError ? error.message : `Node ${id} has a fault`;
-      return { failed: { kind: "rpc", because } };
+      return { failed: { kind: "rpc", because } } as const;
     }
   };
 

@@ -95,7 +95,7 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
     mysqld: { ...alive.mysqld, restarting },
   });
   const clock = new FakeClock();
-  const late = { failed: { kind: "timeout", because: "no answer" } };
+  const late = { failed: { kind: "timeout", because: "no answer" } } as const;
   let ofB: unknown = dead(true);
   const rewind = new Rewind({
     rewinds: () => true,

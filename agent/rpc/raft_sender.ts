@@ -27,6 +27,7 @@ const unreachable = new Set(["refused", "timeout", "unreachable", "canceled"]);
 const transient = new Set(["refused", "timeout", "busy"]);
 
 type Failure = Extract<PeerAnswer, { readonly failed: unknown }>["failed"];
+type UnreadableAnswer = { readonly kind: "answer"; readonly because: string };
 
 export class RaftSender {
   readonly #options: RaftSenderOptions;
@@ -87,7 +88,7 @@ export class RaftSender {
   }
 
   /** Logs each kind of failure once, until the same kind of message gets through again. */
-  #report(to: NodeId, { kind }: Message, failure: Failure): void {
+  #report(to: NodeId, { kind }: Message, failure: Failure | UnreadableAnswer): void {
     const key = `${to} ${kind}`;
     const failed = "name" in failure ? `${failure.kind} ${String(failure.name)}` : failure.kind;
     if (this.#reported.get(key) === failed) return;

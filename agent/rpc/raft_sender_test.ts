@@ -32,7 +32,9 @@ class Fixture {
   }
 }
 
-const tooLarge = { failed: { kind: "decode", because: "Call has 9 bytes, the most is 8" } };
+const tooLarge = {
+  failed: { kind: "decode", because: "Call has 9 bytes, the most is 8" },
+} as const;
 const good = {
   ok: encodeEnvelope({ cluster: null, from: b, member: "m", to: b, message: resign }),
 };
@@ -55,7 +57,7 @@ Deno.test("a message that cannot be sent is logged once, until it gets through a
 Deno.test("a different failure of the same peer is logged too, including an unreadable answer", async () => {
   const fixture = new Fixture();
   await fixture.send(resign, tooLarge);
-  const params = { kind: "rpc", name: "invalidParams", because: "held is too long" };
+  const params = { kind: "rpc", name: "invalidParams", because: "held is too long" } as const;
   await fixture.send(resign, { failed: params });
   await fixture.send(resign, { ok: { version: 99 } });
   await fixture.send(resign, { ok: { version: 99 } });
@@ -64,10 +66,10 @@ Deno.test("a different failure of the same peer is logged too, including an unre
 
 Deno.test("an unreachable or busy peer is not logged", async () => {
   const fixture = new Fixture();
-  for (const kind of ["timeout", "unreachable", "canceled", "refused"]) {
+  for (const kind of ["timeout", "unreachable", "canceled", "refused"] as const) {
     await fixture.send(resign, { failed: { kind, because: "nobody answers" } });
   }
-  const busy = { kind: "rpc", name: "busy", because: "too many calls" };
+  const busy = { kind: "rpc", name: "busy", because: "too many calls" } as const;
   await fixture.send(resign, { failed: busy });
   assert.deepEqual(fixture.logged, []);
   assert.deepEqual(fixture.posted.map(({ kind }) => kind), ["peerGone"]);

@@ -9,7 +9,7 @@ import type { Config } from "../config/config_shape.ts";
 import type { Log } from "../ports.ts";
 import { callPeer } from "../rpc/call_peer.ts";
 import type { Result } from "../rpc/methods.ts";
-import type { Peers } from "../rpc/peers.ts";
+import type { CallFailure, Peers } from "../rpc/peers.ts";
 import { checkTls, loadTls, readTls, type TlsFiles, type TlsTexts } from "./files.ts";
 
 export interface AgentTlsOptions {
@@ -23,11 +23,8 @@ export interface AgentTlsOptions {
 
 interface Probe {
   readonly id: string;
-  /**
-   * "accepted", or the kind of the call's failure: "denied" if the member runs but the two nodes do
-   * not accept each other.
-   */
-  readonly result: string;
+  /** "denied" if the member runs but the two nodes do not accept each other. */
+  readonly result: "accepted" | CallFailure["kind"];
   readonly problem: string | null;
 }
 
