@@ -34,7 +34,7 @@ await testWithHosts("applications connect through HAProxy", async (test) => {
   await using lab = await HostsLab.open(3, {
     ownDisks: false,
     vip: false,
-    patient: true,
+    timing: "patient",
     moreConfig,
   });
   await using proxy = await haproxyOnClient(lab);

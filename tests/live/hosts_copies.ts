@@ -31,7 +31,7 @@ export class CopyLab implements AsyncDisposable {
     const lab = await HostsLab.open(3, {
       moreConfig: backupSection,
       ownDisks: false,
-      patient: true,
+      timing: "patient",
       // The stand-in for xtrabackup copies with that plugin.
       serverLines: ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"],
     });

@@ -11,7 +11,7 @@ import { setupError } from "./setup_timeout.ts";
 
 const countDefault = 3;
 
-export interface HostsLabOptions extends Pick<HostNodeOptions, "patient"> {
+export interface HostsLabOptions extends Pick<HostNodeOptions, "timing"> {
   /** Extra config sections for a host's agent; `directory` is the lab's directory. */
   readonly moreConfig?: (host: Host, directory: string) => string;
   /** More lines for the group [mysqld] of every server. */
@@ -38,7 +38,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       readonly disks: readonly HostDisk[];
     },
   ) {
-    const { directory, mysqld, disks, moreConfig, serverLines = [], patient = false } = parts;
+    const { directory, mysqld, disks, moreConfig, serverLines = [], timing } = parts;
     super(network);
     this.#directory = directory;
     const secrets = { root: newSecret(), replication: newSecret(), rpc: newSecret() };
@@ -50,7 +50,7 @@ export class HostsLab extends Cluster<HostNode> implements AsyncDisposable {
       const own = { host, number: index + 1, disk: disks[index] ?? null };
       const more = moreConfig?.(host, directory.path) ?? "";
       const address = parts.vip === false ? "" : this.address;
-      return new HostNode({ ...shared, ...own, address, patient, moreConfig: more });
+      return new HostNode({ ...shared, ...own, address, timing, moreConfig: more });
     });
   }
 

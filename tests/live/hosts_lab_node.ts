@@ -2,7 +2,7 @@
 import { v8Flags } from "../../bench/v8_flags.ts";
 import { AgentProcess } from "../../lab/agent_process.ts";
 import { poll } from "../../lab/lab.ts";
-import { nodeConfigText } from "../../lab/node_config.ts";
+import { nodeConfigText, type Timing } from "../../lab/node_config.ts";
 import type { Connection, Endpoint } from "../../mysql/client/client.ts";
 import type { ProcessResult } from "../../lib/process.ts";
 import { connectAsRoot, createSandbox, type Sandbox, startSandbox } from "../../lab/sandbox.ts";
@@ -27,8 +27,8 @@ export interface HostNodeOptions {
   readonly moreConfig?: string;
   /** More lines for the group [mysqld]. */
   readonly serverLines?: readonly string[];
-  /** Tolerates the pauses of an overloaded machine, instead of an election timeout of 1.2 s. */
-  readonly patient?: boolean;
+  /** Without it, the heartbeat interval is 200 ms and the election timeout 1.2 s. */
+  readonly timing?: Timing | undefined;
 }
 
 const root = new URL("../../", import.meta.url).pathname;
@@ -318,7 +318,7 @@ export class HostNode extends Member {
   }
 
   #writeConfig(made: Sandbox): void {
-    const { directory, address, moreConfig = "", patient = false } = this.#options;
+    const { directory, address, moreConfig = "", timing } = this.#options;
     const stateDirectory = `${this.#stored}-meta`;
     Deno.mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
     const text = nodeConfigText({
@@ -331,11 +331,11 @@ export class HostNode extends Member {
       replicationPasswordFile: `${directory}/replication.secret`,
       secretFile: `${directory}/rpc.secret`,
       logFile: this.logPath,
-      timing: patient ? "patient" : "default",
+      timing: timing ?? "default",
     });
-    const timing = patient ? "" : "heartbeat-timeout = 200\nelection-timeout = 1200\n";
+    const raft = timing === undefined ? "heartbeat-timeout = 200\nelection-timeout = 1200\n" : "";
     const vip = `[vip]\naddress = "${address}"\ninterface = "${hostInterface}"\nlease = 1000\n`;
-    const changed = text.replace("[raft]\n", `$&${timing}`) + (address === "" ? "" : vip) +
+    const changed = text.replace("[raft]\n", `$&${raft}`) + (address === "" ? "" : vip) +
       moreConfig;
     Deno.writeTextFileSync(`${this.#base}.toml`, changed, { mode: 0o600 });
   }

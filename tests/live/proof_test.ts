@@ -19,7 +19,7 @@ const inGate = ["mysqld-kill", "isolated", "power", "disk-full", "agent-restart"
   .map(faultNamed);
 
 await testWithHosts("each fault, injected once", async (test) => {
-  await using proof = new Proof({ awayMs, writeEveryMs, patient: true });
+  await using proof = new Proof({ awayMs, writeEveryMs, timing: "patient" });
   for (const fault of menu) {
     const reason = (inGate.includes(fault) ? null : whyNotNow) ?? await whyLeftOut(fault);
     await test.step({

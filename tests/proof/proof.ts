@@ -1,6 +1,7 @@
 /** Runs faults in sequence, each on a healthy cluster of the size that it needs. */
 import { isDeepStrictEqual } from "node:util";
 import { Ledger } from "../../lab/ledger.ts";
+import type { Timing } from "../../lab/node_config.ts";
 import { whyNoBreaking } from "../live/hosts_disk.ts";
 import { HostsLab } from "../live/hosts_lab.ts";
 import { act, type Stage } from "./act.ts";
@@ -24,8 +25,8 @@ export interface ProofOptions
   readonly sharedDisk?: boolean;
   /** Extra [mysqld] lines for every server. */
   readonly serverLines?: readonly string[];
-  /** See `HostNodeOptions.patient`. */
-  readonly patient?: boolean;
+  /** See `HostNodeOptions.timing`. */
+  readonly timing?: Timing;
 }
 
 interface Place {
@@ -95,11 +96,11 @@ export class Proof implements AsyncDisposable {
   }
 
   async #open(place: Place): Promise<Stage> {
-    const { serverLines = [], patient = false } = this.#options;
+    const { serverLines = [], timing } = this.#options;
     const lab = await HostsLab.open(place.hosts, {
       ownDisks: place.ownDisks,
       serverLines,
-      patient,
+      timing,
     });
     this.#stage = { lab, ledger: new Ledger(), ...this.#options };
     this.#place = place;
