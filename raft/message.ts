@@ -86,7 +86,7 @@ export interface HeartbeatReply {
   /** Term and number of the stored member list. Older releases send no term. */
   readonly listTerm: number | null;
   readonly epoch: number;
-  /** The stored list is not settled. Omitted if it is, and by older releases. */
+  /** True if the stored list is unsettled. Older releases omit it. */
   readonly unsettled?: boolean;
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;

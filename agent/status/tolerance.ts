@@ -48,13 +48,14 @@ export function failureTolerance({ config, state, facts }: ToleranceContext): Ma
     ackers(membership).filter(({ id }) =>
       id !== config.id && present.includes(id) && acknowledges(config, state, id)
     ).length;
+  const extra = extraVotes(state, present);
+  const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
   if (acknowledging < k) {
     const sentence =
       `${healthy}/${n} voters healthy; commits need ${counted(k, "acknowledgement")}, ` +
       `and ${counted(acknowledging, "replica")} can acknowledge now`;
-    return { losses: 0, sentence, reasons: unable };
+    return { losses: 0, sentence, reasons: [...unsettled, ...unable] };
   }
-  const extra = extraVotes(state, present);
   const left = toleratedFailures(membership, healthy) - extra;
   const neverPrimary = others.filter(({ id }) => isNeverPrimary(state, id))
     .map(({ id }) => ({ name: state.replies[id]?.unfitName ?? "", node: id }));
@@ -63,14 +64,14 @@ export function failureTolerance({ config, state, facts }: ToleranceContext): Ma
   const limited = neverPrimary.length > 0 && writers < left;
   const tolerates = limited && writers === 0
     ? "no other node may become writable"
-    : describeTolerance(limited ? writers : left) +
-      (extra > 0 ? " until the member list is settled" : "");
+    : describeTolerance(limited ? writers : left);
+  const note = extra > 0 ? " (the member list is not settled yet)" : "";
   return {
     losses: Math.max(0, limited ? writers : left),
-    sentence: `${asynchronous}${healthy}/${n} voters healthy; ${tolerates}`,
+    sentence: `${asynchronous}${healthy}/${n} voters healthy; ${tolerates}${note}`,
     reasons: [
       ...k === 0 ? [{ name: "asynchronous", node: null }] : [],
-      ...extra > 0 ? [{ name: "list_unsettled", node: null }] : [],
+      ...unsettled,
       ...unable,
       ...limited ? neverPrimary : [],
     ],
@@ -84,6 +85,7 @@ function extraVotes(
 ): number {
   if (membership === null) return 0;
   // A voter that reported an earlier list may have stored this one, still unsettled, since then.
+  // Any new list therefore counts as unsettled for one round trip.
   const unsettled = membership.unsettled === true ||
     present.flatMap((id) => replies[id] ?? [])
       .some((reply) => reply.unsettled === true || reply.epoch < membership.epoch);

@@ -146,7 +146,8 @@ Deno.test("the failure tolerance names each voter that it does not count, and wh
 Deno.test("the failure tolerance counts the extra vote while any voter has an unsettled list", () => {
   const expected = {
     losses: 0,
-    sentence: "3/3 voters healthy; tolerates no further failure until the member list is settled",
+    sentence:
+      "3/3 voters healthy; tolerates no further failure (the member list is not settled yet)",
     reasons: [{ name: "list_unsettled", node: null }],
   };
   assert.deepEqual(marginWith({ b: {}, c: {} }, { unsettled: true }), expected);
