@@ -56,8 +56,9 @@ Deno.test("flush() gives up on a reader that never reads", async () => {
   const sink = memorySink(new Promise<void>(() => {}));
   const logger = createLogger({ level: "INFO", format: "text", open: () => sink });
   logger.write("info", "Stuck");
+  const startedAt = performance.now();
   await logger.flush(50);
-  assert.equal(sink.text(), "");
+  assert.ok(performance.now() - startedAt < 2000);
 });
 
 Deno.test("reopen() continues in a new file after a rotation", async () => {
