@@ -36,15 +36,21 @@ const startingMs = 3_000;
 /** The running server with these files, even if it has only just started. */
 export async function findServer(files: ServerFiles): Promise<Holder> {
   const begunAt = performance.now();
+  /** When a scan first found no server but a process that may be in the middle of exec. */
+  let undecidedAt: number | null = null;
   while (true) {
+    const scannedAt = performance.now();
     const { candidates, undecided } = readCandidates(files);
     const choice = chooseServer(candidates);
     if (choice.kind === "ours") return livingProcess(choice.pid);
     if (choice.kind === "stranger") return { stranger: choice.because };
-    const waitedMs = performance.now() - begunAt;
     if (choice.kind === "starting") {
-      if (waitedMs >= startingMs) return livingProcess(choice.pid);
-    } else if (!undecided || waitedMs >= execMs) return null;
+      if (scannedAt - begunAt >= startingMs) return livingProcess(choice.pid);
+      undecidedAt = null;
+    } else {
+      undecidedAt ??= performance.now();
+      if (!undecided || scannedAt - undecidedAt >= execMs) return null;
+    }
     await pause(retryMs);
   }
 }

@@ -76,11 +76,14 @@ export async function createShop(primary: Pick<LabNode, "root">): Promise<void> 
   );
 }
 
-/** Starts mysqld with its option file alone; the sandbox would add an agent's options. */
-async function launch({ sandbox }: LabNode): Promise<void> {
+/** Starts mysqld without the agent's options, which the sandbox would add. Returns its pid. */
+async function launch({ sandbox }: LabNode): Promise<number> {
   const { mysqld, myCnfPath, errorLog, server } = sandbox;
-  await startDetached([mysqld, `--defaults-file=${myCnfPath}`], { outputFile: errorLog });
+  const pid = await startDetached([mysqld, `--defaults-file=${myCnfPath}`], {
+    outputFile: errorLog,
+  });
   assert.ok(await poll(waitMs, () => server.identify()), server.whyItDied());
+  return pid;
 }
 
 /** The servers run and replicate when `open` returns; no agent does. `shop.items` has 1,000 rows. */
@@ -149,8 +152,9 @@ export class ExistingTopology implements AsyncDisposable {
   /** A clean shutdown and a start, as a service manager does them. */
   async restartServer(node: LabNode): Promise<void> {
     await node.sandbox.server.shutdown({ termMs: waitMs });
-    await launch(node);
-    await startSandbox(node.sandbox, { deadlineMs: waitMs });
+    const launched = await launch(node);
+    const { pid } = await startSandbox(node.sandbox, { deadlineMs: waitMs });
+    assert.equal(pid, launched, `Another mysqld uses the data directory of ${node.name}`);
   }
 
   /** Runs a command of xenon on a node. */

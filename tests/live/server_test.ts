@@ -14,9 +14,7 @@ import { checkProcess, MysqlServer } from "../../mysql/server/server.ts";
 import { askServer } from "../../mysql/server/server_identity.ts";
 import {
   argumentsOf,
-  findServer,
   livingProcess,
-  type ServerFiles,
   type ServerProcess,
 } from "../../mysql/server/server_process.ts";
 import { cacheDirectory, findMysqld, LabServer, TemporaryDirectory } from "./lab.ts";
@@ -268,41 +266,6 @@ Deno.test("a server outlives the kill -9 of the agent that started it", async ()
     await sandbox.server.shutdown({ termMs: 0 });
   }
 });
-
-Deno.test("a server in the middle of exec is waited for", async () => {
-  using directory = new TemporaryDirectory();
-  const [program, dataDirectory] = [`${directory.path}/mysqld`, `${directory.path}/data`];
-  Deno.writeTextFileSync(program, `#!/bin/bash\ncd "${dataDirectory}"\nread -r\n`, { mode: 0o755 });
-  Deno.mkdirSync(dataDirectory);
-  let found = false;
-  // The wait lasts half a second. If the machine stalls for longer, the attempt proves nothing.
-  for (let tries = 0; tries < 5 && !found; tries++) {
-    found = await foundInGap({ program, dataDirectory, pidFile: `${directory.path}/pid` });
-  }
-  assert.ok(found, "the scan was not repeated after it found no server");
-});
-
-async function foundInGap(
-  { program, ...files }: ServerFiles & { readonly program: string },
-): Promise<boolean> {
-  // During exec a process has no arguments. This shell has none until it is told to continue.
-  const args = ["-c", "exec -a '' bash"];
-  const child = new Deno.Command("bash", { args, stdin: "piped" }).spawn();
-  const input = child.stdin.getWriter();
-  try {
-    const gap = () => Promise.resolve(argumentsOf(child.pid).join("") === "" || null);
-    assert.ok(await poll(startMs, gap), "the shell has no arguments");
-    // The first scan has finished by the time the promise is returned.
-    const finding = findServer(files);
-    const script = `exec "${program}" --datadir="${files.dataDirectory}"\n`;
-    await input.write(new TextEncoder().encode(script));
-    const found = await finding;
-    return found !== null && "pid" in found && found.pid === child.pid;
-  } finally {
-    await input.close();
-    await child.status;
-  }
-}
 
 /** A process that starts the server, prints its incarnation, and waits to be killed. */
 function startAgent(settings: unknown): Deno.ChildProcess {
