@@ -9,8 +9,8 @@ import { formatAddress } from "../../lib/format_address.ts";
 export function changeLines(plan: StartPlan): readonly string[] {
   const { kind, primary, replicas, k } = plan;
   const forAll = [
-    "every server: persist super_read_only and skip_replica_start for its next start, load the " +
-    "semi-sync plugins, and leave its restart after a crash to the agent",
+    "every server: persist super_read_only and skip_replica_start for its next start, remove a " +
+    "persisted read_only, load the semi-sync plugins, and leave its restart after a crash to the agent",
   ];
   if (kind === "bootstrap") {
     return [

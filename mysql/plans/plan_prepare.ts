@@ -57,7 +57,7 @@ export function preparePlan(facts: ServerFacts): Plan {
 /** For a primary that was adopted while it ran: only its next start is affected. */
 export function persistReadOnly(facts: ServerFacts): readonly Statement[] {
   return dialectOfFacts(facts).persistReadOnly.map((sql) =>
-    statement(sql.replace("SET PERSIST ", "SET PERSIST_ONLY "), "make the next start read-only", {
+    statement(sql.replace(/^SET PERSIST /, "SET PERSIST_ONLY "), "make the next start read-only", {
       mayFail: true,
     })
   );

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts, followerWith, statementsOf } from "../../tests/fakes/mysql_server.ts";
-import { preparePlan } from "./plan_prepare.ts";
+import { persistReadOnly, preparePlan } from "./plan_prepare.ts";
 
 const { semiSyncSource, semiSyncReplica } = followerFacts;
 
@@ -9,7 +9,16 @@ Deno.test("preparePlan() persists a read-only start and shortens replica_net_tim
   assert.deepEqual(ran, [
     "SET PERSIST_ONLY skip_replica_start = ON",
     "SET PERSIST_ONLY super_read_only = ON",
+    "RESET PERSIST IF EXISTS read_only",
     "SET GLOBAL replica_net_timeout = 4",
+  ]);
+});
+
+Deno.test("persistReadOnly() changes only the next start of a running primary", () => {
+  const old = followerWith({ version: { major: 8, minor: 0, patch: 21, text: "8.0.21" } });
+  assert.deepEqual(persistReadOnly(old).map(({ sql }) => sql), [
+    "SET PERSIST_ONLY super_read_only = ON",
+    "RESET PERSIST IF EXISTS read_only",
   ]);
 });
 

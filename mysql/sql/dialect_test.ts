@@ -68,7 +68,8 @@ const golden: Record<string, readonly string[]> = {
     "SHOW SLAVE STATUS | SHOW MASTER STATUS | RESET MASTER",
     ...oldThreads,
     ...changes("MASTER", "CHANGE MASTER TO", true),
-    "SET PERSIST super_read_only = ON",
+    "SET PERSIST super_read_only = ON | " +
+    "RESET PERSIST IF EXISTS read_only",
     ...masterNames,
     oldColumns,
     "log_slave_updates  slave_net_timeout",
@@ -78,7 +79,8 @@ const golden: Record<string, readonly string[]> = {
     "SHOW REPLICA STATUS | SHOW MASTER STATUS | RESET MASTER",
     ...newThreads,
     ...changes("MASTER", "CHANGE MASTER TO", true),
-    "SET PERSIST super_read_only = ON",
+    "SET PERSIST super_read_only = ON | " +
+    "RESET PERSIST IF EXISTS read_only",
     ...masterNames,
     newColumns,
     "log_slave_updates  slave_net_timeout",
@@ -88,7 +90,8 @@ const golden: Record<string, readonly string[]> = {
     "SHOW REPLICA STATUS | SHOW MASTER STATUS | RESET MASTER",
     ...newThreads,
     ...changes("SOURCE", "CHANGE REPLICATION SOURCE TO", true),
-    "SET PERSIST_ONLY skip_slave_start = ON | SET PERSIST_ONLY super_read_only = ON",
+    "SET PERSIST_ONLY skip_slave_start = ON | SET PERSIST_ONLY super_read_only = ON | " +
+    "RESET PERSIST IF EXISTS read_only",
     ...masterNames,
     newColumns,
     "log_slave_updates skip_slave_start slave_net_timeout",
@@ -98,7 +101,8 @@ const golden: Record<string, readonly string[]> = {
     "SHOW REPLICA STATUS | SHOW MASTER STATUS | RESET MASTER",
     ...newThreads,
     ...changes("SOURCE", "CHANGE REPLICATION SOURCE TO", true),
-    "SET PERSIST_ONLY skip_replica_start = ON | SET PERSIST_ONLY super_read_only = ON",
+    "SET PERSIST_ONLY skip_replica_start = ON | SET PERSIST_ONLY super_read_only = ON | " +
+    "RESET PERSIST IF EXISTS read_only",
     ...sourceNames,
     newColumns,
     "log_replica_updates skip_replica_start replica_net_timeout",

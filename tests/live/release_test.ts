@@ -8,6 +8,7 @@ import { succeeded } from "../../lib/process.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { callAgent } from "./agent_call.ts";
 import { ExistingTopology, replicationAccount, replicationOf, sql } from "./existing_topology.ts";
+import { assertSafe } from "./safety.ts";
 import { testWithSeries } from "./series.ts";
 import { whyNotNow } from "./thorough.ts";
 import { skippable } from "../programs.ts";
@@ -92,15 +93,22 @@ async function releaseAndRestart(mysqld?: string): Promise<void> {
   for (const node of nodes) assert.deepEqual(await accounts(node), ["repl", "repl_plain"]);
   assert.match(await xenon(existing, primary, "cluster release"), /already released/);
 
+  if (has(primary.sandbox.version, "SET PERSIST")) await assertRestartsReadOnly(existing);
+  else await adopt(existing);
+}
+
+/** What the release persisted must not let a member start writable after another adoption. */
+async function assertRestartsReadOnly(existing: ExistingTopology): Promise<void> {
+  const { primary, nodes } = existing;
+  // MySQL applies persisted variables in the order of their timestamps. This one is from a clock
+  // that was set back afterwards.
+  await sql(primary, "SET timestamp = UNIX_TIMESTAMP() + 3600", "SET PERSIST_ONLY read_only = OFF");
   await adopt(existing);
-  if (!has(primary.sandbox.version, "SET PERSIST")) return;
-  // What the release persisted must not let a member start writable.
-  const persisted = "SELECT 1 FROM performance_schema.persisted_variables " +
-    "WHERE VARIABLE_NAME = 'super_read_only' AND VARIABLE_VALUE IN ('ON', '1')";
-  assert.ok(await poll(waitMs, async () => (await sql(primary, persisted))[0] ?? null));
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.restartServer(primary);
-  assert.equal((await replicationOf(primary)).superReadOnly, true);
+  const persisted = Deno.readTextFileSync(`${primary.sandbox.dataDirectory}/mysqld-auto.cnf`);
+  const { superReadOnly } = await replicationOf(primary);
+  assertSafe(superReadOnly, `The server started writable with ${persisted}`);
 }
 
 Deno.test("a release leaves plain replication that survives restarts and can be adopted again", () =>
