@@ -155,7 +155,8 @@ export function describeEffect(effect: Effect): string {
         (resigned > 0 ? ` resigned=${resigned}` : "") + (disabled ? " disabled" : "") +
         (pause === null ? "" : ` pause=${pause.number}/${pause.until}`) +
         (uncertain === null ? "" : " uncertain") +
-        (forgets.process === null && forgets.host === null ? "" : " loose");
+        (forgets.process === null && forgets.host === null ? "" : " loose") +
+        (effect.background ? " background" : "");
     }
     case "send":
       return `send ${effect.to} ${describeMessage(effect.message)}`;

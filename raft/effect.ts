@@ -8,7 +8,8 @@ import type { Reason } from "./reason.ts";
 import type { Durable, Incarnation, Millis, NodeId, Position, Replica, Source } from "./types.ts";
 
 export type Effect =
-  | { readonly kind: "persist"; readonly durable: Durable }
+  /** With `background`, later effects and events do not wait for the write. */
+  | { readonly kind: "persist"; readonly durable: Durable; readonly background?: true }
   | { readonly kind: "send"; readonly to: NodeId; readonly message: Message }
   | { readonly kind: "reply"; readonly request: number; readonly message: Message }
   /**

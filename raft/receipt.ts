@@ -4,6 +4,8 @@
  * continuous relay log does prove it. If the relay log is renamed, reset or unreadable, the node is
  * an uncertain voter until it has caught up with a promoted leader.
  */
+import { persisting } from "./common.ts";
+import type { Effect } from "./effect.ts";
 import type { State } from "./state.ts";
 import type { Config, Durable, Position, RelayLog, ServerView } from "./types.ts";
 import { EMPTY_POSITION } from "./types.ts";
@@ -36,6 +38,22 @@ export function receiptSeen(
   const uncertain = kept.uncertain ?? because;
   const known = uncertain === kept.uncertain && promised === kept.promised;
   return known ? kept : { ...kept, uncertain, promised };
+}
+
+/**
+ * Persists what a poll changed. All replicas rotate their relay logs at about the same time, and
+ * usually on a busy disk. If they waited for that write, they would answer no heartbeats and the
+ * leader could lose its lease. Waiting gains nothing: the server keeps acknowledging meanwhile.
+ */
+export function persistingPoll(before: Durable, after: Durable): readonly Effect[] {
+  if (after === before) return [];
+  const [was, now] = [before.relayLog, after.relayLog];
+  const rotated = was !== null && now?.name === was.name && now.file > was.file;
+  const keys = Object.keys(after) as (keyof Durable)[];
+  const nothingElse = keys.every((key) => key === "relayLog" || after[key] === before[key]);
+  return rotated && nothingElse
+    ? [{ kind: "persist", durable: after, background: true }]
+    : [persisting(after)];
 }
 
 /**

@@ -18,7 +18,7 @@ import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } fro
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
 import { onOperatorRequest, onTransferFailed } from "./operator.ts";
 import { pauseWatched } from "./pause.ts";
-import { receiptSeen } from "./receipt.ts";
+import { persistingPoll, receiptSeen } from "./receipt.ts";
 import { onMessage } from "./dispatch.ts";
 import { beginResume, mayResume, onResumed, onResumeFailed } from "./resume.ts";
 import { afterRewind, runSeen, sameRun } from "./restart.ts";
@@ -163,14 +163,13 @@ function serverSeen(config: Config, state: State, event: Event & { kind: "server
   if (state.role === "fencing" && state.lookBy !== null) return onResumed(config, state, event);
   const { view, at } = event;
   const durable = incarnationSeen(config, state, view);
-  const changed = durable !== state.durable;
   const frozen = sameRun(state.frozen?.incarnation ?? null, view.incarnation) &&
       view.health === "alive" && !view.open
     ? state.frozen
     : null;
   const [noticed, noticing] = noticeSkipped(config, { ...state, durable }, view);
   const seen: State = { ...noticed, server: view, frozen };
-  const written = [...(changed ? [persisting(durable)] : []), ...noticing];
+  const written = [...persistingPoll(state.durable, durable), ...noticing];
   if (seen.role === "candidate" && seen.phase === "voting" && frozen === null && !view.open) {
     // The GTID set in the vote requests is no longer valid.
     const [lost, answers] = yieldToRival(config, seen, { at, why: { name: "vote_interrupted" } });

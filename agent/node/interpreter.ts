@@ -104,7 +104,7 @@ export class Interpreter {
   interpret(effect: Effect): Promise<void> | void {
     switch (effect.kind) {
       case "persist":
-        return this.#options.store.saveDurable(effect.durable);
+        return this.#persist(effect);
       case "send":
         return void this.#sender.send(effect.to, effect.message);
       case "reply":
@@ -143,6 +143,13 @@ export class Interpreter {
     this.#leadership.abort(new Error("the cluster was released"));
     this.#fencer.hasLed = false;
     this.#following = undefined;
+  }
+
+  #persist({ durable, background }: Effect & { kind: "persist" }): Promise<void> | void {
+    const { store, log } = this.#options;
+    const written = store.saveDurable(durable);
+    if (!background) return written;
+    written.catch((error) => log.write("error", messageOf(error), {}));
   }
 
   /** Starts an operation and posts its result or failure as an event. */
