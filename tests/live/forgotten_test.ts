@@ -45,13 +45,13 @@ Deno.test("a server whose relay log was renamed elects no primary that lacks the
   assertSafe(await countRows(next) === rows, `${next.id} lost acknowledged writes`);
   // Replication was reconfigured automatically on the server that lost its relay log.
   assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
-  assert.ok(await hasRows(keeper), await statusLines(lab));
+  assert.ok(await hasRows(keeper, rows), await statusLines(lab));
 
   // A manual reset on a running server is detected too, and repaired once replication is released.
   const follower = lab.nodes.find((node) => node !== next);
   assert.ok(follower !== undefined);
   await using hands = await follower.root(statementMs);
-  for (const sql of ["STOP REPLICA", "RESET REPLICA"]) await ask(hands, sql);
+  await resetWithUnapplied(hands, next);
   const noticed = await poll(patienceMs, async () => {
     const status = await follower.status();
     return status?.sentence.includes("uncertain: its relay log was purged") ? true : null;
@@ -59,7 +59,19 @@ Deno.test("a server whose relay log was renamed elects no primary that lacks the
   assert.ok(noticed, await statusLines(lab));
   await xenon(lab, follower, "mysql", "release");
   assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
+  assert.ok(await hasRows(follower, rows + 1), await statusLines(lab));
 });
+
+/** A reset after everything was applied loses nothing, and the agent may correctly ignore it. */
+async function resetWithUnapplied(replica: Connection, leader: LabNode): Promise<void> {
+  await ask(replica, "STOP REPLICA SQL_THREAD");
+  await using client = await leader.root(statementMs);
+  await ask(client, `INSERT INTO ${tableName} VALUES (${rows + 1})`);
+  const unapplied = "SELECT 1 FROM performance_schema.replication_connection_status " +
+    "WHERE NOT GTID_SUBSET(RECEIVED_TRANSACTION_SET, @@GLOBAL.gtid_executed)";
+  assert.ok(await poll(patienceMs, async () => (await ask(replica, unapplied))[0] ?? null));
+  for (const sql of ["STOP REPLICA", "RESET REPLICA"]) await ask(replica, sql);
+}
 
 async function writeRows(leader: LabNode): Promise<void> {
   await using client = await leader.root(statementMs);
@@ -74,8 +86,8 @@ async function countRows(node: LabNode): Promise<number> {
   return Number(row?.["count"]);
 }
 
-async function hasRows(node: LabNode): Promise<boolean> {
-  const all = await poll(patienceMs, async () => await countRows(node) === rows ? true : null);
+async function hasRows(node: LabNode, count: number): Promise<boolean> {
+  const all = await poll(patienceMs, async () => await countRows(node) === count ? true : null);
   return all ?? false;
 }
 
