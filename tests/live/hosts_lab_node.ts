@@ -46,7 +46,7 @@ const serverIdStep = 10;
 const startMs = 60_000;
 const statementMs = 5_000;
 const goneMs = 60_000;
-const lastWordsMax = 1_500;
+const lastWordsMax = 4_000;
 
 export class HostNode extends Member {
   readonly logPath: string;
