@@ -16,7 +16,12 @@ Deno.test("preparePlan() persists a read-only start and shortens replica_net_tim
 
 Deno.test("persistReadOnly() changes only the next start of a running primary", () => {
   const old = followerWith({ version: { major: 8, minor: 0, patch: 21, text: "8.0.21" } });
+  // This may be refused for lack of a privilege, so a persisted read_only must stay.
   assert.deepEqual(persistReadOnly(old).map(({ sql }) => sql), [
+    "SET PERSIST_ONLY super_read_only = ON",
+  ]);
+  assert.deepEqual(persistReadOnly(followerFacts).map(({ sql }) => sql), [
+    "SET PERSIST_ONLY skip_replica_start = ON",
     "SET PERSIST_ONLY super_read_only = ON",
     "RESET PERSIST IF EXISTS read_only",
   ]);

@@ -215,12 +215,15 @@ export function waitForExecuted(gtidSet: string, seconds: number): string {
 function persistClosed(version: Version): readonly string[] {
   if (!has(version, "SET PERSIST")) return [];
   const skip = skipReplicaStart(version);
-  // MySQL applies persisted variables in the order of their wall-clock timestamps, and a later
-  // read_only = OFF turns super_read_only off too.
-  const unpersist = "RESET PERSIST IF EXISTS read_only";
   // Only my.cnf can skip replication on this version. PERSIST needs no extra privilege.
-  if (skip === undefined) return ["SET PERSIST super_read_only = ON", unpersist];
-  return [`SET PERSIST_ONLY ${skip} = ON`, "SET PERSIST_ONLY super_read_only = ON", unpersist];
+  if (skip === undefined) return ["SET PERSIST super_read_only = ON"];
+  return [
+    `SET PERSIST_ONLY ${skip} = ON`,
+    "SET PERSIST_ONLY super_read_only = ON",
+    // MySQL applies persisted variables in the order of their wall-clock timestamps, and a later
+    // read_only = OFF turns super_read_only off too.
+    "RESET PERSIST IF EXISTS read_only",
+  ];
 }
 
 function skipReplicaStart(version: Version): string | undefined {

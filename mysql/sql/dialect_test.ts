@@ -68,8 +68,7 @@ const golden: Record<string, readonly string[]> = {
     "SHOW SLAVE STATUS | SHOW MASTER STATUS | RESET MASTER",
     ...oldThreads,
     ...changes("MASTER", "CHANGE MASTER TO", true),
-    "SET PERSIST super_read_only = ON | " +
-    "RESET PERSIST IF EXISTS read_only",
+    "SET PERSIST super_read_only = ON",
     ...masterNames,
     oldColumns,
     "log_slave_updates  slave_net_timeout",
@@ -79,8 +78,7 @@ const golden: Record<string, readonly string[]> = {
     "SHOW REPLICA STATUS | SHOW MASTER STATUS | RESET MASTER",
     ...newThreads,
     ...changes("MASTER", "CHANGE MASTER TO", true),
-    "SET PERSIST super_read_only = ON | " +
-    "RESET PERSIST IF EXISTS read_only",
+    "SET PERSIST super_read_only = ON",
     ...masterNames,
     newColumns,
     "log_slave_updates  slave_net_timeout",
