@@ -81,6 +81,8 @@ export class Interpreter {
   #operations = 0;
   /** The term of the last promotion. */
   #term = 0;
+  /** A failed background write. The next effect throws it, which stops the agent. */
+  #writeError: Error | null = null;
 
   constructor(options: InterpreterOptions) {
     this.#options = options;
@@ -102,6 +104,7 @@ export class Interpreter {
   }
 
   interpret(effect: Effect): Promise<void> | void {
+    if (this.#writeError !== null) throw this.#writeError;
     switch (effect.kind) {
       case "persist":
         return this.#persist(effect);
@@ -146,10 +149,9 @@ export class Interpreter {
   }
 
   #persist({ durable, background }: Effect & { kind: "persist" }): Promise<void> | void {
-    const { store, log } = this.#options;
-    const written = store.saveDurable(durable);
-    if (!background) return written;
-    written.catch((error) => log.write("error", messageOf(error), {}));
+    const { store } = this.#options;
+    if (!background) return store.saveDurable(durable);
+    store.saveMerged(durable).catch((error: Error) => this.#writeError = error);
   }
 
   /** Starts an operation and posts its result or failure as an event. */

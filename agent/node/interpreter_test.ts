@@ -4,7 +4,7 @@ import type { Drain } from "../../mysql/database_types.ts";
 import { Traffic } from "../clients/traffic.ts";
 import type { Promotion } from "../../raft/effect.ts";
 import type { Event } from "../../raft/event.ts";
-import { EMPTY_POSITION } from "../../raft/types.ts";
+import { EMPTY_POSITION, freshDurable } from "../../raft/types.ts";
 import { FakeClock, settle } from "../../tests/fakes/clock.ts";
 import { Interpreter, type InterpreterOptions } from "./interpreter.ts";
 import { Vetoed } from "./leader_checks.ts";
@@ -64,7 +64,10 @@ class Stage {
     clock: this.clock,
     requestMs: () => 500,
     errants: { demandSeen: () => {}, promoting: async () => {}, promoted: async () => {} },
-    store: { current: { durable: { membership: null }, memory: { errant: "" } } },
+    store: {
+      current: { durable: { membership: null }, memory: { errant: "" } },
+      saveMerged: () => Promise.reject(new Error("The disk is full")),
+    },
     database: {
       fence: () => {
         this.done.push("fence");
@@ -347,4 +350,12 @@ Deno.test("a retried fence pauses, and does not repeat a successful stop command
     stage.posted.length = 0;
   }
   assert.equal(stops, 2, "the failed one is repeated, the other is not");
+});
+
+Deno.test("a background write is not waited for, and its failure stops the agent", async () => {
+  const { interpreter } = new Stage();
+  const effect = { kind: "persist", durable: freshDurable("m"), background: true } as const;
+  assert.equal(interpreter.interpret(effect), undefined);
+  await settle();
+  assert.throws(() => interpreter.interpret({ kind: "log", sentence: "next" }), /disk is full/);
 });

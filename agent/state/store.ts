@@ -127,6 +127,7 @@ export class Store {
   readonly #files: Files;
   readonly #path: string;
   #stored: Stored;
+  #merging: Promise<void> | null = null;
 
   private constructor(files: Files, path: string, stored: Stored) {
     this.#files = files;
@@ -170,15 +171,32 @@ export class Store {
     await this.#write();
   }
 
+  /** Like `saveDurable`, but calls during a slow write share the next one instead of queuing. */
+  saveMerged(durable: Durable): Promise<void> {
+    this.#stored = { ...this.#stored, durable };
+    return this.#merging ??= this.#writeUntilCurrent();
+  }
+
   /** Updates the given fields. Resolves when they are on disk. */
   async remember(change: Partial<NodeMemory>): Promise<void> {
     this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
     await this.#write();
   }
 
-  #write(): Promise<void> {
+  async #writeUntilCurrent(): Promise<void> {
+    try {
+      for (let written = null; written !== this.#stored;) {
+        written = this.#stored;
+        await this.#write();
+      }
+    } finally {
+      this.#merging = null;
+    }
+  }
+
+  async #write(): Promise<void> {
     const payload = this.#stored as unknown as Json;
-    return this.#files.writeDurably("saveState", this.#path, encodeState(payload));
+    await this.#files.writeDurably("saveState", this.#path, encodeState(payload));
   }
 }
 

@@ -68,3 +68,17 @@ Deno.test("a state file of the first release has no restart risks and no relay l
   assert.deepEqual(again.current.durable.forgets, forgets);
   assert.deepEqual(again.current.durable.relayLog, relayLog);
 });
+
+Deno.test("saveMerged() writes only the first and the last of many states", async () => {
+  const files = memoryFiles();
+  let writes = 0;
+  const writeDurably: Files["writeDurably"] = (...args) => {
+    writes++;
+    return files.writeDurably(...args);
+  };
+  const store = await Store.open({ ...files, writeDurably }, path, { member: "m" });
+  writes = 0;
+  await Promise.all([1, 2, 3, 4].map((term) => store.saveMerged({ ...freshDurable("m"), term })));
+  const again = await Store.open(files, path, { member: "other" });
+  assert.deepEqual([writes, again.current.durable.term], [2, 4]);
+});

@@ -1,4 +1,4 @@
-/** A slow disk under the agents' state files must not cost the primary its lease. */
+/** Replicas keep answering heartbeats while the disk of their state files is frozen. */
 import assert from "node:assert/strict";
 import { poll } from "../../lab/lab.ts";
 import { tableName } from "../../lab/workload.ts";
@@ -28,6 +28,11 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
       .map(({ name }) => Deno.readTextFileSync(`${disk.directory}/${name}/state.json`))
       .flatMap((text) => /"relayLog":\s*\{[^}]*"file":\s*(\d+)/.exec(text)?.[1] ?? [])
       .map(Number);
+  const storedAbove = (file: number) =>
+    poll(patienceMs, () => {
+      return Promise.resolve(storedFiles().filter((one) => one > file).length === 2 || null);
+    });
+  assert.ok(await storedAbove(0), "The replicas have not stored their relay logs");
   const highest = Math.max(...storedFiles());
   {
     await using _frozen = await disk.freeze();
@@ -45,6 +50,5 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
   assert.ok(await lab.waitHealthy(patienceMs), await statusLines(lab));
   const after = await leader.status();
   assert.deepEqual([after?.role, after?.term], ["LEADER", before?.term], await statusLines(lab));
-  const stored = () => storedFiles().filter((file) => file > highest).length === 2;
-  assert.ok(await poll(patienceMs, () => Promise.resolve(stored() || null)), `${storedFiles()}`);
+  assert.ok(await storedAbove(highest), `The stored relay logs are still ${storedFiles()}`);
 });
