@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { run } from "../../lib/process.ts";
+import { describeResult, run, succeeded } from "../../lib/process.ts";
 
 const module = JSON.stringify(new URL("./lock_program.ts", import.meta.url));
 const program = `
-  (await import(${module})).lockProgram();
-  console.log(/^VmLck:\\s*(\\d+)/m.exec(Deno.readTextFileSync("/proc/self/status"))[1]);
+  const locked = await (await import(${module})).lockProgram();
+  const [, kB] = /^VmLck:\\s*(\\d+)/m.exec(Deno.readTextFileSync("/proc/self/status"));
+  console.log(JSON.stringify({ locked, bytes: 1024 * kB }));
 `;
 const capIpcLock = 14n;
 
@@ -15,16 +16,14 @@ function mayLockAll(): boolean {
   return isInitial && (BigInt(`0x${effective}`) >> capIpcLock & 1n) === 1n;
 }
 
-async function lockedBytes(prefix: readonly string[] = []): Promise<number> {
-  const command = [...prefix, Deno.execPath(), "eval", program];
-  const { stdoutTail, stderrTail } = await run(command, { deadlineMs: 60_000 });
-  assert.match(stdoutTail, /^\d+\n$/, stderrTail);
-  return 1_024 * Number(stdoutTail);
-}
-
-Deno.test("lockProgram() locks the whole runtime if permitted, and otherwise does not fail", async () => {
-  const locked = await lockedBytes();
+Deno.test("lockProgram() locks the whole runtime if permitted, and reports if it is not", async () => {
+  const zeroLimit = ["sh", "-c", 'ulimit -l 0 && exec "$@"', "sh"];
+  const result = await run([...zeroLimit, Deno.execPath(), "eval", program], {
+    deadlineMs: 60_000,
+  });
+  assert.ok(succeeded(result), describeResult(result));
+  const { locked, bytes } = JSON.parse(result.stdoutTail);
   const { size } = Deno.statSync(Deno.execPath());
-  if (mayLockAll()) assert.ok(locked > 0.9 * size, `${locked} of ${size} bytes are locked`);
-  else assert.equal(await lockedBytes(["sh", "-c", 'ulimit -l 0 && exec "$@"', "sh"]), 0);
+  assert.equal(locked, mayLockAll());
+  assert.ok(locked ? bytes > 0.9 * size : bytes === 0, `${bytes} of ${size} bytes are locked`);
 });

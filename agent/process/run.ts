@@ -7,7 +7,7 @@ import { createClock } from "../../lib/real_clock.ts";
 import { checkCommandSyntax } from "../hooks/command_syntax.ts";
 import { lockDirectory } from "../state/lock.ts";
 import { PasswordCache } from "../credentials/password_cache.ts";
-import { lockProgram } from "../host/lock_program.ts";
+import { lockProgram, notLockedMessage } from "../host/lock_program.ts";
 import { raisePriority } from "../host/priority.ts";
 import { checkConfigMode, loadSecrets, secretWarnings } from "../credentials/secrets.ts";
 import { findServiceManager } from "../host/service_manager.ts";
@@ -45,7 +45,6 @@ export interface Start {
 /** Returns exit code 0 after a stop signal. Rejects if the agent cannot start or continue. */
 export async function runProcess({ found, read, version }: Start): Promise<number> {
   raisePriority();
-  lockProgram();
   const config = new RunningConfig(read);
   const manager = findServiceManager();
   const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
@@ -63,6 +62,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     ...commands.warnings,
   ];
   logWarnings(config, logger, warnings.flat());
+  lockProgram().then((locked) => locked || logger.write("info", notLockedMessage));
   const password = new PasswordCache(found.path, loaded.mysqlPassword, logger);
   await password.renew();
   try {
