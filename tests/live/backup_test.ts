@@ -21,7 +21,7 @@ import { mysqlPort } from "./hosts_member.ts";
 import type { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { assertSafe } from "./safety.ts";
-import { copyWriteEveryMs, thorough } from "./thorough.ts";
+import { copyWriteEveryMs, thoroughStep } from "./thorough.ts";
 import { assertNothingTold } from "./secret_scan.ts";
 
 const patienceMs = 60_000;
@@ -38,8 +38,11 @@ await testWithHosts("copies of a running cluster", async (test) => {
   const stage = Object.assign(copies, { ledger: new Ledger() });
   const stop = new AbortController();
   const commandLines = sampleCommandLines(stop.signal);
-  for (const [name, step] of Object.entries({ ...steps, ...thorough ? rarer : {} })) {
+  for (const [name, step] of Object.entries(steps)) {
     await test.step(name, () => whileWriting(stage, () => step(stage)));
+  }
+  for (const [name, step] of Object.entries(rarer)) {
+    await thoroughStep(test, name, () => whileWriting(stage, () => step(stage)));
   }
   stop.abort();
   const seen = [...await commandLines];
@@ -106,16 +109,6 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     await quiet(lab);
     assert.ok(await lab.whole(patienceMs), await lab.sentences());
   },
-  ...Object.fromEntries(
-    Object.entries(holds).map(([where, hold]) => [
-      `a rebuild that is canceled ${where} is rolled back`,
-      async ({ lab }: Stage) => {
-        await cancelHeld(await follower(lab), hold);
-        await quiet(lab);
-        assert.ok(await lab.whole(patienceMs), await lab.sentences());
-      },
-    ]),
-  ),
   "a full disk fails a new host's rebuild; a host restored from the newest backup joins the cluster":
     async ({ lab }) => {
       const leader = await lab.leader(patienceMs);
@@ -144,6 +137,16 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
 
 /** Variations of the cases above. */
 const rarer: typeof steps = {
+  ...Object.fromEntries(
+    Object.entries(holds).map(([where, hold]) => [
+      `a rebuild that is canceled ${where} is rolled back`,
+      async ({ lab }: Stage) => {
+        await cancelHeld(await follower(lab), hold);
+        await quiet(lab);
+        assert.ok(await lab.whole(patienceMs), await lab.sentences());
+      },
+    ]),
+  ),
   "a canceled backup leaves nothing": async ({ lab }) => {
     const node = await lab.leader(patienceMs);
     const before = namesIn(backupsOf(lab));

@@ -6,6 +6,7 @@ import type { LabNode } from "../../lab/lab_node.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import { leftovers, patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
+import { thoroughStep } from "./thorough.ts";
 
 /** A busy machine is slow. */
 const statementMs = 30_000;
@@ -15,7 +16,7 @@ Deno.test("rebuildme rebuilds a node while writes continue", async (test) => {
   await using ward = await RebuildLab.open();
 
   await test.step("a healthy replica", () => rebuildFollower(ward));
-  await test.step("a node whose data was deleted by accident", () => rebuildEmptied(ward));
+  await thoroughStep(test, "a node whose data was deleted by accident", () => rebuildEmptied(ward));
   await test.step("errant transactions are saved first", () => saveExtra(ward));
   await test.step("the primary and an unknown donor are refused", () => refuseWrongNodes(ward));
   await test.step(
@@ -23,8 +24,11 @@ Deno.test("rebuildme rebuilds a node while writes continue", async (test) => {
       "keeps its logs in separate directories, which a second rebuild also moves",
     () => addNewHost(ward),
   );
-  await test.step("a diverged former primary rebuilds automatically if rejoin is set to that", () =>
-    rejoinByItself(ward));
+  await thoroughStep(
+    test,
+    "a diverged former primary rebuilds automatically if rejoin is set to that",
+    () => rejoinByItself(ward),
+  );
   await ward.verdict();
 });
 

@@ -14,7 +14,6 @@ import { HostsLab } from "./hosts_lab.ts";
 import type { HostNode } from "./hosts_lab_node.ts";
 import { crashWhileCommitting } from "./rewind_waiting.ts";
 import { stepsVariable } from "./stepwise.ts";
-import { thorough } from "./thorough.ts";
 
 const patienceMs = 90_000;
 const statementMs = 10_000;
@@ -39,13 +38,11 @@ await testWithHosts(
     for (const node of lab.nodes) await watchSteps(lab, node);
     let [step, stands] = [1, ""];
     do {
-      const names = Object.keys(ends) as (keyof typeof ends)[];
-      // Both faults at every step, or alternating faults in half the time.
-      for (const end of thorough ? names : [names[step % 2] ?? "its agent is killed"]) {
+      for (const [end, interrupt] of Object.entries(ends)) {
         await test.step(`${end} before step ${step}`, async () => {
           const { former, gtid } = await endWhileCommitting(lab, step);
           stands = await standsAt(lab, former);
-          if (stands !== "") await ends[end](former);
+          if (stands !== "") await interrupt(former);
           await followsWithout(lab, former, gtid);
         });
       }

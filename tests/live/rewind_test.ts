@@ -13,7 +13,7 @@ import { connectAsRoot, type Sandbox } from "../../lab/sandbox.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import { openAgents, statusLines } from "./agents_lab.ts";
 import { findMysqld, LabServer } from "./lab.ts";
-import { thorough } from "./thorough.ts";
+import { thoroughStep } from "./thorough.ts";
 
 const patienceMs = 60_000;
 const statementMs = 10_000;
@@ -104,36 +104,43 @@ Deno.test("nothing is rewound once another start may have committed it", async (
     await using root = await (await leaderOf(lab)).root(statementMs);
     for (const sql of tables) await root.query(sql, quick);
   }
-  const starts = {
-    "aborts on a bad option": abortedStart,
-    "is killed during recovery": killedStart,
-    ...thorough ? { "has no binary log, and so leaves its in-use flag": startWithoutLog } : {},
-  };
-  for (const [name, start] of Object.entries(starts)) {
-    await test.step(`a manual start that ${name}`, async () => {
-      const former = await leaderOf(lab);
-      await using sessions = await waitingCommits(former, ["UPDATE shop.wide SET b = b + 1"]);
-      void sessions;
-      former.signalAgent("SIGKILL");
-      const server = await former.serverProcess();
-      assert.ok(server !== null);
-      former.sandbox.server.kill(server);
-      assert.ok(await former.sandbox.server.waitGone(server, patienceMs));
-      await former.agentGone();
-      await start(former.sandbox);
-      assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
-      await former.startAgent();
-      const status = await poll(patienceMs, async () => {
-        const status = await former.status();
-        return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
-      });
-      assert.deepEqual(keptOf(lab, former), []);
-      assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
-      await former.resetDataDirectory();
-      await sameEverywhere(lab);
-    });
-  }
+  await test.step("a manual start that aborts on a bad option", () =>
+    staysDiverged(lab, abortedStart));
+  await thoroughStep(
+    test,
+    "a manual start that is killed during recovery",
+    () => staysDiverged(lab, killedStart),
+  );
+  await thoroughStep(
+    test,
+    "a manual start that has no binary log, and so leaves its in-use flag",
+    () => staysDiverged(lab, startWithoutLog),
+  );
 });
+
+/** Kills the primary during a commit, runs `start`, and asserts that the agent rewinds nothing. */
+async function staysDiverged(lab: Lab, start: (sandbox: Sandbox) => Promise<void>): Promise<void> {
+  const former = await leaderOf(lab);
+  await using sessions = await waitingCommits(former, ["UPDATE shop.wide SET b = b + 1"]);
+  void sessions;
+  former.signalAgent("SIGKILL");
+  const server = await former.serverProcess();
+  assert.ok(server !== null);
+  former.sandbox.server.kill(server);
+  assert.ok(await former.sandbox.server.waitGone(server, patienceMs));
+  await former.agentGone();
+  await start(former.sandbox);
+  assert.ok(await lab.waitForLeader(patienceMs, [former]), await statusLines(lab));
+  await former.startAgent();
+  const status = await poll(patienceMs, async () => {
+    const status = await former.status();
+    return status?.role === "INVALID" || keptOf(lab, former).length > 0 ? status : null;
+  });
+  assert.deepEqual(keptOf(lab, former), []);
+  assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
+  await former.resetDataDirectory();
+  await sameEverywhere(lab);
+}
 
 /** Its errors go to another file, so the usual error log does not show this start. */
 function manualStart({ myCnfPath, directory }: Sandbox): string[] {

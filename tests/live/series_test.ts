@@ -11,6 +11,7 @@ import { switchOverTo } from "./agents_lab.ts";
 import { patienceMs, RebuildLab, uuidOf } from "./rebuild_lab.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { type Series, testWithSeries } from "./series.ts";
+import { thoroughStep } from "./thorough.ts";
 
 const long = { deadlineMs: 240_000 };
 const commitMs = 10_000;
@@ -54,7 +55,7 @@ for (const series of ["8.0", "8.4", "5.7"] as const) {
         await test.step("explains why it cannot rebuild a server", () => refuseCopies(ward));
       } else {
         await test.step("rebuilds a server", () => rebuild(ward));
-        await test.step("restores a backup on a new host", () => restore(ward));
+        await thoroughStep(test, "restores a backup on a new host", () => restore(ward));
       }
       await ward.verdict();
     },
