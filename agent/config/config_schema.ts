@@ -238,6 +238,8 @@ const webhooks = {
     .doc("URLs notified of leader changes.", "Separate up to eight with spaces."),
   secretFile: path("secret-file", "/etc/xenon/webhook.secret").optional().reload()
     .doc("Signing key file, mode 0600."),
+  caFile: path("ca-file", "/etc/xenon/webhook-ca.pem").optional().reload()
+    .doc("CAs to trust besides the system's (PEM)."),
 };
 
 const log = {

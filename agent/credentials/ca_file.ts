@@ -1,7 +1,6 @@
 /** The CA file of `mysql.ssl-ca`, which is read again when it changes. */
 import type { Transport } from "../../mysql/client/transport.ts";
-
-const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+import { pemCertificates } from "../../lib/trust_store.ts";
 
 /** Returns the transport for the next connection. A missing or half-written file leaves the last one in use. */
 export function followCaFile(first: Transport, path: string | null): () => Transport {
@@ -9,7 +8,7 @@ export function followCaFile(first: Transport, path: string | null): () => Trans
   return () => {
     const ca = path === null ? "" : readOrNothing(path);
     // The driver caches by the identity of this object, so it is replaced only after a change.
-    if (ca !== current.ca && ca.match(certificatePattern) !== null) current = { ...current, ca };
+    if (ca !== current.ca && pemCertificates(ca).length > 0) current = { ...current, ca };
     return current;
   };
 }
@@ -20,7 +19,7 @@ export function followCaFile(first: Transport, path: string | null): () => Trans
  */
 export async function caExpiry(path: string): Promise<number | null> {
   const { X509Certificate } = await import("node:crypto");
-  const times = (readOrNothing(path).match(certificatePattern) ?? [])
+  const times = pemCertificates(readOrNothing(path))
     .map((pem) => Date.parse(new X509Certificate(pem).validTo));
   return times.length === 0 ? null : Math.max(...times);
 }

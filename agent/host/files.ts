@@ -1,18 +1,15 @@
 /**
- * File access for the agent's state. A durable write creates a new file, syncs it, renames it over
- * the old one and syncs the directory, so a crash leaves either the old or the new content. Every
- * call names its call site, so that a test can make only that one fail.
+ * File access for the agent's state. Every call names its call site, so that a test can make
+ * only that one fail.
  */
 import { messageOf } from "../../lib/message_of.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
 
 /** A slower disk is treated as failed, because the agent cannot persist votes with it. */
 const DISK_MS_MAX = 10_000;
 
 /** The agent's files are small, so a larger file is not one of them. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
-
-/** The files contain secrets and votes. */
-const PRIVATE_MODE = 0o600;
 
 /** Writes to one path are serialized, because they share a temporary file. */
 const pendingByPath = new Map<string, Promise<void>>();
@@ -32,7 +29,9 @@ export async function read(call: string, path: string): Promise<string | null> {
 export async function writeDurably(call: string, path: string, text: string): Promise<void> {
   const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
   const before = pendingByPath.get(path) ?? Promise.resolve();
-  const writing = before.catch(ignoreOther).then(() => replace(path, text));
+  const writing = before.catch(ignoreOther).then(() =>
+    writeAtomically(path, text, { temporary: `${path}.new` })
+  );
   pendingByPath.set(path, writing);
   // Wait for the write itself, not its timeout: a late write must finish before the next one
   // starts.
@@ -79,38 +78,6 @@ async function readText(path: string): Promise<string> {
     throw new RangeError(`it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
   }
   return await Deno.readTextFile(path);
-}
-
-async function replace(path: string, text: string): Promise<void> {
-  const temporary = `${path}.new`;
-  try {
-    await writeWhole(temporary, text);
-    await Deno.rename(temporary, path);
-  } catch (error) {
-    // On a full disk, a partial file would take the space that the next write needs.
-    await Deno.remove(temporary).catch(() => {});
-    throw error;
-  }
-  using directory = await Deno.open(directoryOf(path));
-  await directory.sync();
-}
-
-async function writeWhole(path: string, text: string): Promise<void> {
-  using file = await Deno.open(path, {
-    write: true,
-    create: true,
-    truncate: true,
-    mode: PRIVATE_MODE,
-  });
-  const bytes = new TextEncoder().encode(text);
-  for (let done = 0; done < bytes.length;) {
-    done += await file.write(bytes.subarray(done));
-  }
-  await file.sync();
-}
-
-function directoryOf(path: string): string {
-  return path.replace(/[^/]*$/, "") || ".";
 }
 
 /** An earlier write's failure was reported to its own caller, and does not block the next write. */

@@ -7,12 +7,12 @@
 import { Buffer } from "node:buffer";
 import { realDirectories } from "../../backup/files/real_directories.ts";
 import type { Owner } from "../../backup/ports.ts";
-import { syncDirectory } from "../../backup/files/directory.ts";
 import { tablespaceRoots } from "../../backup/files/tablespaces.ts";
 import { below } from "../../mysql/server/server_paths.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { isRecord, parseJson } from "../rpc/json.ts";
 import type { Isolation, IsolationRequest } from "../../backup/ports.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
 
 const components = ["component_keyring_file", "component_keyring_encrypted_file"];
 const pluginVariables = ["keyring_file_data", "keyring_encrypted_file_data"];
@@ -108,9 +108,7 @@ async function storeKeys({ real, own }: KeyringFile, seed: Buffer, owner: Owner)
     throw new Error(`The keyring "${real}" changed during the copy: run the rebuild again`);
   }
   const path = await realDirectories.realPath(real) ?? real;
-  await writeKeys(`${path}.xenon-new`, keys, await realDirectories.owner(path) ?? owner);
-  await Deno.rename(`${path}.xenon-new`, path);
-  await syncDirectory(path.slice(0, path.lastIndexOf("/")), { deep: false });
+  await writeKeys(path, keys, await realDirectories.owner(path) ?? owner);
 }
 
 async function readKeys(path: string): Promise<Buffer> {
@@ -118,10 +116,6 @@ async function readKeys(path: string): Promise<Buffer> {
   return exists ? Buffer.from(await Deno.readFile(path)) : Buffer.alloc(0);
 }
 
-async function writeKeys(path: string, keys: Buffer, { uid, gid }: Owner): Promise<void> {
-  await realDirectories.removeFile(path);
-  await Deno.writeFile(path, keys, { mode: 0o600, createNew: true });
-  if (Deno.uid() === 0) await Deno.chown(path, uid, gid);
-  using file = await Deno.open(path);
-  await file.sync();
+function writeKeys(path: string, keys: Buffer, owner: Owner): Promise<void> {
+  return writeAtomically(path, keys, Deno.uid() === 0 ? { owner } : {});
 }

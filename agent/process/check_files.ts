@@ -21,6 +21,7 @@ import type { Sysvars } from "../../mysql/sql/sysvars.ts";
 import { keyOf } from "../webhooks/signature.ts";
 import { loadTls } from "../tls/files.ts";
 import { placeOf, transportOf } from "./database.ts";
+import { readCaFile } from "../../lib/trust_store.ts";
 
 /** Problems and warnings for the files of a valid configuration. */
 export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindings> {
@@ -35,7 +36,7 @@ export async function checkFiles({ path, text }: FoundConfig): Promise<FileFindi
     ...(mode === null ? [] : [mode]),
     ...await bindHostWarnings(config),
     ...await serverFiles(config),
-    ...await webhookSecret(config),
+    ...await webhookFiles(config),
   ];
   try {
     const secrets = await loadSecrets(config);
@@ -82,11 +83,14 @@ async function serverFiles(config: Config): Promise<readonly string[]> {
   return warnings;
 }
 
-/** A missing secret is only a warning: the agent starts, but sends no webhooks. */
-async function webhookSecret({ webhooks: { secretFile } }: Config): Promise<readonly string[]> {
-  if (secretFile === null) return [];
-  return await readSecretFile(secretFile, "webhooks.secret-file").then(keyOf)
-    .then(() => [], messagesOf);
+/** An unusable file is only a warning: the agent starts, but sends no webhooks. */
+async function webhookFiles({ webhooks }: Config): Promise<readonly string[]> {
+  const { secretFile, caFile } = webhooks;
+  const results = await Promise.allSettled([
+    secretFile && readSecretFile(secretFile, "webhooks.secret-file").then(keyOf),
+    caFile && readCaFile(caFile, "webhooks.ca-file"),
+  ]);
+  return results.flatMap((result) => result.status === "rejected" ? messagesOf(result.reason) : []);
 }
 
 function isNotFound(error: unknown): boolean {

@@ -96,6 +96,10 @@ function openWebhooks({ config, version, ...parts }: WebhookParts): Promise<Webh
     date: Date.now,
     files: { read, writeDurably },
     path: `${config.raft.stateDirectory}/webhooks.json`,
-    post: createWebhookPost({ secretFile: () => config.webhooks.secretFile, version }),
+    post: createWebhookPost({
+      secretFile: () => config.webhooks.secretFile,
+      caFile: () => config.webhooks.caFile,
+      version,
+    }),
   });
 }

@@ -14,6 +14,7 @@ import { ownFileText, readOwnLines } from "../checks/setting_fixes.ts";
 import { RpcError } from "../rpc/wire_rpc.ts";
 import { chooseRunning, readServerLocation } from "./server.ts";
 import { connectAsAgent } from "./server_facts.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
 
 const statementMs = 20_000;
 /** The file that `xenon doctor --fix` writes. */
@@ -180,18 +181,11 @@ async function writeOwnFile(
   path: string,
   lines: readonly { readonly name: string; readonly value: string }[],
 ): Promise<boolean> {
-  // The server reads only names that end in .cnf.
-  const temporary = `${path}.new`;
   try {
-    await Deno.writeTextFile(
-      temporary,
-      ownFileText(readOwnLines(readText(path) ?? "") ?? [], lines),
-    );
-    await Deno.chmod(temporary, optionMode);
-    await Deno.rename(temporary, path);
+    const content = ownFileText(readOwnLines(readText(path) ?? "") ?? [], lines);
+    await writeAtomically(path, content, { mode: optionMode });
     return true;
   } catch {
-    await Deno.remove(temporary).catch(() => {});
     return false;
   }
 }

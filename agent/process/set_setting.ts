@@ -7,7 +7,7 @@ import { editSetting, readWanted } from "../config/config_edit.ts";
 import { effectOf } from "../config/config_change.ts";
 import { countProblems, findingsOf } from "../config/config_findings.ts";
 import type { Logger } from "../log/logger.ts";
-import { replaceInPlace } from "../host/replace_in_place.ts";
+import { replaceInPlace } from "../../lib/atomic_file.ts";
 import type { SettingAnswer } from "../rpc/wire_node.ts";
 import { RpcError, type RpcMethods } from "../rpc/wire_rpc.ts";
 import { messageOf } from "../../lib/message_of.ts";

@@ -6,7 +6,7 @@ import { editSetting } from "../config/config_edit.ts";
 import type { Config } from "../config/config_shape.ts";
 import type { Secret } from "../config/secret.ts";
 import type { LoadedSecrets } from "../credentials/secrets.ts";
-import { replaceInPlace } from "../host/replace_in_place.ts";
+import { replaceInPlace } from "../../lib/atomic_file.ts";
 import type { ClientTls } from "../http/transport.ts";
 import type { Log } from "../ports.ts";
 import { readExactly } from "../process/set_setting.ts";

@@ -3,25 +3,22 @@ import { messageOf } from "../../lib/message_of.ts";
 import { signedHeaders } from "./signature.ts";
 import type { Post } from "./webhooks.ts";
 import { readSecretFile } from "../credentials/secrets.ts";
+import { openHttpsClient } from "../../lib/trust_store.ts";
 
 export interface WebhookPostOptions {
   /** Null disables signing. The file is read for each post, so it can be changed at any time. */
   readonly secretFile: () => string | null;
+  /** CAs to trust besides the system's. Also read for each post. */
+  readonly caFile?: () => string | null;
   readonly version: string;
   readonly deadlineMs?: number;
 }
 
 const deadlineMsDefault = 5_000;
 
-/** The host's CA bundles, which may include private CAs. */
-const caFiles = [
-  "/etc/ssl/certs/ca-certificates.crt",
-  "/etc/pki/tls/certs/ca-bundle.crt",
-];
-
 /** The returned function never rejects. */
 export function createWebhookPost(
-  { secretFile, version, deadlineMs = deadlineMsDefault }: WebhookPostOptions,
+  { secretFile, caFile = () => null, version, deadlineMs = deadlineMsDefault }: WebhookPostOptions,
 ): Post {
   return async (url, event, signal) => {
     try {
@@ -35,7 +32,7 @@ export function createWebhookPost(
         ...signedHeaders(secret, { id: event.id, timestamp, body }),
       };
       const limited = AbortSignal.any([signal, AbortSignal.timeout(deadlineMs)]);
-      return await send(url, { body, headers, signal: limited });
+      return await send(url, { body, headers, signal: limited, caFile: caFile() });
     } catch (error) {
       return describeFailure(error, deadlineMs);
     }
@@ -46,9 +43,13 @@ interface Sending {
   readonly body: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
+  readonly caFile: string | null;
 }
 
-async function send(text: string, { body, headers, signal }: Sending): Promise<string | null> {
+async function send(
+  text: string,
+  { body, headers, signal, caFile }: Sending,
+): Promise<string | null> {
   const url = new URL(text);
   const { username, password } = url;
   const login: Record<string, string> = username === "" && password === ""
@@ -57,7 +58,7 @@ async function send(text: string, { body, headers, signal }: Sending): Promise<s
   url.username = "";
   url.password = "";
   using client = url.protocol === "https:"
-    ? Deno.createHttpClient({ caCerts: await readCaFiles() })
+    ? await openHttpsClient(caFile, "webhooks.ca-file")
     : null;
   const response = await fetch(url, {
     method: "POST",
@@ -84,14 +85,6 @@ function basic(...login: readonly string[]): string {
   return btoa(bytes.join(":"));
 }
 
-async function readCaFiles(): Promise<string[]> {
-  const texts = await Promise.all(caFiles.map((path) =>
-    // Each distribution has only one of these files.
-    Deno.readTextFile(path).catch(() => "")
-  ));
-  return texts.filter((text) => text !== "");
-}
-
 function describeFailure(error: unknown, deadlineMs: number): string {
   if (error instanceof DOMException && error.name === "TimeoutError") {
     return `no answer within ${deadlineMs} ms`;
@@ -99,5 +92,7 @@ function describeFailure(error: unknown, deadlineMs: number): string {
   const { cause } = error as { readonly cause?: unknown };
   if (!(cause instanceof Error)) return messageOf(error);
   // "error sending request for url (URL): client error (Connect): why"
-  return /client error \([A-Za-z]+\): (.*)$/s.exec(cause.message)?.[1] ?? "it cannot be reached";
+  const reason = /client error \([A-Za-z]+\): (.*)$/s.exec(cause.message)?.[1];
+  return reason?.replace("UnknownIssuer", "unknown CA: set webhooks.ca-file") ??
+    "it cannot be reached";
 }

@@ -1,8 +1,8 @@
 /** The working directory of a restore, and the record in it that makes the restore resumable. */
 import * as v from "valibot";
-import { syncDirectory } from "../files/directory.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { killServerIn } from "./temporary_server.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
 
 export const workName = ".xenon-restore";
 
@@ -24,12 +24,7 @@ export async function readState(work: string): Promise<RestoreState | null> {
 }
 
 export async function writeState(work: string, state: RestoreState): Promise<RestoreState> {
-  const path = `${work}/restore.json`;
-  using file = await Deno.open(`${path}.new`, { write: true, create: true, truncate: true });
-  await file.write(new TextEncoder().encode(JSON.stringify(state)));
-  await file.sync();
-  await Deno.rename(`${path}.new`, path);
-  await syncDirectory(work, { deep: false });
+  await writeAtomically(`${work}/restore.json`, JSON.stringify(state));
   return state;
 }
 

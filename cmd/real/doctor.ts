@@ -8,6 +8,7 @@ import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
 import { executablePath, selfCommand } from "./executable.ts";
+import { writeAtomically } from "../../lib/atomic_file.ts";
 
 const statementMs = 10_000;
 const reloadMs = 60_000;
@@ -26,14 +27,9 @@ export const doctor: Doctor = {
 
 /** Writes atomically, so that a server that starts meanwhile never reads a partial file. */
 async function writeOptions(path: string, text: string): Promise<void> {
-  // The server reads only names that end in .cnf.
-  const temporary = `${path}.new`;
   try {
-    await Deno.writeTextFile(temporary, text);
-    await Deno.chmod(temporary, optionMode);
-    await Deno.rename(temporary, path);
+    await writeAtomically(path, text, { mode: optionMode });
   } catch (cause) {
-    await Deno.remove(temporary).catch(() => {});
     throw new CommandError(`Cannot write "${path}"`, { next: "run it as root", cause });
   }
 }

@@ -2,7 +2,7 @@
 import { applyAddresses } from "../../agent/members/readdress.ts";
 import { read, writeDurably } from "../../agent/host/files.ts";
 import { lockDirectory } from "../../agent/state/lock.ts";
-import { replaceInPlace } from "../../agent/host/replace_in_place.ts";
+import { replaceInPlace } from "../../lib/atomic_file.ts";
 import { Store } from "../../agent/state/store.ts";
 import { messageOf } from "../../lib/message_of.ts";
 import { CommandError } from "../exit.ts";

@@ -1,0 +1,68 @@
+/**
+ * Atomic, durable writes: a temporary file is written, synced and renamed, and its directory is
+ * synced. After a crash or power loss, the file has either its old or its new content.
+ */
+import { dirname } from "node:path";
+
+export interface AtomicWriteOptions {
+  /** Applied whatever the umask is. Default: readable by the owner only. */
+  readonly mode?: number;
+  readonly owner?: { readonly uid: number | null; readonly gid: number | null };
+  /** False rejects with `AlreadyExists` if the file exists. */
+  readonly replace?: boolean;
+  /**
+   * The temporary file, which is overwritten. Default: a unique hidden name. With a fixed name,
+   * crashes leave at most one file behind, but the caller must serialize its writes.
+   */
+  readonly temporary?: string;
+}
+
+const privateMode = 0o600;
+const modeBits = 0o7777;
+
+export async function writeAtomically(
+  path: string,
+  content: string | Uint8Array,
+  options: AtomicWriteOptions = {},
+): Promise<void> {
+  const { replace = true, temporary = `${dirname(path)}/.xenon-${crypto.randomUUID()}` } = options;
+  const bytes = typeof content === "string" ? new TextEncoder().encode(content) : content;
+  try {
+    await writeSynced(temporary, bytes, options);
+    // Unlike a rename, a link fails if the name exists, also on NFS.
+    await (replace ? Deno.rename(temporary, path) : Deno.link(temporary, path));
+  } catch (error) {
+    // On a full disk, a partial file would take the space that the next write needs.
+    await Deno.remove(temporary).catch(() => {});
+    throw error;
+  }
+  if (!replace) await Deno.remove(temporary);
+  using directory = await Deno.open(dirname(path));
+  await directory.sync();
+}
+
+/** Replaces an existing file, or the target of a symbolic link, and keeps its mode and owner. */
+export async function replaceInPlace(link: string, text: string): Promise<void> {
+  const path = await Deno.realPath(link);
+  const { mode, uid, gid } = await Deno.stat(path);
+  await writeAtomically(path, text, {
+    mode: (mode ?? privateMode) & modeBits,
+    owner: { uid, gid },
+  });
+}
+
+async function writeSynced(path: string, bytes: Uint8Array, { mode, owner }: AtomicWriteOptions) {
+  using file = await Deno.open(path, {
+    write: true,
+    create: true,
+    truncate: true,
+    mode: privateMode,
+  });
+  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+  if (owner !== undefined) {
+    const { uid, gid } = await file.stat();
+    if (uid !== owner.uid || gid !== owner.gid) await Deno.chown(path, owner.uid, owner.gid);
+  }
+  if (mode !== undefined) await Deno.chmod(path, mode);
+  await file.sync();
+}
