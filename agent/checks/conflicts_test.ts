@@ -56,7 +56,7 @@ const cases: Readonly<Record<string, readonly [Traits, RegExp]>> = {
   ],
   "another timing": [
     node(2, { config: { ...config, electionMs: 2_000 } }),
-    /raft\.election-timeout is 3000 ms on .* and 2000 ms on .*in \[raft\]/,
+    /raft\.election-timeout is 3000 ms on .* and 2000 ms on .*the same value/,
   ],
   "a loopback address": [
     { ...second, id: "127.0.0.1:8801" },

@@ -10,6 +10,7 @@ import { type CheckName, type Finding, passed, type Result } from "./registry.ts
 import { diskFull, remedies, slowLogin, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege } from "./server.ts";
 import { checkStopHook } from "./stop_hook.ts";
+import { checkTiming } from "./timing.ts";
 import { checkVariables } from "./variables.ts";
 
 /** A check returns null if it does not apply. */
@@ -138,6 +139,7 @@ const hostChecks: Checks<HostFacts> = {
       "compare; elections do not depend on it";
     return clockKept ? passed("the clock is synchronized") : { sentence, fix: remedies.timeSync };
   },
+  timing: ({ config }) => checkTiming(config),
   virtual_address(host) {
     const { vip, raft } = host.config;
     if (vip === null || raft.witness) return null;

@@ -25,7 +25,7 @@ function fixOf(changes: Partial<HostFacts>): string {
   return first?.fix ?? "";
 }
 
-const vip = '[raft]\nelection-timeout = 1200\n[vip]\naddress = "10.0.0.100"\ninterface = "eth0"';
+const vip = '[vip]\nlease = 2000\naddress = "10.0.0.100"\ninterface = "eth0"';
 
 Deno.test("checkHost() passes a healthy host, and lists the passed checks", () => {
   assert.deepEqual(failures({}), []);
@@ -154,7 +154,7 @@ Deno.test("checkHost() asks for xtrabackup only if rebuilds need it", () => {
 });
 
 Deno.test("a witness has no server to be checked", () => {
-  const config = configOf("[raft]\nwitness = true");
+  const config = configOf("witness = true");
   const facts = { config, login: null, reachable: null, copies: null, service: null };
   assert.deepEqual(failures(facts), []);
 });

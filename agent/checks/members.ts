@@ -29,6 +29,12 @@ function differs(about: string, sentence: string, fix: string): Found {
   return { name: "settings_differ", about, sentence, fix };
 }
 
+const timingKeys = {
+  "raft.heartbeat-timeout": "heartbeatMs",
+  "raft.election-timeout": "electionMs",
+  "vip.lease": "vipLeaseMs",
+} as const;
+
 function* compareConfigs(one: Traits, other: Traits): Iterable<Found> {
   const hostOf = ({ id }: Traits) => parseEndpoint(id)?.host ?? "";
   const isLocal = (node: Traits) => isLoopback(hostOf(node)) || !!node.config?.listensLocally;
@@ -44,12 +50,11 @@ function* compareConfigs(one: Traits, other: Traits): Iterable<Found> {
     yield differs("server.endpoint", sentence, fix);
   }
   if (one.config === undefined || other.config === undefined) return;
-  for (const name of ["heartbeat", "election"] as const) {
-    const [first, second] = [one.config[`${name}Ms`], other.config[`${name}Ms`]];
-    if (first === second) continue;
-    const key = `raft.${name}-timeout`;
+  for (const [key, field] of Object.entries(timingKeys)) {
+    const [first, second] = [one.config[field], other.config[field]];
+    if (first === second || first === undefined || second === undefined) continue;
     const sentence = `${key} is ${first} ms on ${one.id} and ${second} ms on ${other.id}`;
-    yield differs(key, sentence, "set the same value in [raft] on every node");
+    yield differs(key, sentence, "set the same value on every node, and restart its agent");
   }
   const promotable = (node: Traits) => !node.witness && !node.superIdle && !node.takesNoWrites;
   if (promotable(one) && promotable(other) && one.config.vip !== other.config.vip) {
@@ -122,9 +127,9 @@ export function ownConflicts(
   });
 }
 
-/** Different timeouts only make elections slower or less fair. */
+/** Different timeouts do not prevent a failover. */
 export function isTiming({ about }: Pick<Conflict, "about">): boolean {
-  return about.startsWith("raft.");
+  return Object.hasOwn(timingKeys, about);
 }
 
 /** The next step of a rolling MySQL upgrade for a replica. `primary` is empty if there is none. */

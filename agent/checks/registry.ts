@@ -20,6 +20,7 @@ export const checks = {
   agent_port: ["error", "The agent cannot listen on its address"],
   folder_closed: ["error", "The state or log directory is not writable"],
   clock_free: ["note", "The clock is not synchronized"],
+  timing: ["note", "A disturbance of 2 s can cause a failover"],
   virtual_address: ["error", "The host could not acquire the virtual IP"],
   publish_failed: ["error", "The command that publishes the primary's address fails"],
   unit_order: ["warning", "At shutdown, systemd could stop MySQL before the agent"],

@@ -31,17 +31,23 @@ const raft = {
   heartbeatMs: ms("heartbeat-timeout", 200, [10]).shared()
     .doc("Interval between heartbeats."),
   electionMs: ms("election-timeout", 1000, [100]).shared()
-    .doc("Time without heartbeats until an election.", "Each node adds up to 25% at random."),
+    .doc(
+      "Time without heartbeats until an election.",
+      '"xenon init" writes 3000, which tolerates disturbances of up to 2 s.',
+    ),
   leaseMs: ms("lease-timeout", 700, [20]).optional().derived().shared().doc(
-    "Time without a quorum until the primary is fenced.",
+    "Time without a quorum until the leader's lease ends.",
     "Default: election-timeout - fence-timeout - 50.",
   ),
   fenceMs: ms("fence-timeout", 250, [20]).optional().derived().shared().doc(
     "Time for fencing until mysqld is killed.",
     "Default: a quarter of election-timeout, at most 500.",
   ),
-  missedHeartbeatsMax: count("max-missed-heartbeats", 10, [1, 1000]).shared()
-    .alias("admit-defeat-hearbeat-count").doc("Limits the lease to this many heartbeats."),
+  missedHeartbeatsMax: count("max-missed-heartbeats", 10, [1, 1000]).optional().derived().shared()
+    .alias("admit-defeat-hearbeat-count").doc(
+      "Limits the lease to this many heartbeats.",
+      "Default: 10, or 15 with the standard timing.",
+    ),
   witness: flag("witness", false)
     .doc("Vote without running MySQL.", "A cluster can have one witness."),
   priority: count("priority", 100, [0, 100])
@@ -128,10 +134,10 @@ const mysql = {
   pidFile: path("pid-file", "/var/run/mysqld/mysqld.pid").optional()
     .doc("PID file; detected if unset."),
   pingMs: ms("ping-timeout", 1000, [50]).reload().shared().doc("Timeout of one health check."),
-  missedPingsMax: count("max-missed-pings", 2, [1, 100]).reload().shared()
+  missedPingsMax: count("max-missed-pings", 2, [1, 100]).optional().derived().reload().shared()
     .alias("admit-defeat-ping-count").doc(
       "Timeouts until MySQL counts as hung.",
-      "The total is limited to election-timeout.",
+      "The total is limited to election-timeout. Default: 2, or 3 with the standard timing.",
     ),
   stillMs: ms("disk-timeout", 15_000, [50]).optional().derived().reload().shared().doc(
     "Binary log stall until MySQL counts as hung.",

@@ -4,6 +4,7 @@ import type { Key, Value } from "./config_key.ts";
 import { sectionNames, type sections, settings } from "./config_schema.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { Secret } from "./secret.ts";
+import { deriveTiming } from "./timing.ts";
 
 /** Validated values by `Setting.path`. */
 export type Values = ReadonlyMap<string, Value | null>;
@@ -29,31 +30,22 @@ export function shapeConfig(values: Values, given: ReadonlySet<string>): Config 
   return derive(Object.fromEntries(declared), given);
 }
 
-/** The default fence timeout and lease, which together end 50 ms before an election can start. */
-export function defaultTiming(electionMs: number, givenFenceMs: number | null = null) {
-  const fenceMs = givenFenceMs ?? Math.min(500, Math.floor(electionMs / 4));
-  return { fenceMs, leaseMs: electionMs - fenceMs - 50 };
-}
-
 function derive(declared: Declared, given: ReadonlySet<string>) {
   const { server, raft, mysql, replication, vip, backup, rpc } = declared;
   const endpoint = parseEndpoint(server.id) ?? { host: "127.0.0.1", port: 8801 };
-  const { fenceMs, leaseMs } = defaultTiming(raft.electionMs, raft.fenceMs);
-  const missedMs = raft.heartbeatMs * raft.missedHeartbeatsMax;
-  const hungMs = Math.min(raft.electionMs, mysql.pingMs * mysql.missedPingsMax);
+  const timing = deriveTiming(declared);
   return {
     ...declared,
     server: { ...server, endpoint },
-    raft: { ...raft, fenceMs, leaseMs: Math.min(raft.leaseMs ?? leaseMs, missedMs) },
+    raft: { ...raft, ...timing.raft },
     mysql: {
       ...withLogin(mysql),
       /** The address at which replicas and clients reach the server. */
       advertised: parseEndpoint(mysql.advertise ?? "") ??
         parseEndpoint(`${mysql.advertise ?? ""}:${mysql.port}`) ??
         { host: endpoint.host, port: mysql.port },
-      /** A server that is unresponsive for this long counts as hung, unless it was slow before. */
-      hungMs,
-      stillMs: Math.max(hungMs, mysql.stillMs ?? 0),
+      ...timing.mysql,
+      stillMs: Math.max(timing.mysql.hungMs, mysql.stillMs ?? 0),
     },
     replication: withLogin(replication),
     vip: vip.address === "" ? null : {

@@ -16,6 +16,8 @@ export interface ConfigTraits {
   readonly vip: string;
   readonly heartbeatMs: number;
   readonly electionMs: number;
+  /** Omitted without a virtual IP, and by versions up to 0.3.0. */
+  readonly vipLeaseMs?: number | undefined;
   /** The agent's listen address if that is on loopback; otherwise empty. */
   readonly listensLocally: string;
   /** The configuration file has changes that the agent does not use yet. */

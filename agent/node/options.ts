@@ -70,7 +70,7 @@ export interface MysqlPorts {
 }
 
 /** Settings outside the Raft core. Those that a reload can change are functions. */
-export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stillMs"> {
+export interface NodeSettings extends Pick<WatchOptions, "hungMs" | "stoppedMs" | "stillMs"> {
   readonly agentVersion: string;
   readonly mysqlEndpoint: string;
   readonly fenceMs: number;

@@ -187,6 +187,7 @@ export class NodeParts {
       startBlocker: (requested) => this.rewind.startBlocker(requested),
       pollEveryMs: Math.min(config.heartbeatMs, pollEveryMsMax),
       hungMs: () => this.cooldown()?.patienceMs ?? settings.hungMs(),
+      stoppedMs: settings.stoppedMs,
       // During a pause no node would take over, and a restarted server would wait for the same disk.
       stillMs: () => this.loop.state.paused ? Infinity : settings.stillMs(),
       monitor: () => this.#monitorEnabled() && !store.current.memory.stopped,

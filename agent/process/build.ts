@@ -162,6 +162,7 @@ function nodeSettings({ config, version, traits }: Parts, backups: BackupService
     traits,
     purge: () => ({ ...purgeSettings(config), archiveHold: backups.purgeHold() }),
     hungMs: () => config.mysql.hungMs,
+    stoppedMs: () => config.mysql.stoppedMs,
     stillMs: () => config.mysql.stillMs,
     drainMs: () => config.clients.drainMs,
     cooldownMs: () => config.raft.cooldownMs,

@@ -21,6 +21,7 @@ export async function readTraits(
     vip: vip === null ? "" : `${vip.address}/${vip.prefix}`,
     heartbeatMs: raft.heartbeatMs,
     electionMs: raft.electionMs,
+    ...vip && { vipLeaseMs: vip.leaseMs },
     listensLocally,
   };
   return () => ({ ...traits, outdated: isOutdated(path, config) });

@@ -132,6 +132,7 @@ export const introductionSchema = v.object({
     vip: v.string(),
     heartbeatMs: v.number(),
     electionMs: v.number(),
+    vipLeaseMs: v.optional(v.number()),
     listensLocally: v.string(),
     outdated: v.boolean(),
   })),

@@ -40,8 +40,8 @@ import {
 } from "./view.ts";
 import type { WatchOptions } from "./watch_options.ts";
 
-/** A process that has been stopped by a signal for this long counts as hung. */
-const stoppedMaxMs = 260;
+/** A longer interval between two process checks means that the agent itself did not run. */
+const suspendedMs = 500;
 /**
  * Delays the restart of a crashed server, so that it does not compete with the failover for CPU.
  */
@@ -75,6 +75,9 @@ export class Watch {
   #generation = 0;
   #stoppedSince: number | null = null;
   #slowestPollMs = 0;
+  /** When the agent was last known to run, and when it last continued after a suspension. */
+  #runningAt = Infinity;
+  #continuedAt = -Infinity;
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #stopped = false;
@@ -180,7 +183,8 @@ export class Watch {
   #checkProcess(): void {
     if (this.#stopped) return;
     const identity = this.#identity;
-    const { clock, server } = this.#options;
+    const { clock, server, stoppedMs } = this.#options;
+    this.#noticeSuspension();
     if (identity === null) {
       if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
       return;
@@ -192,9 +196,24 @@ export class Watch {
       return;
     }
     this.#stoppedSince ??= clock.now();
-    if (clock.now() - this.#stoppedSince >= stoppedMaxMs && this.#view.health !== "hung") {
+    if (clock.now() - this.#stoppedSince >= stoppedMs() && this.#view.health !== "hung") {
       this.#reportUnavailable("hung", "the server process is stopped (SIGSTOP)");
     }
+  }
+
+  /**
+   * Time in which the agent was suspended says nothing about the server, so its timeouts start again.
+   * This happens once between two responses, so that a hung server on an overloaded host is detected.
+   */
+  #noticeSuspension(): void {
+    const now = this.#options.clock.now();
+    const suspended = now - this.#runningAt > suspendedMs;
+    this.#runningAt = now;
+    if (!suspended || this.#continuedAt > this.#factsAt) return;
+    this.#continuedAt = now;
+    this.#stoppedSince = null;
+    this.#log = new BinlogProgress();
+    this.changed();
   }
 
   #died(): void {
@@ -318,6 +337,7 @@ export class Watch {
     const begun = clock.now();
     const patienceMs = Math.min(pollTimeoutMsMax, Math.max(hungMs(), 20 * this.#slowestPollMs));
     const look = await database.poll(patienceMs);
+    this.#noticeSuspension();
     if (this.#stopped || generation !== this.#generation || apart() !== null) return;
     if (look.kind === "failed") return this.#pollFailed(look, patienceMs);
     if (look.deadlocked) return this.#fail("hung", loginDeadlock);
@@ -378,7 +398,7 @@ export class Watch {
     // A killed process may close its sockets before the next process check.
     if (this.#options.server.checkProcess(this.#identity) === "dead") return this.#died();
     if (look.reason === "refused") this.run.refuses();
-    const silentMs = this.#options.clock.now() - this.#factsAt;
+    const silentMs = this.#options.clock.now() - Math.max(this.#factsAt, this.#continuedAt);
     const failure = classifyPollFailure(look, {
       answered: this.run.answered,
       silentMs,

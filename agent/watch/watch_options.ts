@@ -9,6 +9,8 @@ export interface WatchOptions {
   readonly pollEveryMs: number;
   /** The server counts as hung after this long without a response; longer if it was slow before. */
   readonly hungMs: () => number;
+  /** The same for a process that a signal has stopped. */
+  readonly stoppedMs: () => number;
   /** How long the binary log may stall, if that is longer. */
   readonly stillMs: () => number;
   readonly clock: Clock;

@@ -30,6 +30,7 @@ class Stage {
     startBlocker: () => Promise.resolve(null),
     pollEveryMs: 200,
     hungMs: () => 1_000,
+    stoppedMs: () => 260,
     stillMs: () => this.stillMs,
     clock: this.clock,
     database: {
@@ -371,5 +372,21 @@ Deno.test("the primary's process is checked every 20 ms for a SIGSTOP or a crash
   stage.runs = false;
   await stage.clock.advance(20);
   assert.equal(stage.watch.condition, "dead: the server process has exited");
+  stage.watch.stop();
+});
+
+Deno.test("a suspension of the agent does not count against the server, but only once", async () => {
+  const stage = new Stage();
+  const timeout = stage.look;
+  stage.look = { kind: "seen", facts: followerFacts };
+  stage.watch.start();
+  await stage.clock.advance(1_000);
+  stage.look = timeout;
+  stage.clock.freeze(5_000);
+  await stage.clock.advance(600);
+  assert.equal(stage.watch.condition, "alive");
+  stage.clock.freeze(5_000);
+  await stage.clock.advance(200);
+  assert.match(stage.watch.condition, /^hung: the server has not answered/);
   stage.watch.stop();
 });

@@ -1,5 +1,5 @@
 /** Defines the arguments of `xenon init`. */
-import { InvalidArgumentError } from "@commander-js/extra-typings";
+import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
 import type { CommonOptions } from "../options.ts";
 import { commonOf, examples, type Found, integerBetween, type Tree } from "../arguments.ts";
@@ -23,6 +23,7 @@ export interface InitRequest {
   readonly defaultsFile: string | undefined;
   readonly secretFile: string;
   readonly tls: boolean | undefined;
+  readonly timing: "standard" | "fast";
   /** Overwrite an existing configuration. */
   readonly force: boolean;
 }
@@ -55,6 +56,13 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
     .option("--secret-file <file>", "File with the cluster secret", "/etc/xenon/secret")
     .option("--tls", "Use mutual TLS between the agents (on a terminal, the default)")
     .option("--no-tls", "Use plain HTTP between the agents")
+    .addOption(
+      new Option(
+        "--timing <name>",
+        "Fail over after 3 s (standard) or 1 s (fast) without heartbeats",
+      )
+        .choices(["standard", "fast"] as const).default("standard" as const),
+    )
     .option("--force", "Overwrite an existing configuration", false)
     .addHelpText(
       "after",
@@ -86,6 +94,7 @@ export function addInit(tree: Tree, found: Found<InitCommand>): void {
           defaultsFile: options.defaultsFile,
           secretFile: options.secretFile,
           tls: options.tls,
+          timing: options.timing,
           force: options.force,
         },
         common: commonOf(self),

@@ -10,9 +10,7 @@ import { renderSettings, type TomlValue } from "../config/toml_text.ts";
 import { type InitCommand, type InitRequest, parseAddress, parseVip } from "./command.ts";
 import { planTls } from "../tls/setup.ts";
 import { messageOf } from "../../lib/message_of.ts";
-
-/** The shortest election timeout that outlasts the lease of a virtual IP. */
-const electionMsWithVip = 1200;
+import { fastElectionMsWithVip, standardTiming } from "../../agent/config/timing.ts";
 
 export async function runInit(command: InitCommand, around: CommandContext): Promise<Outcome> {
   const { world, programs } = around;
@@ -31,7 +29,13 @@ export async function runInit(command: InitCommand, around: CommandContext): Pro
   const { address, vip, secretFile } = request;
   const names = vip === undefined ? [address] : [address, vip.address];
   const tls = await planTls({ wanted: request.tls, names, secretFile, setup }, around);
-  const settings = { ...place, ...server.settings, ...replication, ...tls.settings };
+  const settings = {
+    ...place,
+    ...timingSettings(request),
+    ...server.settings,
+    ...replication,
+    ...tls.settings,
+  };
   const toml = renderSettings(new Map(Object.entries(settings)), {
     head: ["Written by xenon init. config.example.toml lists all settings and their defaults."],
   });
@@ -173,7 +177,6 @@ function networkSettings(request: Complete, addresses: readonly ListedAddress[])
     "server.endpoint": formatEndpoint({ host: request.address, port: request.port }),
     "replication.user": request.replicationUser,
     ...(vip === undefined ? {} : {
-      "raft.election-timeout": electionMsWithVip,
       "vip.address": vip.address,
       // By default, the virtual IP is in the subnet of the host's address.
       "vip.prefix": vip.prefix ?? own.prefix,
@@ -181,6 +184,12 @@ function networkSettings(request: Complete, addresses: readonly ListedAddress[])
     }),
     "rpc.secret-file": request.secretFile,
   };
+}
+
+function timingSettings({ timing, vip }: Complete): Settings {
+  if (timing === "fast") return vip ? { "raft.election-timeout": fastElectionMsWithVip } : {};
+  const { electionMs, vipLeaseMs } = standardTiming;
+  return { "raft.election-timeout": electionMs, ...vip && { "vip.lease": vipLeaseMs } };
 }
 
 /** A password file is referenced by path. Any other password is written into the configuration. */
@@ -233,15 +242,15 @@ function summary(
     readonly messages: readonly string[];
   },
 ): string {
-  const { secretFile, port, vip } = request;
+  const { secretFile, port, timing } = request;
   const lines = [
     `Wrote ${path} for ${formatEndpoint({ host: request.address, port })}`,
     secretIsNew
       ? `Created a new secret in ${secretFile}; if the cluster already has one, copy that over it`
       : `Using the existing secret in ${secretFile}`,
-    ...(vip === undefined ? [] : [
-      `Set election-timeout to ${electionMsWithVip} ms for the virtual IP ${vip.address}`,
-    ]),
+    timing === "standard"
+      ? "Standard timing: a disturbance of up to 2 s causes no failover"
+      : "Fast timing: a disturbance of 1 s can cause a failover",
     ...messages,
     "Next:",
     ...nextSteps(request, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
@@ -256,7 +265,7 @@ function nextSteps({ secretFile, port }: Complete, first: boolean): readonly str
   if (!first) return [`on every node: ${ready}`, `when all are ready, ${form}`];
   return [
     `copy the secret to every other node, with mode 0600: scp -p ${secretFile} HOST:${secretFile}`,
-    "run xenon init on each of them, with the same --vip and replication password",
+    "run xenon init on each of them, with the same --vip, --timing and replication password",
     `on each: ${ready}`,
     form,
   ];

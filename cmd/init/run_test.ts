@@ -90,7 +90,7 @@ Deno.test("init with radondb/xenon's options writes a valid configuration", asyn
     address: "192.168.0.11",
     prefix: 24,
     interface: "bond0",
-    leaseMs: 1000,
+    leaseMs: 2000,
   });
   assert.equal(raft.leaderStartCommand, null, "the virtual IP needs no hook");
   assert.equal(replication.user, "rep");
@@ -98,6 +98,18 @@ Deno.test("init with radondb/xenon's options writes a valid configuration", asyn
   assert.equal(written["/etc/xenon/secret"], `${"f00d".repeat(16)}\n`);
   assert.match(stdout, /scp -p \/etc\/xenon\/secret HOST:\/etc\/xenon\/secret/);
   assert.doesNotMatch(stdout + stderr, /s3cret|f00d/, "neither password nor secret is printed");
+});
+
+Deno.test("init writes the standard timing unless the fast one is requested", async () => {
+  const timing = async (options: string) => {
+    const { raft, vip } = configOf((await init(options)).written);
+    return [raft.electionMs, vip?.leaseMs];
+  };
+  const withoutVip = "--address 192.168.0.109 --replpwd -";
+  assert.deepEqual(await timing(flags), [3000, 2000]);
+  assert.deepEqual(await timing(withoutVip), [3000, undefined]);
+  assert.deepEqual(await timing(`${flags} --timing fast`), [1200, 1000]);
+  assert.deepEqual(await timing(`${withoutVip} --timing fast`), [1000, undefined]);
 });
 
 Deno.test("init keeps an existing secret, and refers to password files by path", async () => {

@@ -7,8 +7,11 @@ import type { HostFacts, LoginFacts } from "../../agent/checks/host_facts.ts";
 import type { OptionFiles } from "../../agent/checks/host_facts.ts";
 import type { ServerSettingFacts } from "../../agent/checks/host_facts.ts";
 
+/** The standard timing. `text` continues the section [raft]. */
 export function configOf(text = ""): Config {
-  const result = parseConfig(`[server]\nendpoint = "10.0.0.1:8801"\n${text}`);
+  const result = parseConfig(
+    `[server]\nendpoint = "10.0.0.1:8801"\n[raft]\nelection-timeout = 3000\n${text}`,
+  );
   if (result.kind === "config") return result.config;
   throw new Error(result.problems.map(({ sentence }) => sentence).join("; "));
 }

@@ -88,6 +88,7 @@ class Seen implements Disposable {
       startBlocker: () => Promise.resolve(null),
       pollEveryMs: 50,
       hungMs: () => hungMs,
+      stoppedMs: () => 260,
       stillMs: () => 0,
       clock: createClock(),
       database: { poll: (ms) => node.database.poll(ms) } as Partial<Database> as Database,
