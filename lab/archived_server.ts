@@ -7,6 +7,7 @@ import type { RestoreHost } from "../backup/recovery/run_restore.ts";
 import { uploadBackup } from "../backup/repository/backups.ts";
 import { type Damage, noDamage } from "../backup/repository/catalog.ts";
 import type { Repository } from "../backup/repository/repository.ts";
+import { type ObservedSettings, readServerSettings } from "../backup/server_settings.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import { Connection, type Row } from "../mysql/client/client.ts";
 import { readVariables } from "../mysql/server/server_location.ts";
@@ -35,6 +36,7 @@ export interface RoundOptions {
 export class ArchivedServer implements AsyncDisposable {
   readonly sandbox: Sandbox;
   readonly #archivers = new Map<Repository, Archiver>();
+  #observed: ObservedSettings | undefined;
   static #lastBackupAt = 0;
 
   private constructor(sandbox: Sandbox) {
@@ -79,7 +81,15 @@ export class ArchivedServer implements AsyncDisposable {
     const [executed, logs] = [await this.executed(), await this.sql("SHOW BINARY LOGS")];
     const [row] = await this.sql("SELECT @@GLOBAL.gtid_purged AS value");
     const paths = logs.map((log) => `${this.sandbox.dataDirectory}/${log["Log_name"]}`);
-    return { paths, executed, purged: String(row?.["value"]) };
+    return { paths, executed, purged: String(row?.["value"]), server: await this.#observe() };
+  }
+
+  async #observe(): Promise<ObservedSettings> {
+    await using connection = await connectAsRoot(this.sandbox, limits.deadlineMs);
+    return this.#observed = await readServerSettings(
+      (sql) => connection.query(sql, limits),
+      this.#observed,
+    );
   }
 
   /** Archives until nothing is left, as the leader's agent would. */
@@ -104,6 +114,7 @@ export class ArchivedServer implements AsyncDisposable {
   async backUp(repository: Repository, history = 1): Promise<string> {
     const { directory, dataDirectory, server, version } = this.sandbox;
     const gtids = await this.executed();
+    const { settings } = await this.#observe();
     await server.shutdown({ termMs: limits.deadlineMs });
     const path = `${directory}/backup`;
     await Deno.mkdir(path);
@@ -126,13 +137,19 @@ export class ArchivedServer implements AsyncDisposable {
     await Deno.writeTextFile(`${path}/manifest.json`, encodeManifest(manifest));
     ArchivedServer.#lastBackupAt = Math.max(Date.now(), ArchivedServer.#lastBackupAt + 1_000);
     const name = backupName(new Date(ArchivedServer.#lastBackupAt));
-    await uploadBackup(repository, { path, name, history, onPart: () => {} });
+    await uploadBackup(repository, { path, name, history, server: settings, onPart: () => {} });
     await Deno.remove(path, { recursive: true });
     await this.#start();
     return name;
   }
 
+  async restart(): Promise<void> {
+    await this.sandbox.server.shutdown({ termMs: limits.deadlineMs });
+    await this.#start();
+  }
+
   async #start(): Promise<void> {
+    this.#observed = undefined;
     await startSandbox(this.sandbox, limits);
     await openForWrites(this.sandbox);
   }

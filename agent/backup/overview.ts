@@ -1,6 +1,8 @@
 /** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
 import type { RoundResult } from "../../backup/archive/archiver.ts";
-import { type Catalog, type Damage, lineageOf, rangesOf } from "../../backup/repository/catalog.ts";
+import { isUnreadable, listedRanges } from "../../backup/recovery/ranges.ts";
+import { type Catalog, type Damage, lineageOf } from "../../backup/repository/catalog.ts";
+import { describeTable } from "../../mysql/facts/engines.ts";
 import { emptySet, formatLine, isEmpty, subtract } from "../../mysql/gtid.ts";
 import type { Overview } from "./wire_backup.ts";
 
@@ -9,18 +11,30 @@ const listedMax = 50;
 export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups" | "lastDrill"> {
   const drill = catalog.drills.toSorted((a, b) => a.endedAt - b.endedAt).at(-1);
   return {
-    ranges: catalog.histories.flatMap((history) => rangesOf(lineageOf(catalog, history)))
-      .map(({ history, from, to }) => ({ history, from, to })),
-    backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt)
-      .map(({ name, history, takenAt, source, bytes, storedBytes, damaged }) => (
-        { name, history, takenAt, source, bytes, storedBytes, damaged }
-      )),
+    ranges: listedRanges(catalog),
+    backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt).map((backup) => {
+      const { name, history, takenAt, source, bytes, storedBytes, serverVersion } = backup;
+      const damaged = backup.damaged || isUnreadable(catalog, backup);
+      const excluded = (backup.excluded ?? []).map(describeTable);
+      return {
+        name,
+        history,
+        takenAt,
+        source,
+        bytes,
+        storedBytes,
+        damaged,
+        serverVersion,
+        excluded,
+      };
+    }),
     lastDrill: drill === undefined ? null : {
       endedAt: drill.endedAt,
       node: drill.node,
       ok: drill.ok,
       seconds: drill.seconds,
       message: drill.message,
+      backup: drill.backup,
     },
   };
 }

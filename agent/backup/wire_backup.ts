@@ -11,7 +11,9 @@ export type RepositoryJobKind = v.InferOutput<typeof jobKindSchema>;
 export const overviewSchema = v.object({
   id: v.string(),
   history: v.object({ number: v.number(), reason: v.string(), createdAt: time }),
-  ranges: list(v.object({ history: v.number(), from: time, to: time })),
+  ranges: list(
+    v.object({ history: v.number(), from: time, to: time, series: v.optional(v.string()) }),
+  ),
   /** Oldest first. */
   backups: list(v.object({
     name: v.string(),
@@ -21,6 +23,9 @@ export const overviewSchema = v.object({
     bytes: v.number(),
     storedBytes: v.number(),
     damaged: v.boolean(),
+    serverVersion: v.optional(v.string()),
+    /** The tables whose rows it lacks. */
+    excluded: v.optional(list(v.string())),
   })),
   lastDrill: v.nullable(v.object({
     endedAt: time,
@@ -28,6 +33,8 @@ export const overviewSchema = v.object({
     ok: v.boolean(),
     seconds: v.number(),
     message: v.string(),
+    /** The backup that it started from. */
+    backup: v.optional(v.string()),
   })),
   /** Transactions after the newest backup that are not archived and that the primary's binary log lacks. */
   gap: v.string(),

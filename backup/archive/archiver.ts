@@ -2,6 +2,7 @@
  * Copies committed transactions from the local binary log into the repository. The leader runs it; another member
  * does only for transactions that the leader's log lacks. Two archivers at once merely store duplicates.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   compare,
   count,
@@ -27,6 +28,12 @@ import { CatalogReader } from "../repository/catalog_reader.ts";
 import { type History, keys, padded, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { messageOf } from "../../lib/message_of.ts";
+import {
+  changeTimes,
+  type ObservedSettings,
+  type ServerSettings,
+  settingsAt,
+} from "../server_settings.ts";
 import { chooseHistory } from "./choose_history.ts";
 import { LogFile } from "./log_file.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";
@@ -36,6 +43,8 @@ export interface LocalLog {
   readonly paths: readonly string[];
   readonly executed: string;
   readonly purged: string;
+  /** Absent until the server has answered. */
+  readonly server?: ObservedSettings | undefined;
   /** Why the files cannot be listed. */
   readonly error?: string;
 }
@@ -198,21 +207,27 @@ export class Archiver {
     while (performance.now() < endsAt) {
       let cut: Cut | null;
       try {
-        cut = this.#cutter.next(log.paths, left);
+        cut = this.#cutter.next(log.paths, left, changeTimes(log.server));
       } catch (error) {
         return { done: subtract(available, left), behind: false, logError: messageOf(error) };
       }
       if (cut === null) return { done: subtract(available, left), behind: false };
       // A rebuilt server's first file does not list the transactions of its copy as previous ones.
       const before = intersect(union(cut.before, parse(log.purged)), recorded);
-      await this.#store(history, { ...cut, before });
+      const previous = this.#open ??
+        lineageOf(catalog, line).segments.findLast(({ gtids }) =>
+          !isEmpty(intersect(gtids, before))
+        );
+      const server = settingsAt(cut.firstAt, log.server, previous?.server);
+      await this.#store(history, { ...cut, before }, server);
       left = subtract(left, cut.gtids);
     }
     return { done: subtract(available, left), behind: !isEmpty(left) };
   }
 
-  async #store(history: number, cut: Cut): Promise<void> {
-    const segment = this.#segmentFor(history, cut.before);
+  async #store(history: number, cut: Cut, server: ServerSettings | undefined): Promise<void> {
+    if (!isDeepStrictEqual(server, this.#open?.server)) this.#open = null;
+    const segment = { ...this.#segmentFor(history, cut.before), server };
     // After a failure the segment is closed, because its record may or may not have been written.
     this.#open = null;
     const key = keys.piece(segment, segment.pieces.length);

@@ -34,8 +34,9 @@ export class LogCutter {
    *
    * @param paths the files that the server's index lists, oldest first.
    * @param wanted only transactions that the server has executed, because those are complete in the file.
+   * @param splitAt commit times that no cut spans.
    */
-  next(paths: readonly string[], wanted: GtidSet): Cut | null {
+  next(paths: readonly string[], wanted: GtidSet, splitAt: readonly number[] = []): Cut | null {
     if (isEmpty(wanted)) return null;
     const first = paths.findLastIndex((path) => {
       using file = new LogFile(path);
@@ -43,7 +44,7 @@ export class LogCutter {
     });
     for (const path of paths.slice(Math.max(0, first))) {
       using file = new LogFile(path);
-      const cut = this.#cut(file, wanted);
+      const cut = this.#cut(file, wanted, splitAt);
       if (cut === null) continue;
       const before = union(cut.before, cut.gtids);
       this.#cursor = { path, header: file.header, offset: cut.end, before };
@@ -52,7 +53,7 @@ export class LogCutter {
     return null;
   }
 
-  #cut(file: LogFile, wanted: GtidSet): Cut | null {
+  #cut(file: LogFile, wanted: GtidSet, splitAt: readonly number[]): Cut | null {
     const from = this.#resumeIn(file, wanted) ??
       { offset: file.header.length, before: file.previous };
     const [skipped, taken] = [new GtidCollector(), new GtidCollector()];
@@ -63,6 +64,7 @@ export class LogCutter {
         skipped.add(transaction);
         continue;
       }
+      if (splitAt.some((at) => firstAt < at && at <= transaction.at)) break;
       if (start < 0) start = transaction.start;
       end = transaction.end;
       taken.add(transaction);

@@ -5,6 +5,7 @@ import { formatLine, parse } from "../../mysql/gtid.ts";
 import { parseVersion } from "../../mysql/version.ts";
 import { copyMethodNames } from "../copy_method.ts";
 import { settingsSchema } from "../fixed_settings.ts";
+import { inventorySchema } from "../inventory.ts";
 
 export const manifestName = "manifest.json";
 /** The subdirectory of a backup that holds the server's files. */
@@ -20,6 +21,9 @@ const path = v.pipe(
   v.check((text) => text.split("/").every((part) => !["", ".", ".."].includes(part))),
 );
 
+/** The tables outside InnoDB whose rows a backup lacks. */
+export const excludedSchema = inventorySchema.entries.tables;
+
 const manifestSchema = v.object({
   /** A later format is refused. */
   format: v.literal(1),
@@ -30,6 +34,7 @@ const manifestSchema = v.object({
   donorVersion: v.optional(v.string()),
   /** Settings that a server must have to start on the backup. Absent in older manifests. */
   settings: v.optional(settingsSchema),
+  excluded: v.optional(excludedSchema),
   /** `host:port` of the agent whose server was copied. */
   source: v.string(),
   /** The backup's GTID set, on one line. */

@@ -9,13 +9,14 @@ export interface Upload {
   readonly path: string;
   readonly name: string;
   readonly history: number;
+  readonly server?: BackupRecord["server"];
   readonly onPart: (storedBytes: number) => void;
 }
 
 /** Null if the repository already has a backup of this name, which makes a scheduled backup unique. */
 export async function uploadBackup(
   repository: Repository,
-  { path, name, history, onPart }: Upload,
+  { path, name, history, server, onPart }: Upload,
 ): Promise<BackupRecord | null> {
   const manifest = decodeManifest(await Deno.readTextFile(`${path}/${manifestName}`));
   const directory = `${name}.${crypto.randomUUID().slice(0, 8)}`;
@@ -37,9 +38,9 @@ export async function uploadBackup(
       throw error;
     },
   );
-  const { gtids, source, method, serverVersion, bytes, settings = null } = manifest;
+  const { gtids, source, method, serverVersion, bytes, settings = null, excluded } = manifest;
   const takenAt = Date.parse(manifest.endedAt);
-  const origin = { source, method, serverVersion, settings };
+  const origin = { source, method, serverVersion, settings, server, excluded };
   const record = { name, history, directory, gtids, takenAt, ...origin, bytes, parts };
   if (await repository.writeOnce(keys.backup(name), record)) return record;
   await discard();

@@ -20,6 +20,7 @@ export interface Segment {
   readonly gtids: GtidSet;
   readonly firstAt: number;
   readonly lastAt: number;
+  readonly server?: SegmentRecord["server"];
   readonly pieces: number;
   readonly objects: number;
   readonly storedBytes: number;
@@ -52,7 +53,7 @@ export interface Damage {
 
 export const noDamage: Damage = { names: [], objects: [] };
 
-export function segmentOf({ name, history, before, pieces }: SegmentRecord): Segment {
+export function segmentOf({ name, history, before, server, pieces }: SegmentRecord): Segment {
   const parts = pieces.flatMap((piece) => piece.parts);
   return {
     name,
@@ -61,6 +62,7 @@ export function segmentOf({ name, history, before, pieces }: SegmentRecord): Seg
     gtids: parse(pieces.map((piece) => piece.gtids).join(",")),
     firstAt: Math.min(...pieces.map((piece) => piece.firstAt)),
     lastAt: Math.max(...pieces.map((piece) => piece.lastAt)),
+    server,
     pieces: pieces.length,
     objects: parts.length,
     storedBytes: totalBytes(parts),

@@ -12,6 +12,8 @@ import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { copyMethodNames } from "../copy_method.ts";
 import { settingsSchema } from "../fixed_settings.ts";
+import { excludedSchema } from "../local/manifest.ts";
+import { serverSettingsSchema } from "../server_settings.ts";
 import type { Bytes } from "./store.ts";
 
 export const formatVersion = 1;
@@ -58,6 +60,8 @@ export const segmentSchema = v.object({
   history: count,
   /** The transactions that precede the first piece, except those of `originOf`. */
   before: v.string(),
+  /** The settings with which all its transactions ran. Absent in older records. */
+  server: v.optional(serverSettingsSchema),
   pieces: v.array(pieceSchema),
 });
 
@@ -73,6 +77,9 @@ export const backupSchema = v.object({
   method: v.picklist(copyMethodNames),
   serverVersion: v.string(),
   settings: v.nullable(settingsSchema),
+  /** Absent in older records. */
+  server: v.optional(serverSettingsSchema),
+  excluded: v.optional(excludedSchema),
   /** Uncompressed. */
   bytes: count,
   parts,
@@ -84,6 +91,12 @@ export const drillSchema = v.object({
   ok: v.boolean(),
   seconds: v.number(),
   message: v.string(),
+  /** The backup that it started from. */
+  backup: v.optional(name),
+  /** That backup's objects have wrong content. */
+  unreadable: v.optional(v.boolean()),
+  /** The transactions that did not restore correctly, and the last time that does not need them. */
+  limit: v.optional(v.object({ gtids: v.string(), at: time })),
 });
 
 export type Marker = Readonly<v.InferOutput<typeof markerSchema>>;

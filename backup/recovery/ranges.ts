@@ -1,0 +1,66 @@
+/** The ranges that are listed as recoverable: those of the catalog, less what a drill has failed to restore. */
+import { contains, type GtidSet, intersect, isEmpty, parse } from "../../mysql/gtid.ts";
+import {
+  type Backup,
+  type Catalog,
+  type Lineage,
+  lineageOf,
+  type Range,
+  rangesOf,
+} from "../repository/catalog.ts";
+import type { Drill } from "../repository/records.ts";
+
+export interface ListedRange extends Omit<Range, "gtids"> {
+  /** The MySQL series that restores it, such as "8.4". */
+  readonly series: string;
+}
+
+export function seriesOf(version: string): string {
+  return version.split(".", 2).join(".");
+}
+
+export function listedRanges(catalog: Catalog): readonly ListedRange[] {
+  return catalog.histories.flatMap((history) => rangesIn(lineageOf(catalog, history), catalog));
+}
+
+function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
+  // Consecutive backups of one series that the same drills affect share their ranges.
+  const groups: { key: string; backups: [Backup, ...Backup[]] }[] = [];
+  for (const backup of lineage.backups.filter((one) => !isUnreadable(catalog, one))) {
+    const key = `${seriesOf(backup.serverVersion)} ${failedDrills(catalog, backup).length}`;
+    if (groups.at(-1)?.key === key) groups.at(-1)?.backups.push(backup);
+    else groups.push({ key, backups: [backup] });
+  }
+  const ranges = groups.flatMap(({ backups }) =>
+    rangesOf({ ...lineage, backups }).flatMap(({ gtids, ...range }) => {
+      const limits = failedDrills(catalog, backups[0], gtids).map(({ limit }) => limit?.at ?? 0);
+      const to = Math.min(range.to, ...limits);
+      return to < range.from ? [] : [{ ...range, to, series: seriesOf(backups[0].serverVersion) }];
+    })
+  );
+  return ranges.map((range, index) => {
+    const next = ranges[index + 1];
+    const replaced = next !== undefined && next.from >= range.from && next.to >= range.to;
+    return replaced ? { ...range, to: Math.min(range.to, next.from) } : range;
+  });
+}
+
+/** A drill that passes later from the same backup shows that the cause was not in the repository. */
+function unresolved({ drills }: Catalog): readonly Drill[] {
+  return drills.filter(({ ok, backup, endedAt }) =>
+    !ok && !drills.some((later) => later.ok && later.backup === backup && later.endedAt > endedAt)
+  );
+}
+
+/** True if a drill found wrong content in the objects of this backup. */
+export function isUnreadable(catalog: Catalog, { name }: Backup): boolean {
+  return unresolved(catalog).some(({ backup, unreadable }) => unreadable && backup === name);
+}
+
+/** The drills that failed at transactions which a replay from `backup` to `target` also applies. */
+export function failedDrills(catalog: Catalog, backup: Backup, target?: GtidSet): readonly Drill[] {
+  return unresolved(catalog).filter(({ limit }) => {
+    const failed = parse(limit?.gtids ?? "");
+    return !contains(backup.gtids, failed) && !isEmpty(intersect(failed, target ?? failed));
+  });
+}

@@ -1,0 +1,139 @@
+/**
+ * The settings of a server that change the result of a replay and that its binary log does not carry. They are stored
+ * unencrypted with each backup and segment, so only values that cannot be secrets are read.
+ */
+import * as v from "valibot";
+import { type Row, text } from "../mysql/sql/rows.ts";
+import { readSystemTimeZone } from "./system_time_zone.ts";
+
+/** A name that a MySQL series lacks is ignored. */
+export const replayVariables: readonly string[] = [
+  // Full-text indexes
+  "ft_max_word_len",
+  "ft_min_word_len",
+  "ft_stopword_file",
+  "innodb_ft_enable_stopword",
+  "innodb_ft_max_token_size",
+  "innodb_ft_min_token_size",
+  "innodb_ft_server_stopword_table",
+  "innodb_ft_user_stopword_table",
+  "ngram_token_size",
+  // Table definitions
+  "character_set_server",
+  "collation_server",
+  "default_storage_engine",
+  "explicit_defaults_for_timestamp",
+  "innodb_default_row_format",
+  "innodb_file_per_table",
+  "max_heap_table_size",
+  // Generated columns, type conversions and statement-based events
+  "block_encryption_mode",
+  "default_week_format",
+  "div_precision_increment",
+  "group_concat_max_len",
+  "innodb_autoinc_lock_mode",
+  "lc_time_names",
+  "max_sort_length",
+  "time_zone",
+  // Account statements
+  "automatic_sp_privileges",
+  "default_authentication_plugin",
+  "partial_revokes",
+];
+
+const variableName = v.pipe(v.string(), v.regex(/^[\w.]+$/));
+const libraryName = /^[\w-]+\.so$/;
+
+export const serverSettingsSchema = v.object({
+  variables: v.record(variableName, v.string()),
+  /** From SET PERSIST. The value is null if it is free text, which may be a secret. */
+  persisted: v.record(variableName, v.nullable(v.string())),
+  /** The libraries of the plugins that a statement can name. */
+  plugins: v.array(v.pipe(v.string(), v.regex(libraryName))),
+  /** From `readSystemTimeZone`. */
+  systemTimeZone: v.string(),
+});
+
+export type ServerSettings = Readonly<v.InferOutput<typeof serverSettingsSchema>>;
+
+/** Times are milliseconds since 1970. */
+export interface ObservedSettings {
+  readonly settings: ServerSettings;
+  readonly startedAt: number;
+  /** The last SET GLOBAL of each variable. MySQL 5.7 does not report it. */
+  readonly setAt: Readonly<Record<string, number>>;
+}
+
+type Query = (sql: string) => Promise<readonly Row[]>;
+
+const names = replayVariables.map((name) => `'${name}'`).join(", ");
+
+/** `earlier` is a result from the same server process, whose start time and system time zone cannot have changed. */
+export async function readServerSettings(
+  query: Query,
+  earlier?: ObservedSettings,
+): Promise<ObservedSettings> {
+  const pairs = async (sql: string) =>
+    (await query(sql)).map((row) => [text(row, "Variable_name"), text(row, "Value", "")] as const);
+  const { persisted_globals_load: canPersist, ...variables } = Object.fromEntries(
+    await pairs(
+      `SHOW GLOBAL VARIABLES WHERE Variable_name IN (${names}, 'persisted_globals_load')`,
+    ),
+  );
+  const persisted = canPersist !== "ON" ? [] : await pairs(
+    "SELECT VARIABLE_NAME AS Variable_name, VARIABLE_VALUE AS Value " +
+      "FROM performance_schema.persisted_variables",
+  );
+  const setAt = canPersist === undefined ? [] : await pairs(
+    "SELECT VARIABLE_NAME AS Variable_name, UNIX_TIMESTAMP(SET_TIME) * 1000 AS Value FROM " +
+      `performance_schema.variables_info WHERE VARIABLE_SOURCE = 'DYNAMIC' AND VARIABLE_NAME IN (${names})`,
+  );
+  const plugins = await query(
+    "SELECT DISTINCT PLUGIN_LIBRARY AS file FROM information_schema.PLUGINS " +
+      "WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_TYPE IN ('AUTHENTICATION', 'FTPARSER') ORDER BY 1",
+  );
+  return {
+    settings: {
+      variables,
+      persisted: Object.fromEntries(
+        persisted.map(([name, value]) => [name, mayBeSecret(name, value) ? null : value]),
+      ),
+      plugins: plugins.map((row) => text(row, "file", "")).filter((file) => libraryName.test(file)),
+      systemTimeZone: earlier?.settings.systemTimeZone ?? await readSystemTimeZone(query),
+    },
+    startedAt: earlier?.startedAt ?? await readStartTime(query),
+    setAt: Object.fromEntries(setAt.map(([name, at]) => [name, Number(at)])),
+  };
+}
+
+/** Rounded down, so that it precedes every commit of this process. */
+async function readStartTime(query: Query): Promise<number> {
+  const [clock = {}] = await query("SELECT UNIX_TIMESTAMP() AS now");
+  const [uptime = {}] = await query("SHOW GLOBAL STATUS LIKE 'Uptime'");
+  return 1_000 * (Number(text(clock, "now")) - Number(text(uptime, "Value")));
+}
+
+function mayBeSecret(name: string, value: string): boolean {
+  const keywords = /^(sql_mode|transaction_isolation|optimizer_switch|binlog_row_\w+)$/;
+  if (replayVariables.includes(name) || keywords.test(name)) return false;
+  return /(password|pwd|secret|secret_id|token|key|pin)$/.test(name) ||
+    !/^(ON|OFF|\d+(\.\d+)?)$/.test(value);
+}
+
+/** The times at which the result of `settingsAt` may change. */
+export function changeTimes(observed: ObservedSettings | undefined): readonly number[] {
+  return observed === undefined ? [] : [observed.startedAt, ...Object.values(observed.setAt)];
+}
+
+/** The settings for a transaction that is archived late. `previous` are those of the transaction before it. */
+export function settingsAt(
+  at: number,
+  observed: ObservedSettings | undefined,
+  previous: ServerSettings | undefined,
+): ServerSettings | undefined {
+  if (observed === undefined || previous === undefined) return observed?.settings ?? previous;
+  if (at < observed.startedAt) return previous;
+  const { settings, setAt } = observed;
+  const setLater = Object.entries(previous.variables).filter(([name]) => at < (setAt[name] ?? 0));
+  return { ...settings, variables: { ...settings.variables, ...Object.fromEntries(setLater) } };
+}
