@@ -1,5 +1,9 @@
 /** Entry point: the only module that reads the command line and exits the process. */
 import { runCommandLine } from "./cmd/real/command_line.ts";
-import manifest from "./deno.json" with { type: "json" };
+import manifest from "./package.json" with { type: "json" };
 
-Deno.exit(await runCommandLine(Deno.args, manifest.version));
+/** The version with its commit. packaging/parts.sh defines it at the top of the bundle. */
+declare const XENON_BUILD: string | undefined;
+
+const version = typeof XENON_BUILD === "string" ? XENON_BUILD : manifest.version;
+Deno.exit(await runCommandLine(Deno.args, version));

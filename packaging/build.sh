@@ -6,7 +6,6 @@
 # that contains its SHA-256, so that versions with the same runtime share it.
 #
 #     packaging/build.sh [OUTPUT]
-#     packaging/build.sh [OUTPUT]
 set -eu
 
 main() {

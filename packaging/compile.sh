@@ -21,7 +21,7 @@ main() {
   "$runtime" compile --quiet --no-config --no-lock --no-check --no-npm -A --v8-flags="$v8_flags" \
     --output "$scratch/xenon" "$scratch/xenon.js" || fail "deno compile failed (see above)"
   # With a wrong base binary, deno compile succeeds but the result is not xenon.
-  [ "$("$scratch/xenon" version 2>/dev/null </dev/null)" = "xenon $(version_of_program)" ] ||
+  [ "$("$scratch/xenon" version 2>/dev/null </dev/null)" = "xenon $(build_version)" ] ||
     fail "The compiled executable does not run xenon"
   mv -f "$scratch/xenon" "$output"
   write_sums "$(dirname -- "$output")"

@@ -4,7 +4,7 @@
  *     deno run -A packaging/contents.ts sbom PROGRAM RUNTIME OUTPUT       CycloneDX 1.5, as JSON
  *     deno run -A packaging/contents.ts licences PROGRAM RUNTIME OUTPUT   licence texts
  */
-import manifest from "../deno.json" with { type: "json" };
+import manifest from "../package.json" with { type: "json" };
 
 interface Part {
   readonly name: string;

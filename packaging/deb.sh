@@ -10,7 +10,7 @@ main() {
   . packaging/parts.sh
   command -v dpkg-deb >/dev/null || { echo "deb: Cannot build without dpkg-deb: install dpkg" >&2; exit 1; }
   runtime=$(find_runtime)
-  version=$(version_of_program)
+  version=$(package_version)
   architecture=$(dpkg --print-architecture)
   SOURCE_DATE_EPOCH=$(time_of_sources)
   export SOURCE_DATE_EPOCH

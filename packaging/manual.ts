@@ -3,7 +3,7 @@
  *
  *     deno run -A packaging/manual.ts DIRECTORY DATE
  */
-import manifest from "../deno.json" with { type: "json" };
+import manifest from "../package.json" with { type: "json" };
 import { buildTree, parseArguments } from "../cmd/program.ts";
 import type { Tree } from "../cmd/arguments.ts";
 

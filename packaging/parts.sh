@@ -17,6 +17,7 @@ find_runtime() {
 # Do not add --minify: the minifier drops `using` declarations whose variable is unused, and so their cleanup.
 bundle_program() {
   "$1" bundle --quiet --platform deno --node-modules-dir=manual --no-lock --output "$2" main.ts >&2
+  sed -i "1i const XENON_BUILD = \"$(build_version)\";" "$2"
 }
 
 # Prints the launcher. Standard input supplies the lines that locate the program and the runtime.
@@ -42,8 +43,19 @@ write_sums() (
   find . -maxdepth 1 -type f -name 'xenon*' -printf '%P\n' | LC_ALL=C sort | xargs sha256sum >SHA256SUMS
 )
 
-version_of_program() {
-  sed -n 's/^  "version": "\(.*\)",$/\1/p' deno.json
+source_version() {
+  sed -n 's/^  "version": "\(.*\)",$/\1/p' package.json
+}
+
+# What a build reports, such as 0.4.0-dev+1a2b3c4d. Outside a git checkout the commit is unknown and omitted.
+build_version() {
+  commit=$(git --git-dir=.git describe --always --abbrev=8 --exclude='*' --dirty=.modified 2>/dev/null || true)
+  echo "$(source_version)${commit:++$commit}"
+}
+
+# dpkg and rpm sort 0.4.0~dev before 0.4.0.
+package_version() {
+  source_version | tr - '~'
 }
 
 # Unix time of the last commit, or the changelog's modification time outside a git checkout.

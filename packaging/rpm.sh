@@ -10,7 +10,7 @@ main() {
   . packaging/parts.sh
   command -v rpmbuild >/dev/null || { echo "rpm: Cannot build without rpmbuild: install rpm" >&2; exit 1; }
   runtime=$(find_runtime)
-  version=$(version_of_program)
+  version=$(package_version)
   SOURCE_DATE_EPOCH=$(time_of_sources)
   export SOURCE_DATE_EPOCH
   mkdir -p dist

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { allPorts } from "../lab/sandbox.ts";
+import { allPorts, portsVariable } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/message_of.ts";
 import { thorough } from "./live/thorough.ts";
 import { execute, type Lane } from "./run/execute.ts";
@@ -78,9 +78,11 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
   const last = jobs.filter(({ name }) => exclusive.includes(name));
   const waiting = jobs.filter((job) => !computing.includes(job) && !last.includes(job));
   const reports: Report[] = [];
-  const portCount = Math.floor(allPorts.count / (lanes + 1));
+  const [firstPort = allPorts.first, ports = allPorts.count] =
+    Deno.env.get(portsVariable)?.split("+").map(Number) ?? [];
+  const portCount = Math.floor(ports / (lanes + 1));
   const lane = async (number: number, next: () => Job | undefined) => {
-    const own = { ...context, ports: `${allPorts.first + number * portCount}+${portCount}` };
+    const own = { ...context, ports: `${firstPort + number * portCount}+${portCount}` };
     for (let job = next(); job !== undefined && !context.stop.aborted; job = next()) {
       const report = (context.resume ? resumed(job, context) : null) ?? await runJob(job, own);
       reports.push(report);

@@ -1,11 +1,15 @@
 /** Tests dist/xenon as an operator receives it: one file on a host without Deno or Node. */
 import assert from "node:assert/strict";
-import manifest from "../../deno.json" with { type: "json" };
-import { skippable, whyNoNamespaces } from "../programs.ts";
+import { existsSync } from "node:fs";
+import manifest from "../../package.json" with { type: "json" };
+import { isThere, skippable, whyNoNamespaces } from "../programs.ts";
 
 const built = new URL("../../dist/xenon", import.meta.url).pathname;
 /** Long enough for a cold start on a busy machine. */
 const startMsMax = 60_000;
+const hasCommit = isThere("git") && existsSync(new URL("../.git", `file://${built}`));
+const commit = hasCommit ? "[+][0-9a-f]{8,}([.]modified)?" : "";
+const versionLine = new RegExp(`^xenon ${manifest.version}${commit}\n$`);
 
 interface Ended {
   readonly code: number;
@@ -50,8 +54,9 @@ function names(directory: string): readonly string[] {
 Deno.test("the single file prints its version on a host without Deno or Node", async () => {
   await withDirectory(async (directory) => {
     const env = { XENON_HOME: directory };
-    const wanted = { code: 0, stdout: `xenon ${manifest.version}\n`, stderr: "" };
-    assert.deepEqual(await start(built, ["version"], env), wanted);
+    const wanted = await start(built, ["version"], env);
+    assert.deepEqual([wanted.code, wanted.stderr], [0, ""]);
+    assert.match(wanted.stdout, versionLine);
     assert.deepEqual(await start(built, ["version"], env), wanted, "a second start");
     assert.deepEqual(await start("/bin/sh", [built, "version"], env), wanted, "through sh");
   });
@@ -168,7 +173,7 @@ Deno.test({
         start("unshare", ["--mount", "sh", "-c", script, "sh", directory, built], {});
       Deno.mkdirSync(`${directory}/xenon`);
       Deno.chownSync(`${directory}/xenon`, 1, 1);
-      assert.equal((await version()).stdout, `xenon ${manifest.version}\n`);
+      assert.match((await version()).stdout, versionLine);
       assert.deepEqual(names(`${directory}/xenon`), []);
       Deno.chmodSync(`${directory}/xenon-0`, 0o777);
       const refused = await version();
